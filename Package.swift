@@ -11,6 +11,10 @@ let strict: [SwiftSetting] = [
 // keep other packages from depending on this one, so the tests' script asks for it.
 let isOptimized = Context.environment["MATRIARCH_OPTIMIZED_RULES"] != nil
 let computing = strict + (isOptimized ? [.unsafeFlags(["-O"])] : [])
+// Optimizing a module takes five times as long as compiling it. These only wait for people and servers. For the same
+// reason as above, the scripts ask for it.
+let isLean = Context.environment["MATRIARCH_LEAN_BUILD"] != nil
+let waiting = strict + (isLean ? [.unsafeFlags(["-Onone"], .when(configuration: .release))] : [])
 
 let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
 let httpClient = Target.Dependency.product(name: "AsyncHTTPClient", package: "async-http-client")
@@ -99,7 +103,7 @@ let package = Package(
             ["ClusterModel", "PluginInterfaces", httpClient, nioCore, nioHTTP, nioPosix, nioSSL, logging]),
         core("LeaseGuard", ["ClusterModel", "CLeaseGuard", logging]),
         // Processes and store servers on one machine: for `matriarch demo` and the tests.
-        core("LocalCluster", ["ClusterModel", "CLocalCluster"]),
+        core("LocalCluster", ["ClusterModel", "CLocalCluster"], settings: waiting),
         // Plain C. The flag keeps the linker from adding Swift's runtime, which would cost the guard its small locked memory.
         .executableTarget(
             name: "matriarch-guard", dependencies: ["CLeaseGuard"], path: "Sources/matriarch-guard",
@@ -122,7 +126,7 @@ let package = Package(
                 "ClusterModel", "HighAvailability", "Simulation", "AgentConfiguration", "ConfigurationTree",
                 "ClusterStore", "ChildProcesses", "LeaseGuard", "LocalCluster", "PluginInterfaces", "PeerClient",
                 "PostgresControl", argumentParser, logging,
-            ]),
+            ], settings: waiting),
         core(
             "MatriarchMain",
             [

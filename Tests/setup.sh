@@ -63,10 +63,15 @@ quiet_heartbeat() {
 
 # `swift build`. It passes the package's traits to the compiler in the order of a hash table, which has another seed in
 # each process: without this, most builds would compile everything again.
-SWIFT_BUILD=(env SWIFT_DETERMINISTIC_HASHING=1 swift build)
-# Leaving out what only a debugger needs saves a sixth of the time. What `swift build` has built with it stays as it is.
+SWIFT_BUILD=(env SWIFT_DETERMINISTIC_HASHING=1 MATRIARCH_LEAN_BUILD=1)
+# The compilers allocate many small objects. Huge pages and longer free lists make them faster.
+SWIFT_BUILD+=(GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build)
+# Without what only a debugger needs, and without the compiler's checks of itself. The machine code is the same.
+LEAN_BUILD=(-debug-info-format none -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify)
+SWIFT_RELEASE_BUILD=("${SWIFT_BUILD[@]}" "${LEAN_BUILD[@]}" -c release)
 if [[ ${CI:-} == true ]]; then export MATRIARCH_OPTIMIZED_RULES=1; fi
-if [[ ${CI:-} == true ]] || ! grep -qs '"-g"' "$ROOT"/.build/{debug,plugin-tools}.yaml; then SWIFT_BUILD+=(-debug-info-format none); fi
+# What a plain `swift build` has built stays as it is.
+if [[ ${CI:-} == true ]] || ! grep -qs '"-g"' "$ROOT"/.build/{debug,plugin-tools}.yaml; then SWIFT_BUILD+=("${LEAN_BUILD[@]}"); fi
 
 # The newest PostgreSQL of Debian's layout, or the one that is on PATH.
 postgres_bin() {

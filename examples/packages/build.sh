@@ -32,7 +32,7 @@ ensure_swift
 programs=${MATRIARCH_BIN:-}
 if [[ -z $programs ]]; then
     ensure_installed "${NEEDS_TO_BUILD[@]}"
-    build=("${SWIFT_BUILD[@]}" -c release --static-swift-stdlib -debug-info-format none --scratch-path "$scratch" "$@")
+    build=("${SWIFT_RELEASE_BUILD[@]}" --static-swift-stdlib --scratch-path "$scratch" "$@")
     heartbeat 'building the guard' "${build[@]}" --product matriarch-guard
     heartbeat 'building the agent' "${build[@]}" --product matriarch
     programs=$("${build[@]}" --show-bin-path)
@@ -40,7 +40,7 @@ fi
 checkouts=$scratch/checkouts
 [[ -d $checkouts ]] || checkouts=$ROOT/.build/checkouts
 # The parser of the command line describes the commands, and comes with a program that makes man pages of that.
-generator=("${SWIFT_BUILD[@]}" -c release --package-path "$checkouts/swift-argument-parser" --scratch-path "$scratch/manual")
+generator=("${SWIFT_BUILD[@]}" --package-path "$checkouts/swift-argument-parser" --scratch-path "$scratch/manual")
 heartbeat 'building generate-manual' "${generator[@]}" --product generate-manual
 manual=$("${generator[@]}" --show-bin-path)/generate-manual
 
