@@ -195,6 +195,27 @@
             await store.close()
         }
 
+        @Test func callsShareOneLoginThatOutlivesThem() async throws {
+            let server = try await guarded()
+            defer { server.stop() }
+            let store = try openEtcd([server.endpoint], root: "/service/x/", change: user)
+            let (cluster, endpoint) = (store.cluster, server.endpoint)
+            // Each login gives another token.
+            let tokens = await withTaskGroup(of: String?.self) { group in
+                for _ in 0..<7 {
+                    group.addTask {
+                        try? await cluster.token(at: endpoint, until: SystemClock.now() + .seconds(10))?.value
+                    }
+                }
+                return await group.reduce(into: Set<String?>()) { $0.insert($1) }
+            }
+            #expect(tokens.count == 1 && !tokens.contains(nil))
+            cluster.forget(cluster.state.withLock { $0.token })
+            _ = try? await cluster.token(at: endpoint, until: SystemClock.now() + .milliseconds(1))
+            #expect(await eventually(within: .seconds(10)) { cluster.state.withLock { $0.token != nil } })
+            await store.close()
+        }
+
         @Test func usersThatComeLaterAndGo() async throws {
             let server = try await EtcdServer.single()
             defer { server.stop() }

@@ -10,11 +10,11 @@
         struct State {
             var settings: EtcdSettings
             var http: GatewayClient
-            /// How often they were replaced; a login from before a replacement is useless.
-            var replacements = 0
             var pool: EndpointPool
             var view = ViewGuard()
             var token: Secret?
+            /// The logins that are under way.
+            var logins: [Endpoint: SharedLogin] = [:]
             /// The cluster has no users, so there is no login.
             var isWithoutUsers = false
             var isClosed = false
@@ -47,7 +47,7 @@
             state.withLock { state in
                 state.settings = tried.settings
                 state.http = tried.http
-                state.replacements += 1
+                state.logins = [:]
                 state.pool = tried.pool
                 state.token = tried.token
                 state.isWithoutUsers = tried.isWithoutUsers
@@ -95,42 +95,6 @@
                     logins += 1
                     forget(token)
                 }
-            }
-        }
-
-        /// The current token; nil if the cluster has no users. Logs in if necessary.
-        func token(at endpoint: Endpoint, until deadline: Instant) async throws(GatewayFailure) -> Secret? {
-            let now = state.withLock { $0 }
-            guard let name = now.settings.username, let password = now.settings.password else { return nil }
-            if let token = now.token { return token }
-            if now.isWithoutUsers { return nil }
-            let body: JSONValue = ["name": .string(name), "password": .string(password.value)]
-            do throws(GatewayFailure) {
-                let answer = try await now.http.post(
-                    "/v3/auth/authenticate", body, at: endpoint, token: nil, until: deadline)
-                guard let text = answer["token"]?.string, !text.isEmpty,
-                    text.utf8.allSatisfy({ $0 > 32 && $0 < 127 })
-                else {
-                    throw GatewayFailure(stage: .malformed, message: "\(endpoint) sent no usable token")
-                }
-                state.withLock { if $0.replacements == now.replacements { $0.token = Secret(text) } }
-                return Secret(text)
-            } catch {
-                if error.refusal?.kind == .authenticationOff {
-                    state.withLock { if $0.replacements == now.replacements { $0.isWithoutUsers = true } }
-                    return nil
-                }
-                // Only the login was sent, not the actual request.
-                var failure = error
-                if !failure.isCertain { failure.stage = .notSent }
-                throw failure
-            }
-        }
-
-        func forget(_ token: Secret?) {
-            state.withLock { state in
-                if state.token == token { state.token = nil }
-                state.isWithoutUsers = false
             }
         }
 
