@@ -119,13 +119,30 @@
                     refusal = told
                 case .failure(let reason):
                     failure = reason
-                    if reason.error.code == .closed { return .failure(reason) }
+                    // A call that was cancelled says nothing about its host.
+                    if reason.error.code == .closed || Task.isCancelled { return .failure(reason) }
                     leave(index, of: way)
                     if reason.error.code == .timedOut, !call.isWatch { onSilence.withLock { $0 }?() }
                     if reason.stage == .unknown { return .failure(reason) }
                 }
             }
             return refusal.map { .success($0) } ?? .failure(failure)
+        }
+
+        /// If the host in use does not answer in time, changes to one that does.
+        func checkHost(within limit: Duration) async {
+            let (way, current) = state.withLock { ($0.way, $0.current) }
+            guard way.endpoints.count > 1 else { return }
+            let question = ConsulCall.get("/v1/status/leader", for: "name its leader")
+            for step in way.endpoints.indices {
+                let index = (current + step) % way.endpoints.count
+                let result = await Self.send(question, by: way, to: way.endpoints[index], within: limit)
+                guard case .success(let answer) = result, answer.status == 200 else { continue }
+                if index == current { return }
+                state.withLock { if $0.way === way, $0.current == current { $0.current = index } }
+                onSilence.withLock { $0 }?()
+                return
+            }
         }
 
         /// The calls that follow begin with the next host.

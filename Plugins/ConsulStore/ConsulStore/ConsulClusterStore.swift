@@ -53,6 +53,8 @@
             client.onSilence.withLock { $0 = { [weak watch] in watch?.doubt() } }
         }
 
+        func checkServer(within limit: Duration) async { await client.checkHost(within: limit) }
+
         var limits: StoreLimits {
             StoreLimits(
                 bytesPerValue: TransactionPlan.mostValueBytes, bytesPerTransaction: TransactionPlan.mostValueBytes,

@@ -216,6 +216,8 @@
             // After a shorter lifetime was granted, what was promised before does not hold any more. Correct it at
             // once, however little time is left.
             if let promised, expiry < promised { return expiry }
+            // A lease that is running gains by any later expiry, as after a change of servers.
+            if let promised, expiry > promised, promised - latest > stopTime { return expiry }
             return isEnough(expiry, latest, role) ? expiry : nil
         }
 

@@ -101,9 +101,10 @@
         func suspectServer(_ generation: Int, within limit: Duration? = nil) {
             let suspect = state.withLock { state -> (ServerAddress, [ServerAddress])? in
                 guard state.phase == .connected(generation), state.servers.count > 1, let server = state.server,
-                    SystemClock.now() - state.lastSuspicion > .seconds(1)
+                    limit != nil || SystemClock.now() - state.lastSuspicion > .seconds(1)
                 else { return nil }
-                state.lastSuspicion = SystemClock.now()
+                // A short look may be too short for all servers, and must not put off the thorough one.
+                if limit == nil { state.lastSuspicion = SystemClock.now() }
                 return (server, state.servers)
             }
             guard let (server, servers) = suspect, servers.contains(server) else { return }
