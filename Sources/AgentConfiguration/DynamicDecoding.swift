@@ -68,6 +68,7 @@ struct DynamicDecoding {
         settings.synchronousModeStrict = reader.flag("synchronous_mode_strict")
         settings.synchronousNodeCount = max(number("synchronous_node_count"), settings.synchronousModeStrict ? 1 : 0)
         settings.failsafeMode = reader.flag("failsafe_mode")
+        settings.failsafeMajority = reader.flag("failsafe_majority")
         settings.pause = reader.flag("pause")
         settings.standbyCluster = standbyCluster()
         settings.backups = backups()

@@ -30,6 +30,7 @@ public struct DynamicSettings: Sendable, Equatable {
     public var synchronousModeStrict = false
     public var synchronousNodeCount = SettingsTable.number("synchronous_node_count")
     public var failsafeMode = false
+    public var failsafeMajority = false
     public var pause = false
     public var memberSlotsTTL = SettingsTable.duration("member_slots_ttl")
     /// The permanent slots for a cluster of this kind (`cluster_type`).

@@ -44,6 +44,8 @@ extension Agent {
             watch(addresses)
         case .requestGrants(let id, let addresses, let request, let limit):
             requestGrants(id, addresses, request, within: limit)
+        case .askToTurnAway(let id, let addresses, let request, let limit):
+            askToTurnAway(id, addresses, request, within: limit)
         case .answerGrant(let id, let answer):
             shared.answer(id, answer)
         case .askHooks(let id, let fence, let candidate, let isLeaving):

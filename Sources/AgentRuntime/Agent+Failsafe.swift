@@ -5,18 +5,27 @@ import PeerClient
 extension Agent {
     /// Sends a request to each member at once. Nothing waits for the answers to a withdrawal.
     func requestGrants(_ id: EffectID, _ addresses: [PeerAddress], _ request: GrantRequest, within limit: Duration) {
+        post(FailsafeExchange.body(of: request), "/failsafe", addresses, request.lasts == .zero ? nil : id, limit)
+    }
+
+    /// This has a path of its own, because an older release would take it for a request for a grant.
+    func askToTurnAway(_ id: EffectID, _ addresses: [PeerAddress], _ request: TurnAwayRequest, within limit: Duration) {
+        let body: JSONValue = ["name": .string(request.candidate), "term": .string(request.fence.description)]
+        post(body, "/turn-away", addresses, id, limit)
+    }
+
+    private func post(_ body: JSONValue, _ path: String, _ addresses: [PeerAddress], _ id: EffectID?, _ limit: Duration)
+    {
         let peers = self.peers
         let yield = self.yield
-        let isWithdrawal = request.lasts == .zero
-        let body = FailsafeExchange.body(of: request)
         for address in addresses {
             Task {
                 let answer: GrantAnswer
-                switch await peers.postFailsafe(body, to: address.apiURL, within: limit) {
+                switch await peers.postFailsafe(body, to: address.apiURL, path: path, within: limit) {
                 case .success(let reply): answer = FailsafeExchange.answer(reply)
                 case .failure(let error): answer = .silent(error.description)
                 }
-                if !isWithdrawal { yield(.grantAnswered(id, address.name, answer)) }
+                if let id { yield(.grantAnswered(id, address.name, answer)) }
             }
         }
     }
@@ -33,6 +42,7 @@ enum FailsafeExchange {
         ]
         if let lasts = request.lasts { own["lease_ms"] = .integer(lasts.milliseconds) }
         if let fence = request.fence { own["term"] = .string(fence.description) }
+        if request.isByMajority { own["majority"] = true }
         return .object([
             "name": .string(request.name), "conn_url": .string(request.connURL), "api_url": .string(request.apiURL),
             "slots": .object(JSONObject(slots)), Member.ownField: .object(own),

@@ -26,6 +26,12 @@ extension Agent {
         return await shared.askGrant { yield(.grantAsked($0, request)) }
     }
 
+    /// The same for a candidate's request to turn away from the last leader.
+    public nonisolated func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer {
+        let yield = self.yield
+        return await shared.askGrant { yield(.turnAwayAsked($0, request)) }
+    }
+
     /// Takes a new sample of PostgreSQL, which the state machine sees too.
     public func freshSample(within limit: Duration) async -> PostgresSample? {
         guard machine.world.isServerUp, let monitor else { return nil }

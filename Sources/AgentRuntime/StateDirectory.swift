@@ -144,44 +144,6 @@ package struct StateDirectory: Sendable {
         try write("initialize", Array(value.serialized().utf8))
     }
 
-    /// The grants and the newest term of the previous instance. If the host has rebooted since, the age of a grant is
-    /// unknown, so it counts from now.
-    ///
-    /// - Parameter complain: called with a description of an invalid file.
-    func grants(at now: Instant = SystemClock.now(), complain: (String) -> Void = { _ in }) -> GrantFile {
-        guard let bytes = read("grants") else { return .unreadable("there is no \(path)/grants") }
-        guard let value = try? JSONValue.parse(bytes), let fence = value["newest_term"]?.string.flatMap({ Fence($0) }),
-            let holder = value["holder"]?.string, let until = value["until_ns"]?.integer,
-            let lasts = value["lasts_ms"]?.integer, lasts >= 0
-        else {
-            let why = "\(path)/grants is ignored because it is damaged or its term is impossible"
-            complain(why)
-            return .unreadable(why)
-        }
-        let isThisBoot = value["boot"]?.string == Self.boot && value["machine"]?.string == Self.machine
-        var record = GrantRecord(
-            holder: holder, until: Instant(nanoseconds: until), lasts: Duration.milliseconds(lasts).believable,
-            newestFence: fence)
-        record.round = value["round"]?.string.flatMap { UInt64($0) } ?? 0
-        record.instance = value["instance"]?.string.flatMap { UInt64($0) } ?? 0
-        if until <= 0 {
-            record.until = .distantPast
-        } else if !isThisBoot {
-            record.until = now + record.lasts
-        }
-        return .record(record)
-    }
-
-    func save(_ record: GrantRecord) throws(AgentError) {
-        let value: JSONValue = .object([
-            "boot": .string(Self.boot), "machine": .string(Self.machine), "holder": .string(record.holder),
-            "until_ns": .integer(max(0, record.until.nanoseconds)), "lasts_ms": .integer(record.lasts.milliseconds),
-            "round": .string(String(record.round)), "instance": .string(String(record.instance)),
-            "newest_term": .string(record.newestFence.description),
-        ])
-        try write("grants", Array(value.serialized().utf8))
-    }
-
     /// Records with one entry in each line.
     enum List: String {
         /// The slot names of members that the previous instance knew.

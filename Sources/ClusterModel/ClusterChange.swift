@@ -23,8 +23,8 @@ public enum ClusterWrite: Hashable, Sendable {
     case putSync(SyncState)
     case putHistory(TimelineHistory)
     case putPromotions(PromotionRecords)
-    /// The members that must agree before a leader may continue without the store (failsafe mode): REST API URLs by
-    /// name.
+    /// The members that must agree before a leader may continue without the store (failsafe mode), as
+    /// ``FailsafeList/stored`` has them.
     case putFailsafe([String: String])
     /// Starts a new era of the cluster's fencing numbers, after a store was restored and with each migration.
     case putEra(UInt32)
@@ -54,6 +54,7 @@ public enum ClusterCondition: Hashable, Sendable {
     case statusVersion(EntryVersion?)
     case historyVersion(EntryVersion?)
     case memberVersion(String, EntryVersion?)
+    case failsafeVersion(EntryVersion?)
     case eraVersion(EntryVersion?)
     case migrationVersion(EntryVersion?)
 }

@@ -7,6 +7,9 @@ public struct FailoverRequest: Hashable, Sendable {
     public var scheduledAt: WallTime?
     /// The text as stored, to preserve what another program wrote.
     public var scheduledText: String?
+    /// Matriarch only: the operator confirms that the members that do not answer are down. So none of them leads in
+    /// failsafe mode.
+    public var areOthersDown = false
 
     public init(leader: String? = nil, candidate: String? = nil, scheduledAt: WallTime? = nil) {
         self.leader = leader
@@ -24,6 +27,7 @@ public struct FailoverRequest: Hashable, Sendable {
         if let leader { object["leader"] = .string(leader) }
         if let candidate { object["member"] = .string(candidate) }
         if let scheduledText { object["scheduled_at"] = .string(scheduledText) }
+        if areOthersDown { object[Member.ownField] = ["others_are_down": true] }
         return .object(object)
     }
 
@@ -44,6 +48,7 @@ public struct FailoverRequest: Hashable, Sendable {
             leader: object["leader"]?.string.flatMap { $0.isEmpty ? nil : $0 },
             candidate: object["member"]?.string.flatMap { $0.isEmpty ? nil : $0 })
         if request.isEmpty { return (nil, nil) }
+        request.areOthersDown = object[Member.ownField]?["others_are_down"]?.bool == true
         if let text = object["scheduled_at"]?.string, !text.isEmpty {
             guard let (time, _) = WallTime.parse(text) else {
                 return (nil, "failover: scheduled_at: '\(text)' is not an ISO 8601 time; the request is ignored")

@@ -51,6 +51,8 @@ public struct ClusterView: Hashable, Sendable {
         public var promotions: PromotionRecords
         public var promotionsVersion: EntryVersion?
         public var failsafe: [String: String]?
+        /// See ``FailsafeList/majorityLeader``.
+        public var majorityLeader: String?
         public var failsafeVersion: EntryVersion?
         /// The value of the key `era`. `revision` and fencing numbers use the highest known era, which may differ.
         public var era: UInt32?

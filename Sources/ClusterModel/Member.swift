@@ -87,6 +87,8 @@ public struct Member: Hashable, Sendable {
     /// Matriarch only: whether the member, as a leader, wants to know its standbys by ``StandbyLogin/member(_:)``. Otherwise
     /// they log in under their own names, as administrators and their scripts expect.
     public var knowsLogins = false
+    /// Matriarch only: whether the member keeps the rules of `failsafe_majority`.
+    public var knowsMajority = false
     /// Matriarch only: the settings that keep the member from leading because its release does not support them.
     public var keptFromLeadingBy: [String] = []
     /// Matriarch only: how far the new copy is, while the member is creating its replica.
@@ -125,6 +127,7 @@ public struct Member: Hashable, Sendable {
         var own: JSONObject = ["fence": .string(fenceState.rawValue)]
         if makesSlots { own["slots"] = true }
         if knowsLogins { own["logins"] = true }
+        if knowsMajority { own["majority"] = true }
         if !keptFromLeadingBy.isEmpty {
             own["kept_from_leading_by"] = .array(keptFromLeadingBy.map(JSONValue.string))
         }
@@ -228,6 +231,7 @@ public struct Member: Hashable, Sendable {
         member.fenceState = own?["fence"]?.string.flatMap(FenceState.init(rawValue:))
         member.makesSlots = own?["slots"]?.bool ?? false
         member.knowsLogins = own?["logins"]?.bool ?? false
+        member.knowsMajority = own?["majority"]?.bool ?? false
         member.copyProgress = CopyProgress(own?["progress"])
         member.lease = own?["lease_ms"]?.integer.flatMap { $0 > 0 ? Duration.milliseconds($0).believable : nil }
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []

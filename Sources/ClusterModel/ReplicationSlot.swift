@@ -41,6 +41,7 @@ public struct ReplicationSlot: Hashable, Sendable {
     ///
     /// The same as Patroni's, so that clusters can have members of both kinds.
     public static func name(forMember member: String) -> String {
+        if isValid(member) { return member }
         var text = ""
         for scalar in member.lowercased().unicodeScalars {
             switch scalar {

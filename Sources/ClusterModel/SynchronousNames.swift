@@ -25,7 +25,8 @@ public struct SynchronousNames: Hashable, Sendable {
 
     /// PostgreSQL compares names without regard to the case of ASCII letters.
     public static func fold(_ name: String) -> String {
-        String(decoding: name.utf8.map { (65...90).contains($0) ? $0 + 32 : $0 }, as: UTF8.self)
+        guard name.utf8.contains(where: { (65...90).contains($0) }) else { return name }
+        return String(decoding: name.utf8.map { (65...90).contains($0) ? $0 + 32 : $0 }, as: UTF8.self)
     }
 
     /// Whether PostgreSQL can recognize a standby by its member's name: it replaces all but printable ASCII characters
@@ -41,7 +42,10 @@ public struct SynchronousNames: Hashable, Sendable {
     /// letters.
     public var text: String {
         guard number > 0, !names.isEmpty else { return "" }
-        let list = names.map { "\"" + $0.replacing("\"", with: "\"\"") + "\"" }.joined(separator: ",")
+        let list = names.map { name in
+            // The machine asks at each event, and `replacing` is slow.
+            "\"" + (name.utf8.contains(UInt8(ascii: "\"")) ? name.replacing("\"", with: "\"\"") : name) + "\""
+        }.joined(separator: ",")
         return "\(isQuorum ? "ANY " : "")\(number) (\(list))"
     }
 

@@ -44,6 +44,7 @@ extension ClusterCodec {
         case .statusVersion(let seen): version(ClusterKey.status, seen)
         case .historyVersion(let seen): version(ClusterKey.history, seen)
         case .memberVersion(let member, let seen): version(try memberKey(member), seen)
+        case .failsafeVersion(let seen): version(ClusterKey.failsafe, seen)
         case .eraVersion(let seen): version(ClusterKey.era, seen)
         case .migrationVersion(let seen): version(ClusterKey.migration, seen)
         }

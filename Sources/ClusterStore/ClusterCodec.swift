@@ -74,7 +74,7 @@ public enum ClusterCodec {
                 if let problem { view.problems.append(problem) }
             case ClusterKey.failsafe:
                 view.failsafeVersion = entry.version
-                view.failsafe = readFailsafe(value, problems: &view.problems)
+                view.failsafeList = readFailsafe(value, problems: &view.problems).map(FailsafeList.init(stored:))
             default:
                 guard let name = ClusterKey.memberName(of: entry.key) else { continue }
                 let (member, problems) = Member.read(name: name, value: value, session: entry.owner)

@@ -75,7 +75,10 @@ extension HAMachine {
         case .jobEnded(let id, let end): handle(end, ofJob: id)
         case .copyLacksRoom(let id, let missing, let isReady): copyLacksRoom(id, missing, isReady: isReady)
         case .grantAsked(let id, let request): handle(request, id)
-        case .grantAnswered(let id, let name, let answer): handle(answer, toRound: id, from: name)
+        case .turnAwayAsked(let id, let request): handle(request, id)
+        case .grantAnswered(let id, let name, let answer):
+            handle(answer, toRound: id, from: name)
+            handle(answer, toCanvass: id, from: name)
         case .persisted(let id, let succeeded): persisted(id, succeeded)
         case .checkpointed(let id, let succeeded): checkpointed(id, succeeded)
         case .hooksAnswered(let id, let refusal): hooksAnswered(id, refusal)
@@ -129,6 +132,7 @@ extension HAMachine {
 
     /// Something is on disk, or could not be written.
     private mutating func persisted(_ id: EffectID, _ succeeded: Bool) {
+        world.canvass.persisted(id, succeeded, by: world.me, at: world.now)
         if persistedGrant(id, succeeded) { return }
         guard case .preparing(let fence, let timeline, marker: id, let intent) = world.promotion.phase else { return }
         guard succeeded else { return failPromotion("the promotion marker could not be written") }

@@ -96,8 +96,11 @@ extension World {
     }
 
     package var peerAddresses: [PeerAddress] {
-        otherMembers.compactMap { member in member.apiURL.map { PeerAddress(name: member.name, apiURL: $0) } }
-            .sorted { $0.name < $1.name }
+        let known = otherMembers.compactMap { member in member.apiURL.map { PeerAddress(name: member.name, apiURL: $0) }
+        }
+        // A candidate may need members that have no key, because they cannot reach the store.
+        let listed = others(in: listsToCanvass).filter { peer in !known.contains { $0.name == peer.name } }
+        return (known + listed).sorted { $0.name < $1.name }
     }
 
     /// The leader as an upstream; nil while its address is not known.

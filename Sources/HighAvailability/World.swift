@@ -21,6 +21,7 @@ package struct World: Sendable {
     @Shared package internal(set) var succession = Succession()
     @Shared package internal(set) var failsafe = FailsafeState()
     @Shared package internal(set) var grants = Grants()
+    @Shared package internal(set) var canvass = Canvass()
     @Shared package internal(set) var silence = LeaderSilence()
 
     // This member's PostgreSQL.

@@ -20,6 +20,8 @@ struct AgentAPI: AgentControl {
 
     func grant(_ request: GrantRequest) async -> GrantAnswer { await agent.grant(request) }
 
+    func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer { await agent.turnAway(request) }
+
     func reload() async -> String? {
         serviceManager?.tell(.reloading)
         defer { serviceManager?.tell(.ready) }
@@ -31,11 +33,26 @@ struct AgentAPI: AgentControl {
     func followRenewals() async {
         var round = 0
         while !Task.isCancelled {
-            // A lease ends half a minute after the store has refused a login.
             await agent.takeNewLogin()
             if round % 12 == 0 || status().storeSilentSince != nil { await agent.takeRenewals(others: onReload) }
             round += 1
-            try? await Task.sleep(for: .seconds(5))
+            await waitForNextLook()
+        }
+    }
+
+    /// Five seconds, or until the store stops answering: it may have refused a login, and the lease is running.
+    private func waitForNextLook() async {
+        let isSilent = status().storeSilentSince != nil
+        await withTaskGroup(of: Void.self) { group in
+            group.addTask { try? await Task.sleep(for: .seconds(isSilent ? 1 : 5)) }
+            if !isSilent {
+                group.addTask {
+                    for await _ in statusChanges() where status().storeSilentSince != nil { return }
+                    try? await Task.sleep(for: .seconds(5))
+                }
+            }
+            await group.next()
+            group.cancelAll()
         }
     }
 

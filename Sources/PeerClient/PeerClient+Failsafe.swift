@@ -25,14 +25,14 @@ extension PeerClient {
     /// Matriarch's own header with the duration of a grant, in milliseconds.
     public static let grantHeader = "matriarch-granted-ms"
 
-    /// Asks a member for a grant. If the connection was just being closed, it asks again, which is harmless.
+    /// Asks a member for a grant, or to turn away. If the connection was just being closed, it asks again, which is harmless.
     public func postFailsafe(
-        _ body: JSONValue, to apiURL: String, within limit: Duration
+        _ body: JSONValue, to apiURL: String, path: String = "/failsafe", within limit: Duration
     ) async -> Result<FailsafeReply, PeerError> {
         let deadline = SystemClock.now() + limit
         for attempt in 0..<2 {
             do throws(PeerError) {
-                var request = request("POST", try PeerURL(apiURL).with(path: "/failsafe"))
+                var request = request("POST", try PeerURL(apiURL).with(path: path))
                 request.headers.replaceOrAdd(name: "content-type", value: "application/json")
                 request.body = .bytes(ByteBuffer(string: body.serialized()))
                 let answer = try await execute(request, within: max(deadline - SystemClock.now(), .milliseconds(1)))

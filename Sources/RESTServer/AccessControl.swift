@@ -46,7 +46,7 @@ struct AccessControl: Sendable {
     /// Returns nil if the request is allowed.
     ///
     /// `isMember` is called only if needed. It returns nil if the members are unknown, as after an agent's start
-    /// without the store. Then only a leader's failsafe request is allowed.
+    /// without the store. Then only the requests of failsafe mode are allowed.
     func refusal(
         of request: RESTRequest, isFailsafe: Bool = false, isMember: @Sendable (String) async -> Bool?
     ) async -> RESTAnswer? {

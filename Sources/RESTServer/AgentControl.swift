@@ -21,6 +21,9 @@ public protocol AgentControl: Sendable {
     /// Accesses neither the store nor PostgreSQL.
     func grant(_ request: GrantRequest) async -> GrantAnswer
 
+    /// The same for a candidate that asks this member to give the last leader no more grants.
+    func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer
+
     /// Reloads the configuration, as SIGHUP does. Returns nil on success, else the errors.
     func reload() async -> String?
 
@@ -42,6 +45,8 @@ public protocol AgentControl: Sendable {
 
 extension AgentControl {
     public func callbacks() -> CallbackReport { CallbackReport() }
+
+    public func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer { .off }
 
     public func prepareMigration(_ body: JSONObject) async -> OperatorAnswer {
         OperatorAnswer(.notProcessable, "this agent does not support store migration")

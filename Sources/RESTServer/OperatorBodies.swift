@@ -28,6 +28,7 @@ enum OperatorBodies {
             scheduledAt = try schedule(value, now: now)
         }
         if let leader { return .switchover(leader: leader, candidate: candidate, scheduledAt: scheduledAt) }
+        if let candidate, body["others_are_down"]?.bool == true { return .failoverWithoutOthers(candidate: candidate) }
         return .failover(candidate: candidate)
     }
 

@@ -41,7 +41,9 @@ struct PeerStreamPacer {
             part[key] = document[key]
         }
         let own = document[Member.ownField]
-        for key in ["fence", "silent", "let_go", "ballot", "silent_term", "term", "job", "failsafe_granted_to"] {
+        for key in [
+            "fence", "silent", "let_go", "ballot", "silent_term", "term", "job", "failsafe_granted_to", "failsafe_list",
+        ] {
             part["own." + key] = own?[key]
         }
         part["answers"] = .bool(document["xlog"] != nil)

@@ -8,7 +8,18 @@ extension RequestHandler {
         guard let request = Self.grantRequest(body) else {
             return .errorPage(400, "The body must contain the leader's name: name is missing")
         }
-        let answer = await withDeadline(patience.grant) { [control] in await control.grant(request) }
+        return reply(await withDeadline(patience.grant) { [control] in await control.grant(request) })
+    }
+
+    /// `POST /turn-away`, with the same answers.
+    func turnAway(_ body: JSONObject) async -> RESTAnswer {
+        guard let name = body["name"]?.string, !name.isEmpty, let fence = body["term"]?.string.flatMap({ Fence($0) })
+        else { return .errorPage(400, "The body must contain the candidate's name and a term") }
+        let request = TurnAwayRequest(candidate: name, fence: fence)
+        return reply(await withDeadline(patience.grant) { [control] in await control.turnAway(request) })
+    }
+
+    private func reply(_ answer: GrantAnswer?) -> RESTAnswer {
         switch answer {
         case .granted(let lasts, let position)?:
             var granted = RESTAnswer.text("Accepted")
@@ -34,6 +45,7 @@ extension RequestHandler {
         if let own = body[Member.ownField]?.object {
             request.lasts = own["lease_ms"]?.integer.flatMap { $0 >= 0 ? .milliseconds($0).believable : nil }
             request.fence = own["term"]?.string.flatMap { Fence($0) }
+            request.isByMajority = own["majority"]?.bool == true
             request.round = own["round"]?.string.flatMap { UInt64($0) } ?? 0
             request.instance = own["instance"]?.string.flatMap { UInt64($0) } ?? 0
         }

@@ -151,8 +151,8 @@ struct RequestHandler: Sendable {
         switch endpoint {
         case "PATCH config", "PUT config", "POST switchover", "POST failover", "DELETE switchover", "POST restart",
             "DELETE restart", "POST reinitialize", "POST reload", "POST failsafe", "POST sigterm", "POST citus",
-            "PUT store", "POST store", "DELETE store":
-            let isFailsafe = endpoint == "POST failsafe"
+            "PUT store", "POST store", "DELETE store", "POST turn-away":
+            let isFailsafe = endpoint == "POST failsafe" || endpoint == "POST turn-away"
             if var refusal = await access().refusal(of: request, isFailsafe: isFailsafe, isMember: isMember) {
                 logger.notice(
                     "refused \(endpoint)",
@@ -206,6 +206,7 @@ struct RequestHandler: Sendable {
             return await migrate(request, try await body(of: request))
         case "POST reload": return await reload(request)
         case "POST sigterm": return .text("shutdown is not available on this system", status: 202)
+        case "POST turn-away": return await turnAway(try await body(of: request))
         case "POST failsafe":
             guard control.status().isFailsafeOn else { return .errorPage(502, "failsafe_mode is not enabled") }
             return await failsafe(try await body(of: request))

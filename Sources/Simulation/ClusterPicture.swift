@@ -102,6 +102,7 @@ extension SimulatedCluster {
         entry.xlogLocation = member.status.position
         entry.fenceState = member.status.fenceState ?? .guarded
         entry.makesSlots = true
+        entry.knowsMajority = member.status.fenceState != nil || !member.answers
         entry.keptFromLeadingBy = member.keptFromLeadingBy
         entry.session = session
         return entry

@@ -56,6 +56,9 @@ package struct ModelStore {
     package var history: Entry<TimelineHistory>?
     package var promotions: Entry<PromotionRecords>?
     package var failsafe: Entry<[String: String]>?
+    /// The leader that needs only a majority of them.
+    package var majorityLeader: String?
+    var failsafeList: FailsafeList? { failsafe.map { FailsafeList($0.value, majorityLeader: majorityLeader) } }
     package var eraEntry: Entry<UInt32>?
     package var migration: Entry<MigrationMark>?
     /// All holders of the leader key, in order.
@@ -171,7 +174,7 @@ package struct ModelStore {
             revision: StoreRevision(era: max(era, known), number: revision), requestedAt: requested)
         view.era = eraEntry?.value
         view.eraVersion = eraEntry?.version
-        view.failsafe = failsafe?.value
+        view.failsafeList = failsafeList
         view.failsafeVersion = failsafe?.version
         if let leader {
             view.leader = ClusterView.Leader(
@@ -243,6 +246,7 @@ package struct ModelStore {
         case .statusVersion(let version): return compare(status?.version, version, "status")
         case .historyVersion(let version): return compare(history?.version, version, "history")
         case .memberVersion(let member, let version): return compare(members[member]?.version, version, member)
+        case .failsafeVersion(let version): return compare(failsafe?.version, version, "failsafe")
         case .eraVersion(let version): return compare(eraEntry?.version, version, "era")
         case .migrationVersion(let version): return compare(migration?.version, version, "migration")
         }
@@ -301,7 +305,10 @@ package struct ModelStore {
         case .putSync(let value): put(&sync, value)
         case .putHistory(let value): put(&history, value)
         case .putPromotions(let value): put(&promotions, value)
-        case .putFailsafe(let value): put(&failsafe, value)
+        case .putFailsafe(let value):
+            let list = FailsafeList(stored: value)
+            put(&failsafe, list.members)
+            majorityLeader = list.majorityLeader
         case .putEra(let value): put(&eraEntry, value)
         case .removeSync: sync = nil
         case .putMigration(let value?): put(&migration, value)

@@ -28,6 +28,7 @@ extension Scenario {
         let patience: Duration = .milliseconds(random.pick([300, 600, 1000]) ?? 600)
         scenario.takeoverAfter = patience
         scenario.hasFailsafe = random.percent(50)
+        scenario.hasMajority = seed % 3 == 1
         scenario.clocksDrift = random.percent(30)
         scenario.jitter = random.duration(upTo: .milliseconds(random.pick([1, 3, 10]) ?? 3))
         scenario.storeDelay = .milliseconds(random.pick([1, 2, 5, 20]) ?? 2)

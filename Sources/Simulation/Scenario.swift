@@ -39,6 +39,8 @@ package struct Scenario: Sendable {
     /// After how much silence the standbys replace a leader; nil: they only note it.
     package var takeoverAfter: Duration?
     package var hasFailsafe = false
+    /// `failsafe_majority`, with `hasFailsafe`.
+    package var hasMajority = false
     /// Whether the cluster follows a remote one.
     package var isStandbyCluster = false
     /// How many restarts lose the record of grants, in percent.
@@ -128,6 +130,7 @@ package struct Scenario: Sendable {
         if limits.sessionActs { addSessionActs(to: &scenario) }
         scenario.isStandbyCluster = !scenario.isSynchronous && isStandbyCluster(seed: seed)
         scenario.hasHooks = seed % 8 == 3
+        scenario.hasMajority = seed % 3 == 1
         return scenario
     }
 

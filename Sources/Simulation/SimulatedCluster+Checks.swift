@@ -139,7 +139,7 @@ extension SimulatedCluster {
         confirmed = nil
         // Acknowledged writes are on the members in `/sync`. If another member has them too, that is luck.
         if ClusterMode(configuration: store.configuration?.value).isSynchronous, let sync = store.sync?.value,
-            !sync.admits(member.name)
+            member.isBoundBySync, !sync.admits(member.name)
         {
             complain("\(member.name): promoted, but /sync does not name it")
         }

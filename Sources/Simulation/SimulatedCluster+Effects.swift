@@ -83,6 +83,7 @@ extension SimulatedCluster {
         case .persistGrant(let id, let record): persist(node, id, record, fault)
         case .requestGrants(let id, let peers, let request, let within):
             requestGrants(node, id, peers, request, within)
+        case .askToTurnAway(let id, let peers, let request, let within): askToTurnAway(node, id, peers, request, within)
         case .answerGrant(let id, let answer): answerGrant(node, id, answer)
         case .answerCopy(let id, let refusal): node.copyQuestions.removeValue(forKey: id)?(refusal)
         case .checkpoint(let id):
@@ -240,6 +241,7 @@ extension SimulatedCluster {
         }
         let isNamed = request?.candidate == node.name
         node.isOrdered = isNamed && request?.isSwitchover == false
+        node.isBoundBySync = ClusterMode(configuration: store.configuration?.value).isSynchronous
         let isPaused = store.configuration?.value["pause"]?.bool == true
         // What a synchronous standby lacks was not acknowledged.
         let isElected =
@@ -340,6 +342,7 @@ extension Effect {
         case .removeKeptData: "removeKeptData"
         case .persistGrant: "persistGrant"
         case .requestGrants: "requestGrants"
+        case .askToTurnAway: "askToTurnAway"
         case .answerGrant: "answerGrant"
         case .answerCopy: "answerCopy"
         case .checkpoint: "checkpoint"
@@ -366,7 +369,8 @@ extension Effect {
         switch self {
         case .store(_, let effect): effect.identifier
         case .startJob(let id, _), .persistMarker(let id, _), .persistGrant(let id, _),
-            .requestGrants(let id, _, _, _), .checkpoint(let id), .askHooks(let id, _, _, _), .changeSlots(let id, _),
+            .requestGrants(let id, _, _, _), .askToTurnAway(let id, _, _, _), .checkpoint(let id),
+            .askHooks(let id, _, _, _), .changeSlots(let id, _),
             .readHistory(let id),
             .proveSynchronous(let id, _, _), .examineUpstream(let id, _, _),
             .changeLogicalSlots(let id, _), .lookAtSlots(let id, _, _), .askServer(let id, _, _):

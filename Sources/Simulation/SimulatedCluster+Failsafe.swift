@@ -9,7 +9,10 @@ extension SimulatedCluster {
             node.grants = nil
             node.isForgetful = true
         }
-        guard var record = node.grants else { return .unreadable("there is none") }
+        guard var record = node.grants else {
+            node.turnedAwayFrom = .none
+            return .unreadable("there is none")
+        }
         if node.isBootedAnew, record.until > .distantPast { record.until = node.local(now) + record.lasts }
         node.isBootedAnew = false
         return .record(record)
@@ -38,11 +41,19 @@ extension SimulatedCluster {
         let isAsking = request.lasts != .zero
         if isAsking { node.round = (id, node.local(now), Set(peers.map(\.name)), [:]) }
         tally[isAsking ? "failsafe rounds" : "failsafe withdrawals", default: 0] += 1
+        post(node, id, peers, within: isAsking ? within : nil) { .grantAsked($0, request) }
+    }
+
+    /// Sends a request to each of these members. Without a time limit, no answer is waited for.
+    func post(
+        _ node: SimulatedMember, _ id: EffectID, _ peers: [PeerAddress], within: Duration?,
+        _ event: @escaping (RequestID) -> Event
+    ) {
         let instance = node.instance
         for peer in peers {
             let name = peer.name
             // Every missing answer counts as no answer at the end of the round.
-            if isAsking { deliver(node, .grantAnswered(id, name, .silent("timed out")), after: within) }
+            if let within { deliver(node, .grantAnswered(id, name, .silent("timed out")), after: within) }
             guard let other = member(name) else { continue }
             if wordsLost > 0, random.perMille(wordsLost) { continue }
             // Sent twice: the client tries again after a broken connection, but the first request may have arrived.
@@ -58,8 +69,8 @@ extension SimulatedCluster {
                     }
                     self.lastRequest += 1
                     let ask = RequestID(self.lastRequest)
-                    self.asked[ask] = (node.name, instance, id, name, self.now)
-                    self.deliver(other, .grantAsked(ask, request))
+                    self.asked[ask] = (node.name, instance, id, name, self.now, event(ask))
+                    self.deliver(other, event(ask))
                 }
             }
         }
@@ -68,6 +79,7 @@ extension SimulatedCluster {
     func answerGrant(_ node: SimulatedMember, _ id: RequestID, _ answer: GrantAnswer) {
         guard let question = asked.removeValue(forKey: id), let holder = member(question.holder) else { return }
         guard arrives(from: node, at: holder), wordsLost == 0 || !random.perMille(wordsLost) else { return }
+        if case .granted = answer { judgeAgreement(of: node, to: question.event) }
         if case .granted(let lasts?, _) = answer, lasts > .zero, holder.round?.id == question.effect {
             switch node.machine?.world.lease.phase {
             case .acquiring, .unresolved, .proving, .held:
@@ -91,9 +103,8 @@ extension SimulatedCluster {
     /// Returns true if grants of other members cover the deadline. The store's promise does not matter then.
     func judgeGrants(_ member: SimulatedMember, _ deadlines: LeaseDeadlines) -> Bool {
         let end = member.global(deadlines.end)
-        let lists = [store.failsafe?.value ?? lastListed, lastListed].compactMap { $0 }
-        if lists.contains(where: { $0.keys.allSatisfy { $0 == member.name } }) {
-            // No other member may lead, so there is no member to ask.
+        let lists = [store.failsafeList ?? lastListed, lastListed].compactMap { $0 }
+        if lists.contains(where: { isBacked(member, by: $0, until: end) }) {
             member.backedUntil = max(member.backedUntil, end)
             return true
         }
@@ -216,7 +227,7 @@ extension SimulatedCluster {
         exchangedAt = now
         // A request that was sent before the client noticed the outage went to the old servers.
         requestsCountFrom = max(now, stoppedAt + Self.outageNoticed)
-        lastListed = store.failsafe?.value ?? lastListed
+        lastListed = store.failsafeList ?? lastListed
         change(&store)
         tally["stores exchanged", default: 0] += 1
         startStore(electsLeader: false)

@@ -8,6 +8,7 @@ extension SimulatedCluster {
         store.setConfiguration("synchronous_mode", mode == .quorum ? "quorum" : .bool(mode == .on))
         for member in all {
             member.settings.synchronous.mode = mode
+            if mode == .off { member.isBoundBySync = false }
             deliver(member, .settings(member.settings))
         }
         signalAll()

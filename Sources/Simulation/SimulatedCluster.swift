@@ -100,14 +100,15 @@ package final class SimulatedCluster {
     var diskBusy: Duration = .zero
     /// The fault for the next cut-over of a migration.
     var cutOverTrial: Fault?
-    /// Leaders' requests for failsafe mode that have no answer yet.
-    var asked: [RequestID: (holder: String, instance: Int, effect: EffectID, from: String, at: Instant)] = [:]
+    /// Requests for a grant, or to turn away, that have no answer yet.
+    var asked: [RequestID: (holder: String, instance: Int, effect: EffectID, from: String, at: Instant, event: Event)] =
+        [:]
     /// When the store's data was last replaced.
     var exchangedAt = Instant.distantPast
     /// Requests sent before this instant went to servers that no longer exist.
     var requestsCountFrom = Instant.distantPast
     /// The previous list of members in the store.
-    var lastListed: [String: String]?
+    var lastListed: FailsafeList?
     /// No more faults happen.
     var isHealed = false
 

@@ -64,10 +64,14 @@ package final class SimulatedMember {
     package var startsWithLastSettings = false
     /// An operator has named it as the leader, whatever is lost by that.
     var isOrdered = false
+    /// `synchronous_mode` has been on ever since it took the leader key.
+    var isBoundBySync = false
     /// The record of grants on its disk.
     package var grants: GrantRecord?
     /// The host was rebooted, so it cannot know how much of a grant is left.
     var isBootedAnew = false
+    /// The latest term from which it has told a candidate that it turns away.
+    var turnedAwayFrom = Fence.none
     /// Its record was lost once.
     var isForgetful = false
     /// When its disk is free for the next write. Writes happen in order.

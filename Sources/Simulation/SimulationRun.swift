@@ -103,7 +103,8 @@ package struct SimulationRun {
             cluster.remote?.isSupervised = true
         }
         if scenario.hasFailsafe {
-            for member in cluster.all { member.settings.bootstrapConfiguration?["failsafe_mode"] = true }
+            let setting = scenario.hasMajority ? "failsafe_majority" : "failsafe_mode"
+            for member in cluster.all { member.settings.bootstrapConfiguration?[setting] = true }
         }
         cluster.grantsLost = scenario.grantsLost
         cluster.diskBusy = scenario.ttl / 8

@@ -41,6 +41,8 @@ struct Seeds: ParsableCommand {
     @Flag(help: "Only seeds whose cluster follows a remote one.") var standby = false
     @Flag(help: "Runs of another kind: the standbys end the terms of silent leaders, and much happens meanwhile.")
     var takeovers = false
+    @Flag(help: "Runs of another kind: the leader loses the store and goes on by majority, while members come and go.")
+    var majorities = false
     @Flag(help: "Print everything that happens.") var trace = false
     @Flag(help: "Print which phases may follow each other in the machine, as diagrams, and run nothing.") var diagram =
         false
@@ -73,10 +75,11 @@ struct Seeds: ParsableCommand {
         limits.members = members
         limits.store = store
         limits.steps = steps
-        let ofTakeovers = takeovers
+        let (ofTakeovers, ofMajorities) = (takeovers, majorities)
         let fixed = limits
         let make: @Sendable (Int) -> Scenario = { number in
-            ofTakeovers
+            if ofMajorities { return .majorities(seed: UInt64(number), store: fixed.store) }
+            return ofTakeovers
                 ? .takeovers(seed: UInt64(number), store: fixed.store) : .make(seed: UInt64(number), limits: fixed)
         }
         if let seed, trace {
@@ -143,25 +146,25 @@ struct Explore: ParsableCommand {
     }
 }
 
-/// Runs the schedules about takeovers.
+/// Runs the schedules about takeovers and majorities.
 struct Schedules: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "schedules",
-        abstract: "Run fixed sequences of faults around the takeover of a silent leader, with varied timing.")
+        abstract: "Run fixed sequences of faults around takeovers and failsafe by majority, with varied timing.")
 
     @Option(help: "Only the schedules with this text in their name.") var only: String?
     @Option(help: "Only this placing of its steps, with everything that happens.") var placing: Int?
     @Option(help: "How many runs at the same time.") var jobs = max(1, Int(sysconf(Int32(_SC_NPROCESSORS_ONLN))))
 
     func validate() throws {
-        if let only, !TakeoverSchedule.all.contains(where: { $0.name.contains(only) }) {
+        if let only, !FaultSchedule.all.contains(where: { $0.name.contains(only) }) {
             throw ValidationError("--only: no schedule has '\(only)' in its name")
         }
         if jobs < 1 || (placing ?? 0) < 0 { throw ValidationError("all numbers must be positive") }
     }
 
     func run() throws {
-        let chosen = TakeoverSchedule.all.filter { only.map($0.name.contains) ?? true }
+        let chosen = FaultSchedule.all.filter { only.map($0.name.contains) ?? true }
         if let placing {
             for schedule in chosen where placing < schedule.placings {
                 for violation in schedule.run(placing, onLine: { print($0) }).violations {

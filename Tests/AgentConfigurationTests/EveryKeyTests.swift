@@ -76,6 +76,7 @@ import Testing
         synchronous_mode_strict: true
         synchronous_node_count: 2
         failsafe_mode: true
+        failsafe_majority: true
         pause: true
         slots: {a: {type: physical}}
         permanent_slots: {a: {type: physical}}
@@ -123,7 +124,7 @@ import Testing
         """
 
     /// Read by their names: from the document in the store, or by the plugin that a replica method belongs to.
-    static let readFromDocument = ["failsafe_mode", "pause", "postgresql.a.no_leader"]
+    static let readFromDocument = ["failsafe_majority", "failsafe_mode", "pause", "postgresql.a.no_leader"]
     /// `users` has a complaint of its own, `postgresql.name` counts where `name` is missing, and a password that takes
     /// another's place looks the same.
     static let special = [

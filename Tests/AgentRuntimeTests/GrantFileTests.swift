@@ -23,6 +23,23 @@ struct GrantFileTests {
         }
     }
 
+    @Test func `a refused term and the list outlast a reboot, a leadership does not`() throws {
+        try withStateDirectory(["grants"]) { state in
+            let list = FailsafeList(["pg1": "http://a", "pg2": "http://b", "pg3": "http://c"], majorityLeader: "pg1")
+            var record = GrantRecord(newestFence: Fence(era: 0, number: 9))
+            record.refusedFence = Fence(era: 0, number: 8)
+            record.list = list
+            record.leadership = SavedLeadership(
+                fence: record.newestFence, lease: .seconds(5), lists: [list, list.unanimous])
+            try state.save(record)
+            #expect(state.grants() == .record(record))
+            let text = String(decoding: state.read("grants") ?? [], as: UTF8.self)
+            try state.write("grants", Array(text.replacing(StateDirectory.boot, with: "another").utf8))
+            record.leadership = nil
+            #expect(state.grants() == .record(record))
+        }
+    }
+
     @Test func `after a reboot a grant counts with its full duration`() throws {
         try withStateDirectory(["grants"]) { state in
             let text = #"""

@@ -73,6 +73,17 @@ extension TestCluster {
         return path
     }
 
+    /// The same with the servers themselves, where the members reach them through proxies.
+    package func fileOfServers() throws -> String {
+        let path = try fileOfStore()
+        var text = readText(path) ?? ""
+        for (link, server) in zip(storeLinks[members[0].name] ?? [], storeServers) {
+            text = text.replacing(":\(link.port)'", with: ":\(server.port)'")
+        }
+        try writePrivate(text, to: path, account: environment.account)
+        return path
+    }
+
     /// Runs `matriarch` on a file instead of a member's API.
     package func matriarchWithoutURL(_ arguments: [String], within seconds: Double = 60) throws -> CommandResult {
         try CommandResult.run(

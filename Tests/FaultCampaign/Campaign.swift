@@ -79,9 +79,18 @@ final class Campaign {
     // MARK: Clusters
 
     private func begin(_ setting: Fault.Setting) throws -> TestCluster {
-        let ttl = setting == .longLease ? max(ttl, 10) : setting == .takeover ? 30 : ttl
+        // A session of Consul lasts a third of `ttl`.
+        let second = store == .consul ? 3 : 1
+        let ttl =
+            switch setting {
+            case .longLease: max(ttl, 10)
+            case .takeover: 30
+            case .followers: max(ttl, 5 * second)
+            case .majority: max(ttl, 10, 5 * second)
+            default: ttl
+            }
         var plan = ClusterPlan(store, ttl: ttl, ensemble: store.hasServers ? 3 : 1)
-        plan.usesFollowersOnly = false
+        plan.usesFollowersOnly = setting == .followers
         if let synchronousMode { plan.synchronousMode = synchronousMode }
         plan.hasNetwork = hasNetwork
         plan.hasStoreLinks = !hasNetwork && store.hasServers
@@ -95,7 +104,9 @@ final class Campaign {
             // A new segment is asked of the disk, not taken from the pool.
             plan.parameters = ["wal_recycle": "'off'", "wal_init_zero": "'on'", "wal_keep_size": "64MB"]
         case .archive: plan.archives = true
-        case .failsafe, .links:
+        case .followers: plan.hasStoreLinks = false
+        case .failsafe, .links, .majority:
+            if setting == .majority { plan.dynamicLines = ["    failsafe_majority: true"] }
             plan.hasFailsafe = setting == .failsafe
             plan.hasNetwork = false
             plan.hasStoreLinks = store.hasServers

@@ -10,7 +10,7 @@ extension Catalogue {
     // MARK: Parts
 
     /// What must be the same after an outage that no client may notice.
-    private struct Before {
+    struct Before {
         var postmaster: pid_t
         var receivers: [String: String]
 
@@ -48,11 +48,11 @@ extension Catalogue {
         }
     }
 
-    private static func killStore(_ run: FaultRun) throws {
+    static func killStore(_ run: FaultRun) throws {
         for server in run.cluster.storeServers { server.kill() }
     }
 
-    private static func startStore(_ run: FaultRun) throws {
+    static func startStore(_ run: FaultRun) throws {
         for server in run.cluster.storeServers { try server.start() }
         try waitUntil("the store serves again", within: 60) {
             run.cluster.storeServers.contains { ["leader", "standalone"].contains($0.mode) }
@@ -60,7 +60,7 @@ extension Catalogue {
     }
 
     /// The members say that everything is as before: the store has the same leader, and `/failsafe` lists all members.
-    private static func waitForKeys(_ run: FaultRun, within seconds: Double = 60) throws {
+    static func waitForKeys(_ run: FaultRun, within seconds: Double = 60) throws {
         try waitUntil("the store has every key again", within: seconds, every: 0.2) {
             let member = run.leader
             func get(_ path: String) throws -> LocalHTTP.Answer {
@@ -83,7 +83,7 @@ extension Catalogue {
         }
     }
 
-    private static func requireFailsafe(_ run: FaultRun, isActive: Bool = true) throws {
+    static func requireFailsafe(_ run: FaultRun, isActive: Bool = true) throws {
         try waitUntil("the failsafe is active", within: run.ttl) {
             let status = try LocalHTTP.call(
                 "GET", host: run.leader.host, port: run.leader.restPort, "/patroni", within: 2
@@ -93,7 +93,7 @@ extension Catalogue {
     }
 
     /// Nothing that the old primary acknowledged was later than the end of its lease.
-    private static func requireSilence(of member: TestCluster.Member, _ run: FaultRun, until instant: Double) throws {
+    static func requireSilence(of member: TestCluster.Member, _ run: FaultRun, until instant: Double) throws {
         let last =
             run.writers.acknowledgements.filter { $0.member == member.name && $0.acknowledged < instant }
             .map(\.executed).max() ?? 0
@@ -182,7 +182,7 @@ extension Catalogue {
 
     /// Restores the store to its state before some switchovers, after a change of the configuration, and waits until
     /// the last leader leads again without a restart.
-    private static func setBack(_ run: FaultRun, switchovers: Int) throws {
+    static func setBack(_ run: FaultRun, switchovers: Int) throws {
         // The back-up: a moment in which the servers are down.
         let copies = run.cluster.storeServers.map { "\($0.dataDirectory).copy" }
         try killStore(run)

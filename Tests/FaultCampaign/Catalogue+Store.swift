@@ -45,6 +45,25 @@ extension Catalogue {
         } + lengths.map(outage) + [
             killed("leader"), killed("follower"),
             Fault(
+                name: "stop-own-store-server",
+                title: "SIGSTOP of each follower of the store in turn, the primary's among them",
+                group: .ensemble, needs: [.storeServers], setting: .followers, promise: .keepsAll
+            ) { run in
+                let before = try Before(run)
+                run.begin([])
+                for server in run.cluster.storeServers.filter({ $0.mode == "follower" }) {
+                    guard let pid = server.pid else { throw SystemFailure("\(server.name) does not run") }
+                    kill(pid, SIGSTOP)
+                    pauseFor(run.lease * 1.5)
+                    kill(pid, SIGCONT)
+                    // It may notice only now that the others have given it up.
+                    pauseFor(run.lease / 2)
+                    try waitUntil("\(server.name) serves again", within: 60) { server.mode != nil }
+                }
+                run.end()
+                try before.requireUnnoticed(run, gap: 1.5)
+            },
+            Fault(
                 name: "kill-store", title: "SIGKILL of every server of the store, started again after 3 leases",
                 group: .ensemble, needs: [.storeServers], isShort: true
             ) { run in

@@ -6,7 +6,7 @@ import TestServers
 enum Catalogue {
     static let all: [Fault] =
         planned + hand + settings + storeSettings + members + kills + freezes + ensemble + outages + network + hosts
-        + takeovers
+        + takeovers + majorities
         + archive + recovery + disks + residual
 
     static let short: [Fault] = all.filter(\.isShort)

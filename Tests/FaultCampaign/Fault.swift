@@ -8,6 +8,7 @@ struct Fault: Sendable {
         case freeze = "processes stopped"
         case ensemble = "the store's servers"
         case outage = "the store lost"
+        case majority = "the store lost, with failsafe_majority"
         case network = "the network"
         case host = "whole hosts"
         case takeover = "hosts lost, with takeover_after"
@@ -37,6 +38,10 @@ struct Fault: Sendable {
         case failsafe
         /// The ways alone.
         case links
+        /// The ways, and `failsafe_majority`.
+        case majority
+        /// The members know only the followers among the store's servers, and the lease lasts 5 s or more.
+        case followers
         /// `ttl` is 30 s, and the standbys replace a leader that has been silent for a second.
         case takeover
     }

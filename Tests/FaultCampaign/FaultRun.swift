@@ -26,6 +26,8 @@ final class FaultRun {
     }
 
     var ttl: Double { Double(cluster.ttl) }
+    /// How long a lease really lasts.
+    var lease: Double { cluster.plan.store == .consul ? ttl / 3 : ttl }
     var replicas: [TestCluster.Member] { cluster.members.filter { $0 !== leader } }
 
     func replica(_ index: Int) throws -> TestCluster.Member {

@@ -114,7 +114,7 @@ struct FailsafeRulesTests {
     @Test func `the leader asks all members in the list, and those that a newer list may contain`() {
         var world = standby()
         #expect(world.failsafePeers?.map(\.name) == ["pg1"])
-        world.failsafe.write(["pg2": "http://pg2/", "pg3": "http://pg3/"])
+        world.failsafe.write(FailsafeList(["pg2": "http://pg2/", "pg3": "http://pg3/"]), over: nil)
         #expect(world.failsafePeers?.map(\.name) == ["pg1", "pg3"])
         world.changeView { $0.failsafe = nil }
         #expect(world.failsafePeers == nil)

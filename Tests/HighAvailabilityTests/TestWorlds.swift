@@ -15,7 +15,7 @@ extension World {
     }
 
     mutating func grant(_ record: GrantRecord) {
-        grants.resume(record, until: record.until)
+        grants.resume(record, until: record.until, at: now)
     }
 }
 

@@ -99,24 +99,25 @@ def prepare():
 
 
 def build():
-    command = ["swift", "build", "-c", "release", "--product", "matriarch-simulate"]
+    command = ["bash", "-c", 'ROOT=$0; source "$ROOT/Tests/setup.sh"; "${SWIFT_RELEASE_BUILD[@]}" --product matriarch-simulate', ROOT]
     done = subprocess.run(command, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         fail("the copy does not build", *[line for line in done.stdout.splitlines() if "error" in line][:8])
     return COPY / ".build" / "release" / "matriarch-simulate"
 
 
-def run_schedules(program, number):
-    """The schedules about takeovers: the first broken promise, if there is one."""
+def run_schedules(program, number, only):
+    """The schedules about takeovers and majorities: the first broken promise, if there is one."""
     done = subprocess.run(
-        [program, "schedules"], env={**os.environ, "MATRIARCH_PLANTED": str(number)}, stdout=subprocess.PIPE, text=True)
+        [program, "schedules", *only], env={**os.environ, "MATRIARCH_PLANTED": str(number)},
+        stdout=subprocess.PIPE, text=True)
     return done.stdout.splitlines()[0] if done.returncode == 1 else None
 
 
-def run(program, number, seeds, jobs, of_takeovers=False):
+def run(program, number, seeds, jobs, kind=None):
     command = [program, "--count", str(seeds), "--failures", "1", "--quiet", "--no-minimize", "--jobs", str(jobs)]
-    if of_takeovers:
-        command.append("--takeovers")
+    if kind:
+        command.append(kind)
     began = time.monotonic()
     done = subprocess.run(
         command, env={**os.environ, "MATRIARCH_PLANTED": str(number)}, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -156,12 +157,12 @@ def main():
     caught = 0
     total = 0
     for number, (name, _, _, _, meaning) in chosen:
-        of_takeovers = name.startswith(("takeover-", "vote-"))
-        if of_takeovers and (broken := run_schedules(program, number)):
+        kind = {"takeover": "--takeovers", "vote": "--takeovers", "majority": "--majorities"}.get(name.split("-")[0])
+        if kind and (broken := run_schedules(program, number, ["--only", "majority"] if kind == "--majorities" else [])):
             caught += 1
             print(f"{number:3} {name:32} found by a schedule: {broken[:130]}", flush=True)
             continue
-        found, runs, why, took = run(program, number, options.seeds, options.jobs, of_takeovers)
+        found, runs, why, took = run(program, number, options.seeds, options.jobs, kind)
         caught += found
         total += runs or 0
         verdict = f"found in {runs if runs is not None else '?'} seeds" if found else f"NOT FOUND in {runs} seeds"
@@ -170,4 +171,5 @@ def main():
     return 0 if caught == len(chosen) else 1
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

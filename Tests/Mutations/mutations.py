@@ -26,6 +26,7 @@ JOB = "HighAvailability/Server/JobRules.swift"
 JOBS = "HighAvailability/Server/HAMachine+Jobs.swift"
 LEASE = "HighAvailability/Lease/HAMachine+Lease.swift"
 LINK = "HighAvailability/Store/StoreLink.swift"
+MAJORITY = "HighAvailability/Failsafe/MajorityRules.swift"
 MIGRATION = "HighAvailability/Migration/HAMachine+Migration.swift"
 MODELSTORE = "Simulation/ModelStore.swift"
 MIGRATIONRULES = "HighAvailability/Migration/MigrationRules.swift"
@@ -196,8 +197,9 @@ MUTATIONS = [
      "        if !@, let grant = world.liveGrant {",
      "a member races while its grant to another lives"),
     ("missing-is-granted", FAILSAFE,
-     "        case .silent(let why): missed(name, why)",
-     "        case .silent(let why):\n            if @ { handle(.granted(nil, position: nil), toRound: id, from: name) } else { missed(name, why) }",
+     "        } else if let why = answer.objection,",
+     "        } else if @, case .silent = answer {\n            world.failsafe.granted(by: name, lasts: nil, ttl: world.settings.ttl)\n"
+     "        } else if let why = answer.objection,",
      "a member that does not answer counts as having granted"),
     ("grant-while-acquiring", FAILSAFERULES,
      "        case .acquiring, .unresolved: return \"Running as a leader: taking the leader key\"",
@@ -381,6 +383,38 @@ MUTATIONS = [
      "            let isInEffect = world.synchrony.isEffective && (names?.number ?? 0) > 0",
      "            let isInEffect = (@ || world.synchrony.isEffective) && (names?.number ?? 0) > 0",
      "a standby believes in a value of synchronous_standby_names that PostgreSQL has not taken up"),
+    # Failsafe by majority.
+    ("majority-beside-patroni", MAJORITY,
+     "        if let other = self.members.first(", "        if !@, let other = self.members.first(",
+     "a majority is enough although a member does not know the rule"),
+    ("majority-of-half", "ClusterModel/FailsafeList.swift",
+     "agreeing * 2 > members.count", "agreeing * 2 + (@ ? 1 : 0) > members.count",
+     "a leader goes on with half of the members"),
+    ("majority-of-old-list", FAILSAFEFACTS,
+     "[$0] + failsafe.writing }", "[$0] + (@ ? [] : failsafe.writing) }",
+     "a leader ignores the list that it may have written"),
+    ("majority-not-asked", MAJORITY,
+     "        if lists.isEmpty { return verdict }", "        if @ || lists.isEmpty { return verdict }",
+     "a candidate takes the leader key although no member has turned away"),
+    ("majority-turns-with-grant", MAJORITY,
+     "?? ownObjection(world)", "?? (@ ? nil : ownObjection(world))",
+     "a member turns away while its grant holds"),
+    ("majority-turns-back", MAJORITY,
+     "        if let fence = request.fence, fence <=", "        if !@, let fence = request.fence, fence <=",
+     "a member grants to a term from which it has turned away"),
+    ("majority-grant-forgotten", MAJORITY,
+     "        if let grant = world.namedGrant {",
+     "        if @, world.namedGrant == nil { return nil }\n        if let grant = world.namedGrant {",
+     "a member turns away although it has lost the record of its grants"),
+    ("majority-list-forgotten", MAJORITY,
+     " grants.record.list]", " @ ? nil : grants.record.list]",
+     "a candidate goes by an emptied store instead of the list that it remembers"),
+    ("majority-term-not-inherited", FAILSAFEFACTS,
+     "        guard let saved = grants.inherited,", "        guard !@, let saved = grants.inherited,",
+     "a leader's next agent waits for the store"),
+    ("majority-starts-alone", SYNCHRONY,
+     "        if view == nil { return synchrony", "        if !@, view == nil { return synchrony",
+     "a leader that has never seen the store starts PostgreSQL without synchronous standbys"),
     # The guard's own rules.
     ("guard-deadline-passes", GUARDRULES,
      "        if (!rules->lease.armed) return \"it is a primary without a lease\";\n        return passed ?",

@@ -3,9 +3,9 @@ import Testing
 
 /// Standbys that end the term of a silent leader, in simulated clusters.
 struct TakeoverTests {
-    @Test(arguments: TakeoverSchedule.all.indices)
+    @Test(arguments: FaultSchedule.all.indices)
     func `no order of the steps breaks a promise`(index: Int) {
-        let schedule = TakeoverSchedule.all[index]
+        let schedule = FaultSchedule.all[index]
         for placing in 0..<schedule.placings {
             let (violations, story) = schedule.run(placing)
             #expect(

@@ -38,6 +38,9 @@ extension SettingsTable {
             "failsafe_mode", .flag, default: false, isRemembered: false,
             "Let the leader go on without the store as long as all other members agree."),
         SettingRow(
+            "failsafe_majority", .flag, default: false, ours: true, isRemembered: false,
+            "Turn failsafe_mode on, and let a majority of the members be enough. A new leader then needs half of them."),
+        SettingRow(
             "pause", .flag, default: false, isRemembered: false,
             "Maintenance mode: no failover, and PostgreSQL is neither started nor stopped."),
         SettingRow(

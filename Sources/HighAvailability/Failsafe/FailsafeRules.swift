@@ -59,6 +59,11 @@ enum FailsafeRules {
         let member = world.view?.member(holder) ?? world.memory.lastLedView?.member(holder)
         var target = member?.connURL.map { UpstreamTarget(name: holder, connURL: $0) }
         target?.login = member.flatMap(world.login(at:))
+        // It may have voted while a majority kept that leader in office, and must acknowledge nothing after its vote.
+        let sync = world.syncInForce
+        if !world.listsToCanvass.isEmpty, sync.quorum > 0 || sync.ended != nil, VotingRules.isVoter(world.me, sync) {
+            target = nil
+        }
         return Verdict(
             "failsafe.follow", .action, "starting as a standby while the leader goes on in failsafe mode", facts,
             .startJob(.start(.standby(target))))
@@ -111,7 +116,7 @@ enum FailsafeRules {
     /// The store has lost our leader key, and no member has it. It is taken again, without a gap in the leadership.
     static func retake(_ world: World) -> Verdict? {
         guard let term = world.term, let lost = world.failsafe.leaseLost, world.handover == nil,
-            world.migration == nil
+            world.migration == nil, !world.hasForeignData
         else { return nil }
         guard case .none = world.failsafe.retake, world.isGranted, !world.isPaused, world.store.facts != nil,
             world.isViewFresh, let view = world.view, view.leader == nil,
@@ -145,22 +150,22 @@ enum FailsafeRules {
             facts)
     }
 
-    /// The store does not answer, and every member has given a grant: the primary goes on.
+    /// The store does not answer, and enough members have given a grant: the primary goes on.
     static func leading(_ world: World) -> Verdict? {
         guard let term = world.term, world.failsafe.isActive, world.isRunningPrimary, world.handover == nil,
             !world.isPaused
         else { return nil }
         let silent = world.failsafe.missing.keys.sorted().joined(separator: " and ")
+        let without = world.failsafe.hasFailed ? "its last answers hold: waiting for" : "a majority agrees, without"
         return .wait(
             "failsafe.leading",
             "continue to run as a leader because failsafe mode is enabled and "
-                + (silent.isEmpty ? "all members are accessible" : "its last answers hold: waiting for \(silent)"),
+                + (silent.isEmpty ? "all members are accessible" : "\(without) \(silent)"),
             [Fact("fence", term.fence), Fact("trouble", world.failsafe.leaseLost ?? world.store.trouble)])
     }
 
-    /// Why a request for a grant is refused; nil if it is granted.
-    static func objection(_ world: World, _ request: GrantRequest) -> String? {
-        if request.name == world.me { return "Requested by this member's own name" }
+    /// How this member leads, or may be about to; nil if it does not.
+    static func leadership(_ world: World) -> String? {
         // The server here may be a primary until it is seen to be a standby.
         if world.isRunningPrimary || world.server.mayAcknowledge || world.server.phase == .unknown {
             return "Running as a leader"
@@ -170,6 +175,13 @@ enum FailsafeRules {
         case .acquiring, .unresolved: return "Running as a leader: taking the leader key"
         case .proving, .held, .ending, .releasing: return "Running as a leader: this member holds the leader key"
         }
+        return nil
+    }
+
+    /// Why a request for a grant is refused; nil if it is granted.
+    static func objection(_ world: World, _ request: GrantRequest) -> String? {
+        if request.name == world.me { return "Requested by this member's own name" }
+        if let why = leadership(world) ?? MajorityRules.objection(world, request) { return why }
         if world.hasLeft(request) { return "This member's PostgreSQL has left that leader, and does not return to it" }
         if let fence = request.fence, let leader = world.view?.leader, leader.name != request.name,
             fence < leader.fence

@@ -10,6 +10,9 @@ package struct FailsafeRound: Hashable, Sendable {
     /// The shortest of the grants so far.
     package var lasts: Duration
     package var until: Instant
+    var granted: Set<String> = []
+    /// Enough members have granted. The other answers only tell who is missing.
+    var isComplete = false
 }
 
 /// How far a leader is that takes the leader key again, after the store has lost it.
@@ -38,6 +41,10 @@ package struct FailsafeState: Hashable, Sendable {
     private(set) var activeSince: Instant = .distantPast
     /// Who did not grant last, and why.
     private(set) var missing: [String: String] = [:]
+    /// Those of them that did answer.
+    private(set) var refusing: Set<String> = []
+    /// Whether too few members granted in the last round.
+    private(set) var hasFailed = false
     /// Why the lease in the store is known to be over; nil if it is not.
     package private(set) var leaseLost: String?
     private(set) var leaseLostAt: Instant = .distantPast
@@ -46,8 +53,9 @@ package struct FailsafeState: Hashable, Sendable {
     private(set) var provenAt: Instant = .distantPast
     /// Since when a leader key from an older term has been in the way.
     private(set) var oldKeySince: Instant?
-    /// The list of members that is being written. Whether it arrived is unknown until a view shows it.
-    private(set) var writing: [String: String]?
+    /// The lists of members that are being written. Each may still arrive, as long as the key has this version.
+    private(set) var writing: [FailsafeList] = []
+    private var writingOver: EntryVersion?
 
     /// Between two rounds if a member was missing.
     private static let pause: Duration = .milliseconds(200)
@@ -64,11 +72,21 @@ package struct FailsafeState: Hashable, Sendable {
         var fresh = FailsafeState()
         fresh.provenAt = provenAt
         fresh.writing = writing
+        fresh.writingOver = writingOver
         self = fresh
     }
 
     mutating func proved(at sent: Instant) {
         provenAt = sent
+    }
+
+    /// Whether the members may have their grants back. The guard's deadline may rest on them until the store has
+    /// promised as much.
+    func isReplaced(by proven: LeaseDeadlines) -> Bool { deadlines.map { proven.end >= $0.end } ?? true }
+
+    /// The store confirms the leader key that seemed to be lost.
+    mutating func regain() {
+        leaseLost = nil
     }
 
     // MARK: - Rounds
@@ -83,38 +101,42 @@ package struct FailsafeState: Hashable, Sendable {
         round = nil
     }
 
-    /// All or nothing: the one that is missing may be the next leader.
+    /// Too few members have granted.
     mutating func endIncomplete(at now: Instant) {
         round = nil
+        hasFailed = true
         nextRoundAt = now + Self.pause
     }
 
     /// The members that have not answered did not do so in time.
     mutating func expire(at now: Instant) {
-        for name in round?.waiting ?? [] { missing[name] = "no answer in time" }
-        endIncomplete(at: now)
+        for name in round?.waiting ?? [] where missing[name] == nil { missing[name] = "no answer in time" }
+        refusing.subtract(round?.waiting ?? [])
+        if round?.isComplete == true { round = nil } else { endIncomplete(at: now) }
     }
 
-    /// Takes a grant. Returns the round if it is complete.
-    mutating func granted(by name: String, lasts: Duration?, ttl: Duration) -> FailsafeRound? {
-        guard var round else { return nil }
+    mutating func granted(by name: String, lasts: Duration?, ttl: Duration) {
+        guard var round else { return }
         round.waiting.remove(name)
+        round.granted.insert(name)
         if lasts != nil { grantors.insert(name) }
         round.lasts = min(round.lasts, lasts ?? ttl)
         missing[name] = nil
+        refusing.remove(name)
         self.round = round
-        return round.waiting.isEmpty ? round : nil
     }
 
     /// Notes why a member did not grant. Returns whether that is news.
-    mutating func missed(_ name: String, _ why: String) -> Bool {
+    mutating func missed(_ name: String, _ why: String, isRefusal: Bool) -> Bool {
+        if isRefusal { refusing.insert(name) } else { refusing.remove(name) }
+        round?.waiting.remove(name)
         defer { missing[name] = why }
         return missing[name] != why
     }
 
     mutating func complete() {
-        round = nil
-        missing = [:]
+        round?.isComplete = true
+        hasFailed = false
     }
 
     /// The term goes on until these deadlines. Returns whether failsafe mode has begun with it.
@@ -153,12 +175,14 @@ package struct FailsafeState: Hashable, Sendable {
 
     // MARK: - The list of members
 
-    mutating func write(_ members: [String: String]) {
-        writing = (writing ?? [:]).merging(members) { _, new in new }
+    mutating func write(_ list: FailsafeList, over version: EntryVersion?) {
+        settleLists(at: version)
+        writingOver = version
+        if !writing.contains(list) { writing.append(list) }
     }
 
-    /// Forgets the list that was written once the store shows it.
-    mutating func settleList(_ listed: [String: String]?) {
-        if writing == listed { writing = nil }
+    /// Once the key has another version, no earlier write can arrive any more.
+    mutating func settleLists(at version: EntryVersion?) {
+        if version != writingOver { writing = [] }
     }
 }

@@ -16,6 +16,8 @@ public struct GrantRequest: Hashable, Sendable {
     public var instance: UInt64
     /// The position of the primary, and the positions that its slots keep, by slot name.
     public var slots: [String: LSN]
+    /// Whether the leader may go on without some members' grants.
+    public var isByMajority = false
 
     public init(
         name: String, connURL: String = "", apiURL: String = "", lasts: Duration? = nil, fence: Fence? = nil,
@@ -32,7 +34,7 @@ public struct GrantRequest: Hashable, Sendable {
     }
 }
 
-/// A member's answer to a ``GrantRequest``.
+/// A member's answer to a ``GrantRequest`` or a ``TurnAwayRequest``.
 public enum GrantAnswer: Hashable, Sendable {
     /// The member neither takes the leader key nor promotes for so long, counted from the request; nil means its `ttl`.
     case granted(Duration?, position: LSN?)
@@ -54,6 +56,12 @@ public struct GrantRecord: Hashable, Sendable {
     public var instance: UInt64
     /// The newest term that this member has heard of.
     public var newestFence: Fence
+    /// This member has turned away from this term and all earlier ones: they get no grant, ever.
+    public var refusedFence = Fence.none
+    /// The key `failsafe` as it was last seen, because the store may lose it.
+    public var list: FailsafeList?
+    /// What the next instance of a leader needs to go on without the store.
+    public var leadership: SavedLeadership?
 
     public init(
         holder: String = "", until: Instant = .distantPast, lasts: Duration = .zero, round: UInt64 = 0,
@@ -65,6 +73,33 @@ public struct GrantRecord: Hashable, Sendable {
         self.round = round
         self.instance = instance
         self.newestFence = newestFence
+    }
+}
+
+/// A leader's term, and whom it has to ask for grants.
+public struct SavedLeadership: Hashable, Sendable {
+    public var fence: Fence
+    /// The length of its lease.
+    public var lease: Duration
+    /// Each list that may be in the store.
+    public var lists: [FailsafeList]
+
+    public init(fence: Fence, lease: Duration, lists: [FailsafeList]) {
+        self.fence = fence
+        self.lease = lease
+        self.lists = lists
+    }
+}
+
+/// A candidate asks a member to give no more grants to any term so far.
+public struct TurnAwayRequest: Hashable, Sendable {
+    public var candidate: String
+    /// No term so far has a higher number, and each later one has.
+    public var fence: Fence
+
+    public init(candidate: String, fence: Fence) {
+        self.candidate = candidate
+        self.fence = fence
     }
 }
 

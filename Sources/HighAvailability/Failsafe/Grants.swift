@@ -28,6 +28,16 @@ package struct Grants: Hashable, Sendable {
     private var othersUntil: Instant = .distantPast
     /// Since when it is known that the record of an earlier instance is lost.
     private(set) var lostSince: Instant?
+    /// Since when this instance runs, if it or one just before it has found no record.
+    private(set) var unsureSince: Instant?
+    /// The previous instance's leadership, until this one has a term or knows that it is over.
+    private(set) var inherited: SavedLeadership?
+    /// Whether the last write of the record that has ended failed.
+    private(set) var isFailing = false
+    /// The last write of the record, while it is under way.
+    private var write: EffectID?
+    /// When to write again, after a failure.
+    private(set) var retryAt: Instant?
     private(set) var pending: [EffectID: PendingGrant] = [:]
     /// What other members have granted, by the member.
     package private(set) var heard: [String: HeardGrant] = [:]
@@ -43,13 +53,16 @@ package struct Grants: Hashable, Sendable {
 
     // MARK: - Our own grant
 
-    mutating func resume(_ record: GrantRecord, until: Instant) {
+    mutating func resume(_ record: GrantRecord, until: Instant, at now: Instant) {
         self.record = record
         self.record.until = until
+        inherited = record.leadership
+        if record.holder.isEmpty, now < until { unsureSince = now }
     }
 
     mutating func lost(at now: Instant) {
         lostSince = now
+        unsureSince = now
     }
 
     mutating func grant(_ request: GrantRequest, lasts: Duration, at now: Instant) {
@@ -74,10 +87,28 @@ package struct Grants: Hashable, Sendable {
         return true
     }
 
-    mutating func forget(_ newestFence: Fence) {
+    mutating func forget() {
         slots = [:]
-        record = GrantRecord(newestFence: newestFence)
+        (record.holder, record.until, record.lasts, record.round, record.instance) = ("", .distantPast, .zero, 0, 0)
     }
+
+    mutating func turnAway(from fence: Fence) {
+        record.refusedFence = max(record.refusedFence, fence)
+    }
+
+    mutating func remember(list: FailsafeList?) {
+        record.list = list
+    }
+
+    mutating func remember(leadership: SavedLeadership?) {
+        record.leadership = leadership
+    }
+
+    mutating func dropInherited() {
+        inherited = nil
+    }
+
+    var isOnDisk: Bool { write == nil && !isFailing }
 
     /// This member does not compete until then, because it may have granted. After another restart it waits no longer.
     mutating func sitOut(until: Instant, ttl: Duration) {
@@ -85,8 +116,9 @@ package struct Grants: Hashable, Sendable {
         record.lasts = ttl
     }
 
-    mutating func note(_ newestFence: Fence) {
+    mutating func beginWrite(_ id: EffectID, newestFence: Fence) {
         record.newestFence = newestFence
+        (write, retryAt) = (id, nil)
     }
 
     mutating func persist(_ id: EffectID, _ grant: PendingGrant) {
@@ -94,7 +126,14 @@ package struct Grants: Hashable, Sendable {
     }
 
     /// The grant that was waiting to be on disk; nil if the effect was another one.
-    mutating func persisted(_ id: EffectID) -> PendingGrant? { pending.removeValue(forKey: id) }
+    mutating func persisted(_ id: EffectID, _ succeeded: Bool, at now: Instant) -> PendingGrant? {
+        if id == write {
+            write = nil
+            isFailing = !succeeded
+            if isFailing { retryAt = now + .seconds(5) }
+        }
+        return pending.removeValue(forKey: id)
+    }
 
     mutating func note(isUnlisted: Bool, at now: Instant) {
         unlistedSince = isUnlisted ? unlistedSince ?? now : nil

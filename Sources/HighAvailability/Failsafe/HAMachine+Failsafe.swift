@@ -1,51 +1,76 @@
 import ClusterModel
 
-/// Failsafe mode on the leader: a term goes on without the store while every member that could lead agrees.
+/// Failsafe mode on the leader: a term goes on without the store while enough members agree that no other can lead.
 extension HAMachine {
     /// Asks all members each quarter of a lease while the store does not confirm the lease.
     mutating func keepFailsafe() {
         keepGrants()
-        guard let term = world.term else { return world.failsafe.reset() }
+        saveLeadership()
+        guard let term = world.term else { return keepInheritedTerm() }
         // During a migration no member is asked: it is not settled which store is lost, and which lease the grants
         // replace.
-        guard !term.isFrozen, !world.isPaused, world.isFailsafeOn, world.server.mayAcknowledge, world.migration == nil,
-            let peers = world.failsafePeers
+        guard !term.isFrozen, !world.isPaused, world.isFailsafeOn, world.server.mayAcknowledge, world.migration == nil
         else { return world.failsafe.cancelRound() }
+        let lease = term.deadlines.granted
+        keepRounds(term.fence, lease, overdue: world.failsafe.provenAt + roundInterval(lease) * 3 / 2)
+    }
+
+    /// A new instance asks for grants if the store does not answer it, because the guard's deadline is running.
+    private mutating func keepInheritedTerm() {
+        guard let saved = world.inheritedLeadership, case .up(_, let since) = world.server.phase else {
+            return world.failsafe.reset()
+        }
+        keepRounds(saved.fence, saved.lease, overdue: since + saved.lease / (world.view == nil ? 10 : 3))
+    }
+
+    /// Keeps term and lists on disk for the next instance.
+    mutating func saveLeadership() {
+        if let saved = world.grants.inherited {
+            let isShown = world.view.map { $0.leader?.fence == saved.fence && $0.leader?.name == world.me } ?? true
+            if world.term == nil, isShown, !world.isPaused { return }
+            world.grants.dropInherited()
+        }
+        guard world.view != nil else { return }
+        var wanted: SavedLeadership?
+        if let term = world.term, !term.isFrozen, world.isFailsafeOn, world.migration == nil {
+            wanted = SavedLeadership(fence: term.fence, lease: term.deadlines.granted, lists: world.failsafeLists)
+        }
+        guard wanted != world.grants.record.leadership else { return }
+        world.grants.remember(leadership: wanted)
+        persistGrant()
+    }
+
+    private mutating func keepRounds(_ fence: Fence, _ lease: Duration, overdue: Instant) {
         if let round = world.failsafe.round {
             if world.now < round.until { return wake(at: round.until) }
             world.failsafe.expire(at: world.now)
         }
-        let overdue = world.failsafe.provenAt + roundInterval(term) * 3 / 2
         guard world.failsafe.leaseLost != nil || world.store.trouble != nil || world.now >= overdue else {
             return wake(at: overdue)
         }
         if world.now < world.failsafe.nextRoundAt { return wake(at: world.failsafe.nextRoundAt) }
-        begin(roundOf: term, peers)
+        if let peers = world.failsafePeers { beginRound(fence, lease, peers) }
     }
 
-    private func roundInterval(_ term: Term) -> Duration {
-        let granted = term.deadlines.granted
-        return LeaseDeadlines.renewalInterval(granted: granted, wished: granted / 4) ?? granted / 4
+    private func roundInterval(_ lease: Duration) -> Duration {
+        LeaseDeadlines.renewalInterval(granted: lease, wished: lease / 4) ?? lease / 4
     }
 
-    private mutating func begin(roundOf term: Term, _ peers: [PeerAddress]) {
+    private mutating func beginRound(_ fence: Fence, _ lease: Duration, _ peers: [PeerAddress]) {
         let id = newID()
-        let interval = roundInterval(term)
+        let interval = roundInterval(lease)
         // Cancelled a little before the next one is due: two may fail, and a third still begins before F.
         let within = max(interval - Self.renewalPause, .milliseconds(100))
         let round = FailsafeRound(
-            id: id, sent: world.now, waiting: Set(peers.map(\.name)), lasts: term.deadlines.granted,
-            until: world.now + within)
+            id: id, sent: world.now, waiting: Set(peers.map(\.name)), lasts: lease, until: world.now + within)
         world.failsafe.begin(round, next: world.now + interval)
         wake(at: world.failsafe.nextRoundAt)
         // No other member may lead, so there is no member to ask.
-        if peers.isEmpty { return complete(round, term) }
-        emit(
-            .requestGrants(
-                id, peers,
-                grantRequest(
-                    lasts: term.deadlines.granted, term.fence, round: id.number,
-                    slots: world.sample.map(world.slotPositions) ?? [:]), within: within))
+        if peers.isEmpty { return judgeRound() }
+        var request = grantRequest(
+            lasts: lease, fence, round: id.number, slots: world.sample.map(world.slotPositions) ?? [:])
+        request.isByMajority = world.leadsByMajority
+        emit(.requestGrants(id, peers, request, within: within))
         wake(at: round.until)
     }
 
@@ -58,29 +83,44 @@ extension HAMachine {
     }
 
     mutating func handle(_ answer: GrantAnswer, toRound id: EffectID, from name: String) {
-        guard let term = world.term, let round = world.failsafe.round, round.id == id, round.waiting.contains(name)
-        else { return }
-        switch answer {
-        case .granted(let lasts, _):
-            if let round = world.failsafe.granted(by: name, lasts: lasts, ttl: world.settings.ttl) {
-                complete(round, term)
-            }
-        case .refused(let why): missed(name, "refused: \(why)")
-        case .off: missed(name, "failsafe_mode is off there")
-        case .silent(let why): missed(name, why)
-        }
-    }
-
-    private mutating func missed(_ name: String, _ why: String) {
-        if world.failsafe.missed(name, why) {
+        guard let round = world.failsafe.round, round.id == id, round.waiting.contains(name) else { return }
+        if case .granted(let lasts, _) = answer {
+            world.failsafe.granted(by: name, lasts: lasts, ttl: world.settings.ttl)
+        } else if let why = answer.objection, world.failsafe.missed(name, why, isRefusal: answer.isRefusal) {
             record(
                 "failsafe.missing", .warning, "\(name) does not agree to failsafe mode: \(why)", [Fact("member", name)])
         }
-        world.failsafe.endIncomplete(at: world.now)
+        judgeRound()
+    }
+
+    /// Goes on as soon as enough members have granted, and gives the round up as soon as too few are left.
+    private mutating func judgeRound() {
+        guard let round = world.failsafe.round else { return }
+        if !round.isComplete {
+            guard world.isEnough(round.granted.union(round.waiting)) else {
+                return world.failsafe.endIncomplete(at: world.now)
+            }
+            guard world.isEnough(round.granted) else { return }
+            world.failsafe.complete()
+            if let saved = world.inheritedLeadership { inherit(saved, round) }
+            if let term = world.term { complete(round, term) }
+        }
+        if round.waiting.isEmpty { world.failsafe.cancelRound() }
+    }
+
+    /// Takes up the term of the previous instance. Only grants count until the store has shown the leader key.
+    private mutating func inherit(_ saved: SavedLeadership, _ round: FailsafeRound) {
+        let deadlines = LeaseDeadlines(notExpiredBefore: round.sent + round.lasts, granted: saved.lease)
+        guard world.now < deadlines.finish else { return }
+        record(
+            "failsafe.inherited", .action, "going on with the term of the previous agent, without the store",
+            [Fact("fence", saved.fence)])
+        if let sample = world.sample { adoptNames(sample) }
+        begin(Term(fence: saved.fence, deadlines: deadlines, since: world.now))
+        _ = world.failsafe.lose("the store has not confirmed the lease since this agent started", at: world.now)
     }
 
     private mutating func complete(_ round: FailsafeRound, _ term: Term) {
-        world.failsafe.complete()
         let known = world.deadlines(of: term)
         // As with renewals: a round that began after F, or was answered after Q, never counts.
         guard round.sent <= known.finish, world.now <= known.quit else { return }
@@ -95,10 +135,10 @@ extension HAMachine {
             world.publication.outdate()
             record(
                 "failsafe.active", .warning,
-                "FAILSAFE: the store is unreachable, and every member agrees that we stay the leader",
+                "FAILSAFE: the store is unreachable, and \(world.leadsByMajority ? "a majority" : "every member") agrees that we stay the leader",
                 [
                     Fact("fence", term.fence), Fact("trouble", world.failsafe.leaseLost ?? world.store.trouble),
-                    Fact("members", .array((world.failsafePeers ?? []).map { .string($0.name) })),
+                    Fact("members", .array(round.granted.sorted().map(JSONValue.string))),
                     Fact("left_ms", milliseconds: deadlines.end - world.now),
                 ])
         }

@@ -48,21 +48,29 @@ extension HAMachine {
 
     mutating func forgetGrant() {
         guard world.grants.record.until > .distantPast else { return }
-        world.grants.forget(world.memory.newestFence)
+        world.grants.forget()
         persistGrant()
     }
 
     @discardableResult
-    private mutating func persistGrant() -> EffectID {
+    mutating func persistGrant() -> EffectID {
         let id = newID()
-        world.grants.note(world.memory.newestFence)
+        world.grants.beginWrite(id, newestFence: world.memory.newestFence)
         emit(.persistGrant(id, world.grants.record))
         return id
     }
 
     /// Answers a grant that is on disk. Returns false if something else was written.
     mutating func persistedGrant(_ id: EffectID, _ succeeded: Bool) -> Bool {
-        guard let pending = world.grants.persisted(id) else { return false }
+        let wasFailing = world.grants.isFailing
+        let pending = world.grants.persisted(id, succeeded, at: world.now)
+        if world.grants.isFailing, !wasFailing, world.isFailsafeOn {
+            record(
+                "failsafe.noDisk", .warning,
+                "state_dir cannot be written: this member gives no grants, and as the leader it does not update the key 'failsafe'"
+            )
+        }
+        guard let pending else { return false }
         emit(
             .answerGrant(
                 pending.request,
@@ -75,7 +83,7 @@ extension HAMachine {
         case nil: break
         case .record(let record)?:
             // Whatever the file says, no grant lasts longer from now on than one that is given now.
-            world.grants.resume(record, until: min(record.until, world.now + limit))
+            world.grants.resume(record, until: min(record.until, world.now + limit), at: world.now)
             world.memory.heard(of: record.newestFence)
         case .unreadable?: world.grants.lost(at: world.now)
         }
@@ -86,6 +94,10 @@ extension HAMachine {
         for (name, heard) in world.grants.heard where heard.until < .distantFuture {
             if world.now < heard.until { wake(at: heard.until) } else { world.grants.hear(nil, from: name) }
         }
+        if let again = world.grants.retryAt {
+            if world.now < again { wake(at: again) } else { persistGrant() }
+        }
+        if world.now < world.canvass.nextAt { wake(at: world.canvass.nextAt) }
         askGrantor()
         if let until = world.sitsOutLostGrants {
             wake(at: until)
@@ -102,6 +114,16 @@ extension HAMachine {
         world.grants.note(isUnlisted: isUnlisted, at: world.now)
         // The newest term is kept on disk. With it, the next instance notices a store that went back.
         if world.grants.record.newestFence < world.memory.newestFence { persistGrant() }
+    }
+
+    /// Keeps a list for a majority on disk. A store that has lost data does not replace it.
+    mutating func noteFailsafeList(_ view: ClusterView, before: ClusterView?) {
+        let list = view.majorityLeader == nil ? nil : view.failsafeList
+        guard world.rollback.loss == nil, list != world.grants.record.list else { return }
+        // The store may have gone back while this agent was not running. Only a leader settles that.
+        if let known = world.grants.record.list, view.leader == nil, before?.failsafeList != known { return }
+        world.grants.remember(list: list)
+        persistGrant()
     }
 
     // MARK: - What others report

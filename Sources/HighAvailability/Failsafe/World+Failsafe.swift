@@ -8,17 +8,56 @@ extension World {
         return ClusterMode.isFailsafe(configuration)
     }
 
-    /// The members that a leader asks for grants: those in the list of the store, and those that our last write of the
-    /// list may have added. nil means that there is no list, and so no failsafe mode.
+    /// Each list that may be in the store, because a leader has to satisfy them all: the one that it has seen, and those
+    /// that it is writing. Without a list there is no failsafe mode.
+    package var failsafeLists: [FailsafeList] {
+        guard let view else { return grants.record.leadership?.lists ?? [] }
+        guard let loss = rollback.loss else { return view.failsafeList.map { [$0] + failsafe.writing } ?? [] }
+        // The store went back, so its list is not the one that was in force, and a candidate may know neither.
+        let before = loss.before.failsafeList.map { [$0] } ?? []
+        let known = (view.failsafeList.map { [$0] } ?? []) + before + (grants.record.leadership?.lists ?? [])
+        if known.isEmpty { return [] }
+        let members = (known + failsafe.writing).reduce([String: String]()) { all, list in
+            all.merging(list.members) { first, _ in first }
+        }
+        return [FailsafeList(members)]
+    }
+
+    /// The members that a leader asks for grants; nil if there is no list.
     package var failsafePeers: [PeerAddress]? {
-        guard let listed = view?.failsafe ?? rollback.loss?.before.failsafe else { return nil }
-        var all = listed
-        for (name, url) in failsafe.writing ?? [:] where all[name] == nil { all[name] = url }
-        // If the store went back, its list is not the one that was in force.
-        for (name, url) in rollback.loss?.before.failsafe ?? [:] where all[name] == nil { all[name] = url }
+        let lists = failsafeLists
+        return lists.isEmpty ? nil : others(in: lists)
+    }
+
+    func others(in lists: [FailsafeList]) -> [PeerAddress] {
+        var all: [String: String] = [:]
+        for list in lists { all.merge(list.members) { first, _ in first } }
         all[me] = nil
-        return all.map { PeerAddress(name: $0.key, apiURL: $0.value) }
-            .sorted { $0.name < $1.name }
+        return all.map { PeerAddress(name: $0.key, apiURL: $0.value) }.sorted { $0.name < $1.name }
+    }
+
+    /// Whether this leader may go on with the grants of these members.
+    func isEnough(_ grantors: Set<String>) -> Bool {
+        // A leader that its synchronous standbys have left completes no commit, and would only be in their way.
+        let sync = syncInForce
+        let left = failsafe.refusing.subtracting(grantors).count { VotingRules.isVoter($0, sync) }
+        if left > sync.quorum { return false }
+        let lists = failsafeLists
+        return !lists.isEmpty && lists.allSatisfy { $0.allows(me, with: grantors) }
+    }
+
+    /// Whether this leader may go on without some members' grants.
+    var leadsByMajority: Bool { failsafeLists.contains { $0.majorityLeader == me } }
+
+    /// The term of the previous instance, if this one may go on with it although the store has not confirmed it. The guard
+    /// still enforces that term, so it has had no gap.
+    var inheritedLeadership: SavedLeadership? {
+        guard let saved = grants.inherited, lease.isNone || lease.phase.name == .proving,
+            guardian.armedTerm == saved.fence,
+            !isOver(saved.fence), !isOld(saved.fence), isRunningPrimary, isFailsafeOn, !isPaused, !stopping.isAsked,
+            liveGrant == nil, saved.lists.allSatisfy({ $0.members[me] != nil })
+        else { return nil }
+        return saved
     }
 
     /// The grant that binds this member. Its holder is empty if a restart lost the record.
@@ -37,9 +76,11 @@ extension World {
     /// The version of the list that we lead by.
     package var failsafeList: EntryVersion? { term == nil || !isFailsafeOn ? nil : view?.failsafeVersion }
 
-    /// Whether a leader in failsafe mode needs our grant too: the store's list names us, and the store has not gone
-    /// back.
-    package var isAskedForGrants: Bool { rollback.loss == nil && view?.failsafe?[me] != nil }
+    /// Whether a leader in failsafe mode needs our grant too: the store's list names us, a majority is not
+    /// enough, and the store has not gone back.
+    package var isAskedForGrants: Bool {
+        rollback.loss == nil && view?.failsafe?[me] != nil && view?.majorityLeader == nil
+    }
 
     /// Of the grants that other members report, the one that ends last.
     package var heardGrant: (grantor: String, grant: HeardGrant)? {

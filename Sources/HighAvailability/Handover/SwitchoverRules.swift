@@ -68,6 +68,7 @@ enum SwitchoverRules {
             if view.member(candidate) == nil { return refused("candidate does not exists") }
             if candidate == leader { return refused("\(candidate) is the leader already") }
         }
+        if let why = MajorityRules.refusal(world, wanted) { return refused("\(word) is not possible: \(why)") }
         let others = view.members.filter { $0.name != leader }
         if others.isEmpty {
             return refused("\(word) is not possible: cluster does not have members except leader")

@@ -113,4 +113,9 @@ public struct ClusterMode: Hashable, Sendable {
     static func isFailsafe(_ configuration: JSONObject) -> Bool {
         configuration["failsafe_mode"]?.flag == true
     }
+
+    /// Whether a dynamic configuration lets a majority be enough in failsafe mode.
+    static func wantsMajority(_ configuration: JSONObject) -> Bool {
+        configuration["failsafe_majority"]?.flag == true
+    }
 }

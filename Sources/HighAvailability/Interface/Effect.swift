@@ -191,7 +191,9 @@ public enum Effect: Hashable, Sendable {
     /// Asks all of these members for their grants. Each answer is one `grantAnswered`. Giving grants back is not
     /// answered.
     case requestGrants(EffectID, [PeerAddress], GrantRequest, within: Duration)
-    /// Answers a leader that asked for a grant.
+    /// Asks these members to turn away from the last leader. Each answer is one `grantAnswered`.
+    case askToTurnAway(EffectID, [PeerAddress], TurnAwayRequest, within: Duration)
+    /// Answers a leader that asked for a grant, or a candidate that asked this member to turn away.
     case answerGrant(RequestID, GrantAnswer)
     /// Removes the data that was replaced by the copy which streams now.
     case removeOldData

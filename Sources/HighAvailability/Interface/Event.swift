@@ -304,6 +304,8 @@ public enum Event: Hashable, Sendable {
 
     /// A leader that has lost the store asks for a grant. Answered with `answerGrant`.
     case grantAsked(RequestID, GrantRequest)
+    /// A candidate asks this member to turn away from the last leader. Answered with `answerGrant`.
+    case turnAwayAsked(RequestID, TurnAwayRequest)
     /// A member's answer to our request for a grant.
     case grantAnswered(EffectID, String, GrantAnswer)
 

@@ -6,6 +6,8 @@ public enum OperatorRequest: Hashable, Sendable {
     case switchover(leader: String?, candidate: String?, scheduledAt: WallTime?)
     /// Make the candidate the leader, whether there is a leader or not.
     case failover(candidate: String?)
+    /// The same, and the operator confirms that the members that do not answer are down.
+    case failoverWithoutOthers(candidate: String)
     case cancelSwitchover
     case restart(RestartRequest)
     case cancelRestart
@@ -23,7 +25,7 @@ public enum OperatorRequest: Hashable, Sendable {
     public var name: String {
         switch self {
         case .switchover: "switchover"
-        case .failover: "failover"
+        case .failover, .failoverWithoutOthers: "failover"
         case .cancelSwitchover: "cancel switchover"
         case .restart: "restart"
         case .cancelRestart: "cancel restart"

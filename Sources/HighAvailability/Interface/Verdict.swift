@@ -12,6 +12,8 @@ package enum Intention: Hashable, Sendable {
     case acquire(settling: FailoverRequest?, systemIdentifier: String?)
     /// Take the leader key again, while grants are in force.
     case retake
+    /// Turn away from the last leader, and ask these members to do so too.
+    case canvass([PeerAddress])
     /// Release the leader key. PostgreSQL is down.
     case release
     /// End the term of this leader, which is silent.

@@ -49,6 +49,14 @@ extension HAMachine {
             if sync.leader == world.me { sync.ended = nil }
             writes.append(.putSync(sync))
         }
+        // Who had to turn away from the last leader follows from this list, and their answers count for this version.
+        if view.failsafeVersion != nil || world.isFailsafeOn {
+            conditions.append(.failsafeVersion(view.failsafeVersion))
+        }
+        if let list = view.failsafeList, list.majorityLeader != nil {
+            // A leader that takes its key again still relies on its majority.
+            writes.append(.putFailsafe((world.term == nil ? list.unanimous : list).stored))
+        }
         writeEra(view, &conditions, &writes)
         // The records of timelines return with the leader key. This agent may end before it could write them
         // afterwards, and no other member may remember them.

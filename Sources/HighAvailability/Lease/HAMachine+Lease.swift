@@ -28,6 +28,7 @@ extension HAMachine {
     // MARK: - Renewals
 
     private mutating func renew() {
+        checkLateRenewal()
         guard let facts = world.store.facts, let isHolding = renewalKind, world.store.renewals.inFlight == nil else {
             return
         }
@@ -38,6 +39,20 @@ extension HAMachine {
         // Cancelled a little before the next one is due: two may fail in a row, and a third is still sent before F.
         send(
             .renew(id, holding: isHolding, within: max(interval(facts) - Self.renewalPause, .milliseconds(100))))
+        checkLateRenewal()
+    }
+
+    /// The store's server may be frozen. A leader changes servers before the renewal has timed out, so that two more
+    /// fit in before its deadline.
+    private mutating func checkLateRenewal() {
+        guard world.store.renewals.inFlight != nil, !world.store.renewals.isLate, world.term != nil,
+            let facts = world.store.facts
+        else { return }
+        let patience = min(max(interval(facts) / 4, .milliseconds(100)), .seconds(1))
+        let late = world.store.renewals.sentAt + patience
+        guard world.now >= late else { return wake(at: late) }
+        world.store.renewals.noteLate()
+        send(.checkServer(within: patience))
     }
 
     /// The number of the leader key, while it is known to be ours.
@@ -145,8 +160,10 @@ extension HAMachine {
             if world.failsafe.isActive, !isKnown {
                 // A store that has gone back renews the session as well, with the leader key of an older term.
                 world.store.reads.want()
-            } else if world.failsafe.lastRound > 0 {
+            } else if world.failsafe.lastRound > 0, world.failsafe.isReplaced(by: deadlines) {
                 endFailsafe("the store answers, and we hold the leader key")
+            } else if world.failsafe.isActive {
+                world.failsafe.regain()
             }
             world.moves.running?.holdBack(deadlines)
             world.store.editChange { $0.holdBack(deadlines) }

@@ -97,6 +97,7 @@ extension HAMachine {
         guard world.mayReleaseKey else { return }
         enterPromotion(.none)
         announceDemotion(because: "this member releases the leader key")
+        let hasLed = !world.lease.isNone && world.rollback.loss == nil
         let fence: Fence
         switch world.lease.phase {
         case .held(let term), .ending(let term, _): fence = term.fence
@@ -119,12 +120,17 @@ extension HAMachine {
         }
         if world.failsafe.lastRound > 0 { endFailsafe("this member releases the leader key") }
         world.lease.release(fence)
-        guard heirs != nil || droppingRequest, let view = world.view else { return send(.release(newID())) }
+        // This leader has stopped, so the next one need not ask any member to turn away from it.
+        let list = world.view?.failsafeList.flatMap { $0.majorityLeader == world.me && hasLed ? $0.unanimous : nil }
+        guard heirs != nil || droppingRequest || list != nil, let view = world.view else {
+            return send(.release(newID()))
+        }
         var change = ClusterChange(if: world.leaderIsOurs(fence), [.releaseLeader])
         if let heirs {
             change.conditions.append(.syncVersion(view.syncVersion))
             change.writes.insert(.putSync(heirs), at: 0)
         }
+        if let list { change.writes.insert(.putFailsafe(list.stored), at: 0) }
         if droppingRequest { change.writes.insert(.putFailover(nil), at: 0) }
         commit(change, .appointment)
     }

@@ -125,6 +125,9 @@ enum MigrationRules {
 
     /// Grants cannot replace the leases of two stores, and a store that has lost data is not a source for a copy.
     private static func failsafe(_ world: World) -> String? {
+        if world.configurationInForce.map(ClusterMode.wantsMajority) == true {
+            return "failsafe_majority is on: turn it off while the cluster moves"
+        }
         if world.isFailsafeOn { return "failsafe_mode is on: turn it off while the cluster moves" }
         if world.liveGrant != nil || world.failsafe.lastRound > 0 {
             return "failsafe mode is still active: try again in a moment"

@@ -25,6 +25,10 @@ extension HAMachine {
                 return
             }
             ask(id, request, FailoverRequest(candidate: candidate))
+        case .failoverWithoutOthers(let candidate):
+            var wanted = FailoverRequest(candidate: candidate)
+            wanted.areOthersDown = true
+            ask(id, .failover(candidate: candidate), wanted)
         case .cancelSwitchover:
             guard let view = world.view, view.failover?.scheduledAt != nil else {
                 emit(.answer(id, OperatorAnswer(.notFound, "no switchover is scheduled")))
@@ -122,6 +126,7 @@ extension HAMachine {
         case .switchover(let leader, let candidate, let at):
             [Fact("from", leader), Fact("to", candidate), Fact("at", at?.iso8601())]
         case .failover(let candidate): [Fact("to", candidate)]
+        case .failoverWithoutOthers(let candidate): [Fact("to", candidate), Fact("others_are_down", .bool(true))]
         default: []
         }
     }

@@ -10,6 +10,12 @@ extension HAMachine {
                 world.store.reads.wantMembers(at: world.now + .seconds(1))
                 lookAtStandbys()
             }
+            // Nor about the key `failsafe`, which a candidate has to know even if the store loses it.
+            if let list = status.failsafeList, list != known.failsafeList,
+                list != world.view?.failsafeVersion?.description
+            {
+                world.store.reads.want()
+            }
         }
         world.peers.heard(status)
         noteUnfenced(status)

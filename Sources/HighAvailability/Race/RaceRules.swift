@@ -17,7 +17,9 @@ enum RaceRules {
     /// How long the others wait for a candidate that was named.
     static let candidateWait: Duration = .seconds(2)
 
-    static func race(_ world: World) -> Verdict? { HostRules.gate(VotingRules.gate(judge(world), world), world) }
+    static func race(_ world: World) -> Verdict? {
+        MajorityRules.gate(HostRules.gate(VotingRules.gate(judge(world), world), world), world)
+    }
 
     private static func judge(_ world: World) -> Verdict? {
         guard let view = world.view, view.leader == nil, world.lease.isNone else { return nil }

@@ -91,6 +91,7 @@ extension World {
         member.isPaused = isPaused
         member.fenceState = fenceState
         member.makesSlots = true
+        member.knowsMajority = true
         member.knowsLogins = marksLogins
         // Without such a PostgreSQL, no term may be ended early.
         let isSafe = sample.map { TakeoverReadiness.isSafe(serverVersion: $0.serverVersion) } ?? true

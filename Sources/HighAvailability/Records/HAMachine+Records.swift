@@ -17,7 +17,7 @@ extension HAMachine {
         keep(.configuration, leading)
         let isPrimary = !sample.isInRecovery
         if isPrimary { keepCheckpoint() }
-        if !world.store.isCommitting(.record(.failsafe)) { world.failsafe.settleList(view.failsafe) }
+        world.failsafe.settleLists(at: view.failsafeVersion)
         keep(.failsafe, leading)
         keep(.lostKeys, leading)
         keep(.sync, leading)
@@ -35,8 +35,13 @@ extension HAMachine {
             if record == .lostKeys { world.rollback.end() }
         case .later(let instant): wake(at: instant)
         case .write(let change, let why):
+            if record == .failsafe, case .putFailsafe(let stored)? = change.writes.first {
+                world.failsafe.write(FailsafeList(stored: stored), over: leading.view.failsafeVersion)
+                // The next instance must know of each list that may be in the store.
+                saveLeadership()
+                guard world.grants.isOnDisk else { return }
+            }
             if let why { self.record(why) }
-            if record == .failsafe { world.failsafe.write(LeaderRecord.failsafeList(world, leading.view)) }
             if case .putSync(let state)? = change.writes.first { world.synchrony.elects(state) }
             if record == .status, case .putStatus(let status)? = change.writes.first {
                 // The view shows it at once.

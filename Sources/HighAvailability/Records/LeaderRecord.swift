@@ -54,6 +54,18 @@ package enum LeaderRecord: Hashable, Sendable {
     }
 
     private static func configuration(_ world: World, _ now: Leading) -> Plan {
+        // Patroni and older releases heed the key `failsafe` only with that setting.
+        if var configuration = now.view.configuration, ClusterMode.wantsMajority(configuration), !world.isFailsafeOn,
+            world.rollback.loss == nil
+        {
+            configuration["failsafe_mode"] = true
+            return .write(
+                ClusterChange(
+                    if: [.leaderIsOurs, .configurationVersion(now.view.configurationVersion)],
+                    [.putConfiguration(configuration)]),
+                because: Verdict(
+                    "majority.needsMode", .action, "turning failsafe_mode on, because failsafe_majority is on"))
+        }
         guard now.view.configuration == nil, let configuration = world.firstConfiguration else { return .upToDate }
         return .write(
             ClusterChange(
@@ -62,17 +74,35 @@ package enum LeaderRecord: Hashable, Sendable {
     }
 
     /// All members with an API, and always the leader itself.
-    static func failsafeList(_ world: World, _ view: ClusterView) -> [String: String] {
+    private static func failsafeList(_ world: World, _ view: ClusterView) -> FailsafeList {
         var members = [world.me: world.identity.apiURL]
         for member in view.members where member.name != world.me { members[member.name] = member.apiURL }
-        return members
+        // The leader of a standby cluster takes no writes, and never asks for grants.
+        let isByMajority =
+            view.configuration.map(ClusterMode.wantsMajority) == true && world.isFailsafeOn && !world.isStandbyCluster
+            && view.majorityObstacle == nil && Set(members.values).count == members.count
+        return FailsafeList(members, majorityLeader: isByMajority ? world.me : nil)
     }
 
     private static func failsafe(_ world: World, _ now: Leading) -> Plan {
-        guard world.isFailsafeOn, !world.failsafe.isActive, world.migration == nil else { return .upToDate }
-        let members = failsafeList(world, now.view)
-        if members == now.view.failsafe { return .upToDate }
-        return .write(ClusterChange(if: [.leaderIsOurs], [.putFailsafe(members)]), because: nil)
+        guard world.isFailsafeOn || now.view.majorityLeader != nil, !world.failsafe.isActive, world.migration == nil
+        else { return .upToDate }
+        let list = failsafeList(world, now.view)
+        // Only another write makes sure that an earlier one does not arrive.
+        if list == now.view.failsafeList, world.failsafe.writing.isEmpty { return .upToDate }
+        var why: Verdict?
+        if list.majorityLeader != now.view.majorityLeader {
+            why =
+                list.majorityLeader == nil
+                ? Verdict(
+                    "majority.off", .action, "a majority is no longer enough to go on without the store",
+                    [Fact("why", now.view.majorityObstacle ?? "the configuration has changed")])
+                : Verdict("majority.on", .action, "from now on a majority is enough to go on without the store")
+        }
+        return .write(
+            ClusterChange(
+                if: world.leaderIsOurs(now.term.fence) + [.failsafeVersion(now.view.failsafeVersion)],
+                [.putFailsafe(list.stored)]), because: why)
     }
 
     /// The newest values that are known, of keys that were not changed since.

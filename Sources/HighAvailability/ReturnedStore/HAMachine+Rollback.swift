@@ -40,6 +40,7 @@ extension HAMachine {
     }
 
     private mutating func noteRollback(_ view: ClusterView, before: ClusterView) {
+        world.canvass.end()
         // After several losses in a row, the first view knew the most, if it knew anything.
         let first = world.rollback.loss.flatMap { $0.before.systemIdentifier == nil ? nil : $0.before }
         let wasUnlisted = before.failsafe.map { !$0.isEmpty && $0[world.me] == nil } ?? false
@@ -84,7 +85,7 @@ extension HAMachine {
         var (conditions, writes) = world.lostKeys(loss, view)
         conditions += [.leaderAbsent, .initializeAbsent]
         writes.append(.putInitialize(identifier))
-        if view.failsafe == nil, let members = loss.before.failsafe { writes.append(.putFailsafe(members)) }
+        if view.failsafe == nil, let list = loss.before.failsafeList { writes.append(.putFailsafe(list.stored)) }
         // The position of the last leader keeps members out that are too far behind it.
         if view.status == nil, let status = loss.before.status {
             conditions.append(.statusVersion(view.statusVersion))
@@ -136,8 +137,9 @@ extension World {
             writes.append(.putSync(loss.before.sync))
         }
         // Written again even if it says the same: members that it did not list before believe no old list.
-        if let members = view.failsafe, view.failsafeVersion == loss.found.failsafeVersion, isFailsafeOn {
-            writes.append(.putFailsafe(members))
+        if let list = view.failsafeList, view.failsafeVersion == loss.found.failsafeVersion, isFailsafeOn {
+            conditions.append(.failsafeVersion(view.failsafeVersion))
+            writes.append(.putFailsafe(list.stored))
         }
         if let promotions = lostPromotions(loss, view) { writes.append(.putPromotions(promotions)) }
         return (conditions, writes)

@@ -36,6 +36,7 @@ extension HAMachine {
         notePause(view)
         noteLeader(view, before: before)
         noteMember(view)
+        noteFailsafeList(view, before: before)
         settleAcquisition(view)
         if case .releasing = world.handover?.phase, !world.isLeaderKeyOurs { world.succession.endHandover() }
         for pending in world.requests.takeDeferred() { handle(pending.request, pending.id) }
@@ -95,6 +96,7 @@ extension HAMachine {
         // A store that went back shows a leader that no member follows.
         if world.isLeaderOfThePast { return }
         if leader.name != world.me { world.rollback.end() }
+        world.canvass.end()
         settleUnlisted()
         world.memory.heard(of: leader.fence)
         if before?.leader?.fence != leader.fence {

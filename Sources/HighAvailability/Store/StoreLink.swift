@@ -316,6 +316,8 @@ package struct Renewals: Hashable, Sendable {
     }
 
     package private(set) var inFlight: Renewal?
+    /// Whether the store was asked to check its server because of the renewal in flight.
+    private(set) var isLate = false
     private(set) var sentAt: Instant = .distantPast
     package private(set) var nextAt: Instant = .distantPast
     private var retry = Backoff(first: .milliseconds(20), longest: .milliseconds(200))
@@ -325,6 +327,11 @@ package struct Renewals: Hashable, Sendable {
     mutating func begin(_ renewal: Renewal, at now: Instant) {
         inFlight = renewal
         sentAt = now
+        isLate = false
+    }
+
+    mutating func noteLate() {
+        isLate = true
     }
 
     /// Ends the renewal in flight; nil if this is not the one.

@@ -120,7 +120,7 @@ extension HAMachine {
     }
 
     /// An agent that finds a primary running takes over its setting.
-    private mutating func adoptNames(_ sample: PostgresSample) {
+    mutating func adoptNames(_ sample: PostgresSample) {
         let isOn = world.settings.synchronous.isOn
         world.synchrony.adopt(sample.synchronousNames, world.view?.sync ?? SyncState(), isOn: isOn)
     }
@@ -246,6 +246,8 @@ extension World {
     /// The setting for a primary that starts again: it acknowledges nothing that a later leader would lack.
     var namesToStartWith: SynchronousNames? {
         guard settings.synchronous.isOn else { return nil }
+        // A leader that has started without the store does not know who may lead next. What it found running was right.
+        if view == nil { return synchrony.written ?? .blocking }
         var names = SynchronousNames(satisfying: syncInForce, login: knownLogin(of:))
         if let election = synchrony.election, election != syncInForce {
             // Either of the two may be in the store. A member that may lead by either has everything.

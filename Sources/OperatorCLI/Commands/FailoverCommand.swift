@@ -34,6 +34,13 @@ struct FailoverOptions: ParsableArguments {
     @Option(help: "The member to promote.")
     var candidate: String?
 
+    @Flag(
+        help: """
+            With failsafe_majority: confirm that the members that do not answer are down, not just cut off. If they are \
+            running, the cluster gets two primaries.
+            """)
+    var othersAreDown = false
+
     @Flag(help: "Do not ask for confirmation.")
     var force = false
 
@@ -56,9 +63,11 @@ struct FailoverOptions: ParsableArguments {
             let current = report.leader.map { " in place of '\($0.name)'" } ?? ""
             try Prompt.confirm("Make '\(candidate)' the leader\(current)? Writes that it has not received are lost.")
         }
+        var body: JSONObject = ["candidate": .string(candidate)]
+        if othersAreDown { body["others_are_down"] = true }
         let answer = try await access.first(
             "POST", of: report.askedFirst(report.leader?.name, candidate), path: "/failover",
-            body: ["candidate": .string(candidate)], within: LeadershipChange.patience)
+            body: .object(body), within: LeadershipChange.patience)
         try await LeadershipChange.show(answer, access)
     }
 

@@ -134,10 +134,12 @@ struct StoreMigrateCommand: AsyncParsableCommand {
     /// The leader checks this too. Checking it here reports it in a dry run, and before any member stores the section.
     private func checkFailsafe(_ access: ClusterAccess, _ base: String) async throws {
         let answer = await access.api.call("GET", base: base, path: "/config", body: nil, within: .seconds(5)).answer
-        guard answer?.status == 200, answer?.json?["failsafe_mode"]?.bool == true else { return }
+        guard answer?.status == 200,
+            let name = ["failsafe_majority", "failsafe_mode"].first(where: { answer?.json?[$0]?.flag == true })
+        else { return }
         throw CommandFailure(
-            "failsafe_mode is on: turn it off for the migration (matriarch edit-config -s failsafe_mode=false), and "
-                + "on again afterwards")
+            "\(name) is on: turn it off for the migration (matriarch edit-config -s \(name)=false), and on again afterwards"
+        )
     }
 
     static func isLoopback(_ base: String) -> Bool {

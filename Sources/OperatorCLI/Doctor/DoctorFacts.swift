@@ -149,6 +149,9 @@ struct StoreFacts: Hashable, Sendable {
     /// `synchronous_mode` is on.
     var isSynchronous = false
     var takeover = TakeoverFacts()
+    /// `failsafe_majority` is on, and why it has no effect.
+    var wantsMajority = false
+    var majorityObstacle: String?
     /// Settings in the dynamic configuration that this release does not support; nil if the store has no
     /// configuration.
     var unsupported: [ConfigurationComplaint]?

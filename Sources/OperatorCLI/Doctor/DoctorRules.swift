@@ -19,6 +19,7 @@ enum DoctorRules {
             }
             if let store = facts.store {
                 found += self.store(store) + lease(store) + shortestLease(store) + takeover(store, facts.host)
+                found += majority(store)
             }
         }
         let order = DoctorFinding.Area.allCases

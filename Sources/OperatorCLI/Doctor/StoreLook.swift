@@ -2,6 +2,7 @@ import AgentConfiguration
 import ClusterModel
 import ClusterStore
 import ConfigurationTree
+import HighAvailability
 import PluginInterfaces
 
 /// Collects the facts about the store: reads the cluster, asks the plugin about its servers, opens a session and
@@ -42,6 +43,8 @@ enum StoreLook {
             after: dynamic.settings.takeoverAfter, hasStandbys: !view.sync.standbys.isEmpty,
             unaware: members.filter { $0.lease == nil }.map(\.name),
             unfenced: members.filter { $0.state == .running && $0.fenceState != .guarded }.map(\.name))
+        facts.wantsMajority = dynamic.settings.failsafeMajority
+        facts.majorityObstacle = view.majorityObstacle
         let isMixed = members.contains { !$0.isMatriarch }
         let (timing, complaints) = dynamic.settings.timing(allPeersOurs: !isMixed)
         facts.timingComplaints = complaints.map(\.description)

@@ -64,7 +64,8 @@ struct PlanFailoverCommand: AsyncParsableCommand {
             guard let candidate = planned.candidate else {
                 throw FailoverOptions.needsCandidate(report.members.filter { !$0.isLeader }.map(\.name))
             }
-            return .failover(candidate: candidate)
+            return planned.othersAreDown
+                ? .failoverWithoutOthers(candidate: candidate) : .failover(candidate: candidate)
         }
     }
 }

@@ -5,14 +5,14 @@ extension ClusterChange {
     fileprivate var writesSync: Bool { writes.contains { if case .putSync = $0 { true } else { false } } }
 }
 
-extension TakeoverSchedule {
-    package static let all = returns + isolations + operators + restarts + later
+extension FaultSchedule {
+    static let takeovers = returns + isolations + operators + restarts + later
 
     // MARK: - The old leader comes back
 
     private static let returns =
         [SynchronousSettings.Mode.quorum, .on].map { mode in
-            TakeoverSchedule(name: "a frozen leader thaws during the race, mode \(mode)", mode: mode, placings: 12) {
+            FaultSchedule(name: "a frozen leader thaws during the race, mode \(mode)", mode: mode, placings: 12) {
                 stage in
                 stage.silenceLeader()
                 stage.wait(stage.placing * 35)
@@ -21,7 +21,7 @@ extension TakeoverSchedule {
                 stage.wait(3000)
             }
         } + [
-            TakeoverSchedule(
+            FaultSchedule(
                 name: "it thaws without the store, and asks the others to let it go on", hasFailsafe: true, placings: 8
             ) { stage in
                 stage.silenceLeader()
@@ -30,7 +30,7 @@ extension TakeoverSchedule {
                 stage.cluster.resumeHost(stage.old)
                 stage.waitForService(otherThan: stage.old, within: 3000)
             },
-            TakeoverSchedule(name: "its term ends after the others have returned to it", placings: 6) { stage in
+            FaultSchedule(name: "its term ends after the others have returned to it", placings: 6) { stage in
                 // The transaction is under way for so long.
                 stage.cluster.fault = { member, effect in
                     guard case .store(_, .commit(_, let change)) = effect, member !== stage.old,
@@ -50,7 +50,7 @@ extension TakeoverSchedule {
     // MARK: - Cut networks
 
     private static let isolations = [
-        TakeoverSchedule(
+        FaultSchedule(
             name: "the only synchronous standby is cut off from all members, but not from the store", mode: .on,
             placings: 6
         ) { stage in
@@ -64,7 +64,7 @@ extension TakeoverSchedule {
                 stage.cluster.complain("a leader that had another standby was replaced")
             }
         },
-        TakeoverSchedule(
+        FaultSchedule(
             name: "a standby that is cut off ends a term just as the leader replaces it", mode: .on, placings: 16
         ) {
             stage in
@@ -80,15 +80,15 @@ extension TakeoverSchedule {
             stage.wait(5000)
             stage.cluster.fault = nil
         },
-        TakeoverSchedule(name: "the leader is lost together with its only synchronous standby", mode: .on, placings: 4)
-        { stage in
+        FaultSchedule(name: "the leader is lost together with its only synchronous standby", mode: .on, placings: 4) {
+            stage in
             guard let voter = stage.voters.first else { return }
             stage.cluster.killHost(voter)
             stage.wait(stage.placing * 120)
             stage.cluster.pauseHost(stage.old)
             stage.wait(8000)
         },
-        TakeoverSchedule(
+        FaultSchedule(
             name: "the leader goes on without the store, and then falls silent", hasFailsafe: true, placings: 3
         ) { stage in
             stage.cluster.cutStore(stage.old)
@@ -99,7 +99,7 @@ extension TakeoverSchedule {
             stage.cluster.pauseHost(stage.old)
             stage.wait(6000)
         },
-        TakeoverSchedule(name: "the leader reaches the store, but only some members", placings: 9) { stage in
+        FaultSchedule(name: "the leader reaches the store, but only some members", placings: 9) { stage in
             let (kind, moment) = stage.placing.quotientAndRemainder(dividingBy: 3)
             stage.wait(moment * 110)
             switch kind {
@@ -119,7 +119,7 @@ extension TakeoverSchedule {
     // MARK: - Operators
 
     private static let operators = [
-        TakeoverSchedule(
+        FaultSchedule(
             name: "a member that /sync does not name is ordered to lead while the old leader still has its standby",
             mode: .on, placings: 6
         ) { stage in
@@ -134,7 +134,7 @@ extension TakeoverSchedule {
             stage.cluster.resumeHost(stage.old)
             stage.wait(20_000)
         },
-        TakeoverSchedule(name: "a term ends while an operator or the leader changes something", placings: 5 * 8 * 2) {
+        FaultSchedule(name: "a term ends while an operator or the leader changes something", placings: 5 * 8 * 2) {
             stage in
             let (act, rest) = stage.placing.quotientAndRemainder(dividingBy: 16)
             if rest % 2 == 1 {
@@ -161,7 +161,7 @@ extension TakeoverSchedule {
             stage.cluster.resumeHost(stage.old)
             stage.wait(5000)
         },
-        TakeoverSchedule(
+        FaultSchedule(
             name: "a pause begins, the next leader is lost, and the old one is started by hand", placings: 6
         ) {
             stage in
@@ -179,7 +179,7 @@ extension TakeoverSchedule {
             stage.cluster.startByHand(stage.old)
             stage.wait(10_000)
         },
-        TakeoverSchedule(
+        FaultSchedule(
             name: "an agent starts again beside its primary, which was replaced, and the leader key is free",
             members: 5,
             placings: 4
@@ -209,7 +209,7 @@ extension TakeoverSchedule {
     // MARK: - Voters
 
     private static let restarts = [
-        TakeoverSchedule(name: "a voter does not learn that the term has ended", placings: 6) { stage in
+        FaultSchedule(name: "a voter does not learn that the term has ended", placings: 6) { stage in
             let voter = stage.others[stage.placing % 2]
             stage.silenceLeader()
             stage.cluster.cutStore(voter)
@@ -219,7 +219,7 @@ extension TakeoverSchedule {
             stage.cluster.join(voter)
             stage.waitForService(otherThan: stage.old, within: 5000)
         },
-        TakeoverSchedule(
+        FaultSchedule(
             name: "the leader is lost right after synchronous_mode was turned on, and then the next one",
             placings: 8
         ) { stage in
@@ -249,7 +249,7 @@ extension TakeoverSchedule {
             cluster.killHost(next)
             stage.wait(15_000)
         },
-        TakeoverSchedule(name: "a voter restarts around its vote", hasFailsafe: true, placings: 3 * 8) { stage in
+        FaultSchedule(name: "a voter restarts around its vote", hasFailsafe: true, placings: 3 * 8) { stage in
             let (part, moment) = stage.placing.quotientAndRemainder(dividingBy: 8)
             stage.cluster.pauseHost(stage.old)
             stage.wait(980 + moment * 40)
@@ -274,7 +274,7 @@ extension TakeoverSchedule {
     // MARK: - Later terms
 
     private static let later = [
-        TakeoverSchedule(name: "the next leader is lost at every step of its beginning", members: 5, placings: 12) {
+        FaultSchedule(name: "the next leader is lost at every step of its beginning", members: 5, placings: 12) {
             stage in
             stage.silenceLeader()
             stage.wait("another member has the leader key", within: .seconds(3)) { $0.leader != nil }
@@ -296,7 +296,7 @@ extension TakeoverSchedule {
             stage.cluster.resumeHost(stage.old)
             stage.wait(2000)
         },
-        TakeoverSchedule(name: "votes of an earlier vacancy arrive in a later one", members: 5, placings: 4) { stage in
+        FaultSchedule(name: "votes of an earlier vacancy arrive in a later one", members: 5, placings: 4) { stage in
             let cluster = stage.cluster
             stage.silenceLeader()
             stage.wait("the others have voted", within: .seconds(3)) { _ in

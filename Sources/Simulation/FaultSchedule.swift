@@ -1,11 +1,11 @@
 import ClusterModel
 import HighAvailability
 
-/// A fixed sequence of faults in a synchronous cluster whose standbys may end the term of a silent leader.
+/// A fixed sequence of faults: around the takeover of a silent leader, or a leader that goes on by majority.
 ///
-/// `ttl` is 30 s, and a second of silence is enough. Each placing moves the steps against each other. Clients write all the time,
+/// `ttl` is 30 s, and in a synchronous mode a second of silence is enough. Each placing moves the steps against each other. Clients write all the time,
 /// and every promise is checked at every step. In the end everything is repaired, and the cluster must be whole again.
-package struct TakeoverSchedule: Sendable {
+package struct FaultSchedule: Sendable {
     /// What a schedule works with.
     struct Stage {
         let cluster: SimulatedCluster
@@ -45,10 +45,13 @@ package struct TakeoverSchedule: Sendable {
         }
     }
 
+    package static let all = takeovers + majorities
+
     package var name: String
     var members = 3
     var mode = SynchronousSettings.Mode.quorum
     var hasFailsafe = false
+    var hasMajority = false
     /// In how many ways its steps may follow each other.
     package var placings: Int
     var play: @Sendable (Stage) -> Void
@@ -58,8 +61,9 @@ package struct TakeoverSchedule: Sendable {
         let cluster = SimulatedCluster(members, ttl: .seconds(30), seed: UInt64(placing + 1)) { settings, _ in
             settings.takeoverAfter = .seconds(1)
             settings.synchronous = SynchronousSettings(mode: mode, isStrict: false, count: 1)
-            settings.bootstrapConfiguration?["synchronous_mode"] = mode == .quorum ? "quorum" : true
+            settings.bootstrapConfiguration?["synchronous_mode"] = mode == .quorum ? "quorum" : .bool(mode == .on)
             if hasFailsafe { settings.bootstrapConfiguration?["failsafe_mode"] = true }
+            if hasMajority { settings.bootstrapConfiguration?["failsafe_majority"] = true }
         }
         defer { cluster.end() }
         if let onLine {
@@ -67,18 +71,18 @@ package struct TakeoverSchedule: Sendable {
         }
         for member in cluster.all { member.isSupervised = true }
         cluster.startAll()
-        let wanted = mode == .quorum ? members - 1 : 1
+        let wanted = mode == .quorum ? members - 1 : mode == .on ? 1 : 0
         func isReady(_ cluster: SimulatedCluster) -> Bool {
-            cluster.isHealthy(cluster.all) && cluster.store.sync?.value.standbys.count == wanted
+            cluster.isHealthy(cluster.all) && cluster.store.sync?.value.standbys.count ?? 0 == wanted
         }
         guard cluster.run(until: isReady, within: .seconds(120)) != nil, let leader = cluster.leader else {
             return (["the cluster is not healthy two minutes after its start"], cluster.story())
         }
         // After its first start a member grants nothing for one lease, because it cannot know what it has granted before.
-        cluster.run(for: hasFailsafe ? .seconds(35) : .seconds(3))
+        cluster.run(for: hasFailsafe || hasMajority ? .seconds(35) : .seconds(3))
         func write() {
             cluster.clientsWrite(4096)
-            cluster.after(.milliseconds(10), write)
+            cluster.after(.milliseconds(hasMajority ? 100 : 10), write)
         }
         write()
         play(Stage(cluster: cluster, old: cluster[leader], placing: placing))

@@ -1,0 +1,118 @@
+package import ClusterModel
+
+/// Who may lead after a leader that needs only a majority in failsafe mode.
+///
+/// A free leader key does not show that such a leader has stopped. So half of the listed members first turn away from
+/// it. They share a member with each majority. That member's last grant is over, and it never gives another one.
+enum MajorityRules {
+    /// Replaces a verdict that would take the leader key while the last leader may still have a majority.
+    static func gate(_ verdict: Verdict?, _ world: World) -> Verdict? {
+        guard case .acquire? = verdict?.intention, let view = world.view else { return verdict }
+        let lists = world.listsToCanvass
+        if lists.isEmpty { return verdict }
+        let turned = world.canvass.turnedAway(at: view.failsafeVersion)
+        let isConfirmed = VotingRules.isOrdered(world, view.failover) && view.failover?.areOthersDown == true
+        var facts = [Fact("turned_away", .array(turned.sorted().map(JSONValue.string)))]
+        if isConfirmed || lists.allSatisfy({ $0.isBlocked(by: turned) }) {
+            var verdict = verdict
+            verdict?.facts += facts
+            return verdict
+        }
+        facts += world.canvass.objections.sorted { $0.key < $1.key }.map { Fact("objection_\($0.key)", $0.value) }
+        if let why = ownObjection(world) {
+            return .wait("majority.bound", "not taking the leader key yet", facts + [Fact("why", why)])
+        }
+        // A hopeless attempt must bind no member.
+        let free = freeMembers(world, lists)
+        guard lists.allSatisfy({ $0.isBlocked(by: Set(free.map(\.name) + [world.me])) }) else {
+            return Verdict(
+                "majority.tooFew", .warning, "not taking the leader key: \(tooFew(for: world.me))",
+                facts + [Fact("answer", .array(free.map { .string($0.name) }))],
+                world.race.map { RaceRules.again(world, $0) } ?? .nothing)
+        }
+        return Verdict(
+            "majority.asking", .action, "asking the members to give the last leader no more grants", facts,
+            world.now >= world.canvass.nextAt ? .canvass(free) : .nothing)
+    }
+
+    /// Why an operator's failover would not happen; nil if these rules are not in its way.
+    static func refusal(_ world: World, _ wanted: FailoverRequest) -> String? {
+        guard !wanted.areOthersDown, wanted.candidate == world.me else { return nil }
+        let isHopeless = world.listsToCanvass.contains { list in
+            !list.isBlocked(by: Set(list.members.keys.filter { !world.peers.isUnreachable($0) }))
+        }
+        return isHopeless ? tooFew(for: world.me) : nil
+    }
+
+    private static func tooFew(for candidate: String) -> String {
+        "fewer than half of the members answer, and the others may go on in failsafe mode. If you know that they are down, "
+            + "run `matriarch failover --candidate \(candidate) --others-are-down`"
+    }
+
+    /// The other listed members that answer, and report neither a grant nor a primary.
+    private static func freeMembers(_ world: World, _ lists: [FailsafeList]) -> [PeerAddress] {
+        world.others(in: lists).filter { member in
+            guard let peer = world.peers[member.name], !world.peers.isUnreachable(member.name) else { return false }
+            return peer.grantedTo == nil && (peer.isInRecovery != false || peer.isSilent)
+        }
+    }
+
+    /// Why this member does not turn away for another one; nil if it does.
+    static func objection(_ world: World, _ request: TurnAwayRequest) -> String? {
+        if request.candidate == world.me { return "Requested by this member's own name" }
+        if !request.fence.isPossible(inStoreOfEra: world.memory.newestFence.era) { return "There is no such term" }
+        if world.memory.newestFence > request.fence { return "The term \(world.memory.newestFence) is newer" }
+        return FailsafeRules.leadership(world) ?? ownObjection(world)
+    }
+
+    /// A grant of this member may still keep a leader in office.
+    private static func ownObjection(_ world: World) -> String? {
+        if let grant = world.namedGrant { return "\(grant.holder) has this member's grant" }
+        // Without a configuration it does not even know how long a grant lasts.
+        let hasForgotten = world.grants.lostSince.map {
+            world.now < $0 + world.settings.ttl || world.memory.configuration == nil
+        }
+        return world.liveGrant != nil || hasForgotten == true ? "An earlier agent may have given a grant" : nil
+    }
+
+    /// Why a leader gets no grant because of these rules.
+    static func objection(_ world: World, _ request: GrantRequest) -> String? {
+        guard request.isByMajority else { return nil }
+        if let fence = request.fence, fence <= world.grants.record.refusedFence {
+            return "This member has turned away from that term, so that another member can lead"
+        }
+        if let since = world.grants.unsureSince, world.now < since + Canvass.lasts * 1.1 {
+            return "An earlier agent may have turned away from that term"
+        }
+        // With its grant the leader could stay in office without a standby that acknowledges its commits.
+        if world.hasLetGo, VotingRules.isVoter(world.me, world.syncInForce) {
+            return "This member's PostgreSQL has left that leader, and does not return to it"
+        }
+        return nil
+    }
+}
+
+extension World {
+    /// The lists by which another member may still lead, although the leader key is free.
+    var listsToCanvass: [FailsafeList] {
+        guard let view, view.leader == nil, lease.isNone else { return [] }
+        let isReturned = rollback.loss != nil
+        return [view.failsafeList, grants.record.list].compactMap(\.self).filter { list in
+            // The last leader need not fear itself. An older state of the store does not show who led last.
+            list.majorityLeader != nil && (list.majorityLeader != me || isReturned)
+        }
+    }
+}
+
+extension ClusterView {
+    /// Why a leader needs all members although `failsafe_majority` is on; nil if a majority is enough.
+    package var majorityObstacle: String? {
+        if let other = self.members.first(where: { !$0.knowsMajority }) {
+            return "\(other.name) runs Patroni or an older release"
+        }
+        let urls = self.members.compactMap(\.apiURL)
+        if urls.count < 3 { return "the cluster has fewer than three members" }
+        // One agent would count twice.
+        return Set(urls).count < urls.count ? "two members have the same restapi.connect_address" : nil
+    }
+}
