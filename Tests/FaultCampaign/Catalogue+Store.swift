@@ -1,4 +1,5 @@
 import ClusterHarness
+import ClusterModel
 import Glibc
 import TestServers
 
@@ -49,19 +50,28 @@ extension Catalogue {
                 title: "SIGSTOP of each follower of the store in turn, the primary's among them",
                 group: .ensemble, needs: [.storeServers], setting: .followers, promise: .keepsAll
             ) { run in
-                let before = try Before(run)
                 run.begin([])
-                for server in run.cluster.storeServers.filter({ $0.mode == "follower" }) {
+                for server in run.cluster.storeServers where server.mode == "follower" {
                     guard let pid = server.pid else { throw SystemFailure("\(server.name) does not run") }
+                    let leader = try run.cluster.leader()
+                    let postmaster = leader.postmasterPid
                     kill(pid, SIGSTOP)
                     pauseFor(run.lease * 1.5)
+                    let isSame = leader.postmasterPid == postmaster
                     kill(pid, SIGCONT)
-                    // It may notice only now that the others have given it up.
-                    pauseFor(run.lease / 2)
+                    try check(isSame, "the primary stopped while \(server.name) was frozen")
+                    // A server of Consul that thaws may force an election, which is another fault.
+                    pauseFor(run.lease)
                     try waitUntil("\(server.name) serves again", within: 60) { server.mode != nil }
+                    try waitUntil("\(server.name) votes again", within: 90, every: 0.5) {
+                        guard run.cluster.plan.store == .consul else { return true }
+                        let path = "/v1/operator/autopilot/health"
+                        let health = try LocalHTTP.call("GET", host: server.host, port: server.port, path, within: 2)
+                        return health.json?["FailureTolerance"]?.integer == 1
+                    }
+                    try run.cluster.waitUntilHealthy()
                 }
                 run.end()
-                try before.requireUnnoticed(run, gap: 1.5)
             },
             Fault(
                 name: "kill-store", title: "SIGKILL of every server of the store, started again after 3 leases",

@@ -204,6 +204,12 @@
             heartbeat.map { sent + lifetime - $0.lag }
         }
 
+        /// Whether the first proof on this connection extends a lease that is running, whatever the server's role is.
+        func gainsByConnect(at now: Instant) -> Bool {
+            guard let promised, let connectedAfter else { return false }
+            return promised - now > stopTime && connectedAfter + lifetime > promised + interval(.follower)
+        }
+
         /// E as the result of a renewal; nil while it is worth waiting for further proofs.
         mutating func promise(_ role: ServerRole) -> Instant? {
             guard let expiry = claim(role) else { return nil }

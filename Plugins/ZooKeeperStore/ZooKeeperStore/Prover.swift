@@ -18,8 +18,10 @@
             guard mayGo else { return .unknown(StoreError(.timedOut, "a renewal is already running")) }
             defer { connection.state.withLock { $0.isRenewing = false } }
             if connection.state.withLock({ $0.ledger?.heartbeat }) != nil { return await heartbeat(holding) }
-            // What the first proof on a connection shows depends on the server's role.
-            if connection.state.withLock({ $0.ledger?.latest }) == nil {
+            // What the first proof on a connection shows depends on the server's role. A leader that has just left a frozen
+            // follower has no time to find that out.
+            let ledger = connection.state.withLock { $0.ledger }
+            if ledger?.latest == nil, !holding || ledger?.gainsByConnect(at: SystemClock.now()) != true {
                 await connection.settleRole(
                     until: min(deadline - .milliseconds(100), SystemClock.now() + .milliseconds(300)))
             }

@@ -114,7 +114,11 @@
                 guard !answering.isEmpty, !answering.contains(server), phase == .connected(generation),
                     let handle = state.withLock({ $0.handle })
                 else { return }
-                _ = handle.cut(server)
+                // After an earlier outage the library may know only this server, and would return to it.
+                if state.withLock({ !answering.isDisjoint(with: $0.offered) }), handle.cut(server) { return }
+                let others = ServerProbe.order(servers, answers).filter(answering.contains)
+                state.withLock { $0.offered = others }
+                handle.setServers(others)
             }
         }
 
