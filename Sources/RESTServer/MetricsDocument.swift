@@ -81,6 +81,15 @@ public enum MetricsDocument {
         page.flag("matriarch_guarded", "1 if a guard enforces the lease.", status.fenceState == .guarded)
         page.flag("matriarch_silent", "1 if no PostgreSQL process is running.", status.isSilent)
         page.flag("matriarch_holds_lease", "1 if this member holds the leader key.", live.holdsLease)
+        let left = max(status.leaderUntil.map { $0 - now } ?? .zero, .zero)
+        page.gauge(
+            "matriarch_lease_left_seconds",
+            "When the guard stops this leader unless its lease is renewed; 0 on others.",
+            String(Double(left.milliseconds) / 1000))
+        page.flag("matriarch_store_answers", "1 if the store answers this member.", status.storeSilentSince == nil)
+        page.gauge(
+            "matriarch_configuration_warnings", "Warnings about this member's configuration that matriarch list shows.",
+            String(status.configurationRemarks.count))
         page.flag("matriarch_leader_silent", "1 if the leader does not answer this member.", status.silentTerm != nil)
         page.count(
             "matriarch_leader_silences_total", "How often the leader was silent, since the agent started.",
