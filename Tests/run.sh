@@ -5,6 +5,7 @@
 #   Tests/run.sh upgrade [REF] [options of swift test]
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/Sanitizers/run.sh --help)
 #   Tests/run.sh versions [13 14 ...]                                  (Tests/Versions/run.sh --help)
+#   Tests/run.sh extras                                                 (the manual's commands, alerts and dashboard)
 #   Tests/run.sh fuzz [--target NAME] [--seconds N] [--list]            (Tests/Fuzzing/run.sh --help)
 #
 #   pure     the tests without servers (seconds)
@@ -63,6 +64,7 @@ options=() campaign=()
 case ${1:-} in
 sanitize) exec bash "$ROOT/Tests/Sanitizers/run.sh" "${@:2}" ;;
 versions) exec bash "$ROOT/Tests/Versions/run.sh" "${@:2}" ;;
+extras) exec bash "$ROOT/Tests/Manual/run.sh" ;;
 fuzz) exec bash "$ROOT/Tests/Fuzzing/run.sh" "${@:2}" ;;
 pure | stores | system | faults | simulate | upgrade | all)
     selection=$1
@@ -73,7 +75,7 @@ pure | stores | system | faults | simulate | upgrade | all)
     exit 0
     ;;
 '' | -*) ;;
-*) fail_setup "no such selection: $1" 'One of: pure, stores, system, faults, simulate, upgrade, all, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
+*) fail_setup "no such selection: $1" 'One of: pure, stores, system, faults, simulate, upgrade, all, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
 esac
 previous=''
 if [[ $selection == upgrade && ${1:--} != -* ]]; then

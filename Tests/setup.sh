@@ -213,7 +213,7 @@ ensure_installed() {
     fi
     # Nor the services that other packages would start, on ports that this system may use for others.
     local policy=/usr/sbin/policy-rc.d forbids=0
-    if [[ " ${missing[*]} " == *' '@(etcd-server|krb5-*|pgbouncer|haproxy)' '* && ! -e $policy ]]; then
+    if [[ " ${missing[*]} " == *' '@(etcd-server|krb5-*|pgbouncer|haproxy|prometheus)' '* && ! -e $policy ]]; then
         forbids=1
         printf '#!/bin/sh\nexit 101\n' >"$policy"
         chmod 755 "$policy"

@@ -30,7 +30,7 @@ zookeeper:
   # without losing the session.
   hosts: [10.0.0.11:2281, 10.0.0.12:2281, 10.0.0.13:2281]
 
-  # TLS. Certificate files are PEM; a reload (SIGHUP) reads them again, so renew them in place and reload.
+  # TLS. Certificate files are PEM; renew them in place.
   use_ssl: true
   cacert: /etc/matriarch/zookeeper-ca.pem     # the CA of the servers' certificates
   cert: /etc/matriarch/pg1.crt                # this member's own, for servers with ssl.clientAuth=need (their default)

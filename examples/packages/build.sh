@@ -4,7 +4,7 @@
 #   examples/packages/build.sh DIRECTORY [options of swift build]
 #
 # The packages go into DIRECTORY. They need no Swift, but the release of Linux that they were built on, or a newer one.
-# The first build takes a quarter of an hour. With `--traits Etcd` the program has only that store, see the README.
+# The first build takes a quarter of an hour. With `--traits Etcd` the program has only that store.
 #
 # Environment: MATRIARCH_BIN a directory with programs that are built already; DEBFULLNAME and DEBEMAIL the maintainer.
 # Status: 0 made, 1 a step failed, 2 something is missing (the message says what).
@@ -67,12 +67,15 @@ for page in "$usr"/share/man/man1/*; do
     subcommand=$(basename "$page" .1)
     [[ $subcommand == matriarch ]] || mv "$page" "$(dirname "$page")/${subcommand//./-}.1"
 done
-gzip -9n "$usr"/share/man/man1/*
+mkdir "$usr/share/man/man5"
+"$matriarch" settings --format markdown | awk -v date="$changed" -f "$HERE/settings-page.awk" >"$usr/share/man/man5/matriarch.yml.5"
+gzip -9n "$usr"/share/man/man?/*
 "$matriarch" --generate-completion-script bash >"$usr/share/bash-completion/completions/matriarch"
 "$matriarch" --generate-completion-script zsh >"$usr/share/zsh/site-functions/_matriarch"
 "$matriarch" --generate-completion-script fish >"$usr/share/fish/vendor_completions.d/matriarch.fish"
 install -m 644 "$ROOT/examples/matriarch.service" "$usr/lib/systemd/system/"
-cp -r "$ROOT"/examples/{zookeeper.yml,etcd.yml,consul.yml,backups,callbacks,clients,replication} "$doc/examples/"
+cp -r "$ROOT"/examples/{zookeeper.yml,etcd.yml,consul.yml,backups,callbacks,clients,monitoring,replication} "$doc/examples/"
+cp -r "$ROOT"/{README.md,SECURITY.md,docs} "$doc/"
 gzip -9nc "$ROOT/CHANGELOG.md" >"$doc/changelog.gz"
 # The libraries in the program have licences of their own.
 {

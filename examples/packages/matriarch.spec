@@ -34,6 +34,7 @@ if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now matr
 /usr/bin/*
 /usr/lib/systemd/system/matriarch.service
 /usr/share/man/man1/*
+/usr/share/man/man5/*
 /usr/share/bash-completion/completions/matriarch
 /usr/share/fish/vendor_completions.d/matriarch.fish
 /usr/share/zsh/site-functions/_matriarch

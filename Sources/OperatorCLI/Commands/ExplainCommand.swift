@@ -17,11 +17,14 @@ public struct ExplainCommand: AsyncParsableCommand {
               matriarch explain -c /etc/matriarch.yml pg2 --last 5
               matriarch explain -c /etc/matriarch.yml --at 2026-01-31T03:12
               matriarch explain -c /etc/matriarch.yml --follow
+              matriarch explain lease.deadline
             """)
 
     @OptionGroup var connection: ConnectionOptions
 
-    @Argument(help: ArgumentHelp("Only this member's decisions.", valueName: "member"))
+    @Argument(
+        help: ArgumentHelp(
+            "Only this member's decisions. Or a rule's code: what it means, and what to do.", valueName: "member"))
     var member: String?
 
     @Option(
@@ -56,6 +59,7 @@ public struct ExplainCommand: AsyncParsableCommand {
     }
 
     public mutating func run() async throws {
+        if let text = member.flatMap(RuleTable.explanation) { return CommandEnvironment.current.write(text) }
         let options = self
         try await ClusterAccess.with(connection, words: member.map { [$0] } ?? []) { try await options.run($0) }
     }

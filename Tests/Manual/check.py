@@ -1,0 +1,132 @@
+"""Follows the manual on a real cluster, runs the dashboard's queries, and fires each alert. Started by run.sh."""
+
+import json
+import os
+import pathlib
+import re
+import urllib.parse
+
+from hosts import MEMBERS, Hosts, get, wait
+
+DOCS, EXAMPLES = pathlib.Path("docs"), pathlib.Path("examples")
+passed = []
+
+
+def ok(what):
+    passed.append(what)
+    print(f"ok: {what}", flush=True)
+
+
+def blocks(page, language):
+    """A page's blocks of code, except those below a comment that says why they are not run."""
+    return re.findall(rf"(?<!-->\n)```{language}\n(.*?)```", (DOCS / page).read_text(), re.S)
+
+
+def run(hosts, script):
+    print(hosts.shell(script), end="")
+    ok("; ".join(line.split("#")[0].strip() for line in script.splitlines()))
+
+
+def first_cluster(hosts):
+    doctor, listing, connect, backups, planned, afterwards = blocks("first-cluster.md", "sh")
+    hosts.start_store()
+    run(hosts, doctor)
+    os.environ["MATRIARCH_CONFIG_FILE"] = "pg1.yml"
+    for number in MEMBERS:
+        hosts.start_member(number)
+    hosts.healthy()
+    run(hosts, listing)
+    hosts.write("haproxy.cfg", re.sub(r" *(user|group) haproxy\n", "", (EXAMPLES / "clients/haproxy.cfg").read_text()))
+    hosts.start("haproxy", "/usr/sbin/haproxy", "-f", "haproxy.cfg")
+
+    def leads_to_primary():
+        return all(hosts.sql("select pg_is_in_recovery()") == "f" for _ in MEMBERS)
+
+    wait("HAProxy finds the primary", leads_to_primary)
+    for script in (connect, backups, planned):
+        run(hosts, script)
+    leader = hosts.healthy()
+    hosts.switch_off(leader)
+    wait("HAProxy finds the next primary", leads_to_primary)
+    assert hosts.sql("select count(*) from orders") == "1000"
+    run(hosts, f"export MATRIARCH_CONFIG_FILE=pg{leader % 3 + 1}.yml\n{afterwards}")
+    hosts.start_member(leader)
+    hosts.healthy()
+
+
+def query(expression):
+    return get("http://127.0.0.1:9090/api/v1/query?" + urllib.parse.urlencode({"query": expression}))["data"]["result"]
+
+
+def firing():
+    return {row["metric"]["alertname"] for row in query('ALERTS{alertstate="firing"}')}
+
+
+def start_prometheus(hosts):
+    """With the rules as they are, but without their waits, and with 64 MB for their sizes."""
+    hosts.shell("promtool check rules examples/monitoring/alerts.yml")
+    rules = (EXAMPLES / "monitoring/alerts.yml").read_text()
+    hosts.write("alerts.yml", re.sub(r"\d+ \* 2\^20", "64 * 2^20", re.sub(r" *for: .*\n", "", rules)).replace("5s", "1s"))
+    hosts.write("prometheus.yml", blocks("monitoring.md", "yaml")[0].replace("5s", "2s"))
+    hosts.start(
+        "prometheus", "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=metrics",
+        "--web.listen-address=127.0.0.1:9090")
+    return set(re.findall(r"alert: (\w+)", rules))
+
+
+def dashboard():
+    for panel in json.loads((EXAMPLES / "monitoring/dashboard.json").read_text())["panels"]:
+        for target in panel["targets"]:
+            wait(f"the panel '{panel['title']}' has data", lambda: query(target["expr"].replace("$scope", "demo")))
+    ok("each query of the dashboard has data")
+
+
+def alerts(hosts, waiting):
+    def fires(*names):
+        for name in names:
+            wait(f"{name} fires", lambda: "Matriarch" + name in firing())
+            waiting.remove("Matriarch" + name)
+            ok(f"Matriarch{name} fires")
+
+    fires("ConfigurationNotInEffect")  # The manual has changed max_connections.
+    leader = hosts.healthy()
+    replicas = [number for number in MEMBERS if number != leader]
+    hosts.shell("matriarch pause --wait")
+    fires("LongPause")
+    hosts.sql("select pg_wal_replay_pause()", f"127.0.0.{replicas[0]}")
+    hosts.sql("select pg_create_physical_replication_slot('forgotten', true)")
+    os.chmod("wal", 0)
+    for _ in range(12):
+        hosts.sql("insert into orders values (1); select pg_switch_wal()")
+    fires("ReplicaLags", "SlotHoldsWAL", "ArchiveBehind")
+    os.chmod("wal", 0o700)
+    hosts.shell(
+        "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pg1 -days 10 -keyout own.key -out own.crt\n"
+        'echo "ctl: {certfile: $PWD/own.crt, keyfile: $PWD/own.key}" >>pg1.yml\n'
+        "matriarch reload\nmatriarch resume --wait\nmatriarch edit-config -s failsafe_majority=false -s failsafe_mode=false")
+    fires("CertificateEnds")
+    for number in replicas:
+        hosts.stop(f"pg{number}")
+    fires("AgentDown", "NoReplicaStreams")
+    hosts.stop("store")
+    fires("LeaseAtRisk", "NoLeader")
+    assert not waiting, f"never fired: {waiting}"
+
+
+def main():
+    os.umask(0o077)
+    hosts = Hosts(blocks("first-cluster.md", "yaml")[0])
+    names = start_prometheus(hosts)
+    first_cluster(hosts)
+    dashboard()
+    wait("no alert fires in a healthy cluster", lambda: not firing())
+    ok("no alert fires in a healthy cluster")
+    # The commands of the page on performance are the benchmarks.
+    for page in sorted({path.name for path in DOCS.iterdir()} - {"first-cluster.md", "performance.md"}):
+        for script in blocks(page, "sh"):
+            run(hosts, script)
+    alerts(hosts, names)
+    print(f"{len(passed)} passed, 0 failed")
+
+
+main()

@@ -1,0 +1,71 @@
+import ClusterModel
+import Foundation
+import Testing
+
+@testable import OperatorCLI
+
+/// The manual agrees with the program. With `MATRIARCH_RECORD=1` the generated pages are written again.
+@Suite struct ManualTests {
+    private static let root = URL(filePath: #filePath).appending(path: "../../..").standardized
+
+    private func files(in folders: [String], ending: String) throws -> [URL] {
+        try folders.flatMap { name in
+            let folder = Self.root.appending(path: name)
+            return try FileManager.default.subpathsOfDirectory(atPath: folder.path).filter { $0.hasSuffix(ending) }
+                .map { folder.appending(path: $0) }
+        }
+    }
+
+    private func text(_ file: URL) throws -> String { try String(contentsOf: file, encoding: .utf8) }
+
+    @Test(arguments: ["settings", "messages"])
+    func `a generated page has a row for everything`(name: String) throws {
+        let file = Self.root.appending(path: "docs/\(name).md")
+        let found = try text(file)
+        let mark = try #require(found.firstRange(of: "-->\n\n"))
+        let wanted =
+            String(found[..<mark.upperBound])
+            + (name == "settings" ? SettingsPage.text(SettingsTable.rows) : RuleTable.markdown)
+        if ProcessInfo.processInfo.environment["MATRIARCH_RECORD"] == "1" {
+            return try wanted.write(to: file, atomically: true, encoding: .utf8)
+        }
+        let isCurrent = found == wanted
+        #expect(isCurrent, "run MATRIARCH_RECORD=1 Tests/run.sh pure --filter ManualTests")
+    }
+
+    @Test func `each rule's code has one row, and each row a rule`() throws {
+        var used: Set<String> = []
+        for file in try files(in: ["Sources/HighAvailability"], ending: ".swift") {
+            for piece in try text(file).utf8.split(separator: UInt8(ascii: "\"")) where piece.count < 50 {
+                let word = String(decoding: piece, as: UTF8.self)
+                let parts = word.split(separator: ".", omittingEmptySubsequences: false)
+                if parts.count == 2, parts.allSatisfy({ $0.first?.isLowercase == true && $0.allSatisfy(\.isLetter) }) {
+                    used.insert(word)
+                }
+            }
+        }
+        let listed = RuleTable.rows.flatMap(\.codes)
+        #expect(used.symmetricDifference(listed).sorted() == [])
+        #expect(listed.count == Set(listed).count)
+        #expect(RuleTable.explanation(of: "[lease.deadline]")?.hasPrefix("lease.deadline: The store") == true)
+        #expect(RuleTable.explanation(of: "pg1") == nil)
+    }
+
+    @Test func `no link is dead`() throws {
+        let top = ["README.md", "SECURITY.md", "CHANGELOG.md"].map { Self.root.appending(path: $0) }
+        for page in top + (try files(in: ["docs", "Sources", "Plugins"], ending: ".md")) {
+            for rest in try text(page).components(separatedBy: "](").dropFirst() where !rest.hasPrefix("http") {
+                let link = rest.prefix { $0 != ")" }.split(separator: "#", omittingEmptySubsequences: false)
+                let target =
+                    link[0].isEmpty ? page : page.deletingLastPathComponent().appending(path: link[0]).standardized
+                try #require(FileManager.default.fileExists(atPath: target.path), "\(page.lastPathComponent): \(link)")
+                guard link.count > 1 else { continue }
+                let anchors = try text(target).split(separator: "\n").filter { $0.hasPrefix("#") }.map { heading in
+                    heading.lowercased().filter { $0.isLetter || $0.isNumber || " _-".contains($0) }
+                        .split(separator: " ").joined(separator: "-")
+                }
+                #expect(anchors.contains(String(link[1])), "\(page.lastPathComponent): \(link)")
+            }
+        }
+    }
+}
