@@ -3,19 +3,6 @@
 
     /// This process's sockets, according to the kernel.
     enum OpenSockets {
-        /// Duplicates of the open descriptors that match a condition; the caller closes them.
-        ///
-        /// Nothing else can close and reuse a duplicate.
-        static func duplicates(where condition: (Int32) -> Bool) -> [Int32] {
-            var found: [Int32] = []
-            for number in descriptors() {
-                let copy = fcntl(number, F_DUPFD_CLOEXEC, 0)
-                guard copy >= 0 else { continue }
-                if condition(copy) { found.append(copy) } else { close(copy) }
-            }
-            return found
-        }
-
         /// Whether this process has the other end of a connection.
         ///
         /// Only the two ends of one connection have the same pair of addresses, as long as it exists. So no other

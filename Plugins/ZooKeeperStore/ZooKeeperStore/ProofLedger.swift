@@ -40,8 +40,8 @@
     /// **After a connect to a follower**, the first proof is enough: the follower answers the connect only after the
     /// leader has updated the session (`Learner.validateSession`, `Leader.revalidateSession`), or has created it. The
     /// proof shows that this was not a leader that others had replaced, because a follower closes its connections when
-    /// it loses its leader. So u is an instant before the connect: when the handle was opened, or when the newest
-    /// proof on the previous connection was sent.
+    /// it loses its leader. So u is an instant before the connect: when the handle was opened, when the newest
+    /// proof on the previous connection was sent, or when that connection was dropped on purpose.
     ///
     /// **With heartbeats only** (needs `sync_limit` and `tick_time`): a server that answers a read had contact with
     /// its leader at most syncLimit ticks ago, and the session expires T = min(G, C) after the last update that reached
@@ -72,6 +72,11 @@
         private var isLeadersTick = false
         /// An instant before the current connection was made, if one is known.
         private var connectedAfter: Instant?
+        /// The number of the current connection.
+        private var connection = 1
+        /// The last connection that was dropped on purpose, and when.
+        private var dropped = 0
+        private var droppedDuring: ClosedRange<Instant>?
         /// When the latest acknowledged proof on this connection was sent.
         private(set) var latest: Instant?
         /// When the acknowledged proofs were sent, in ascending order; only those that are still needed.
@@ -159,12 +164,18 @@
         /// Called for each further connection. Proofs on the old one say nothing about the new follower, except that
         /// they were sent before this connect.
         mutating func connect(granted negotiated: Duration) {
+            connection += 1
             connectedAfter = latest ?? connectedAfter
             latest = nil
             proofs = []
             granted = min(granted, negotiated)
             isLeadersTick = false
             note(negotiated)
+        }
+
+        /// A connection was dropped on purpose. So the connection of each later proof was made after that began.
+        mutating func drop(connection number: Int, during time: ClosedRange<Instant>) {
+            (dropped, droppedDuring) = (number, time)
         }
 
         private mutating func note(_ negotiated: Duration) {
@@ -182,6 +193,9 @@
         mutating func acknowledge(sent: Instant) {
             if let latest, latest > sent { return }
             latest = sent
+            if let time = droppedDuring, connection > dropped, sent > time.upperBound {
+                connectedAfter = max(connectedAfter ?? time.lowerBound, time.lowerBound)
+            }
             // Proofs out of order prove nothing that is still needed.
             proofs.removeAll { $0 + granted <= sent }
             // It is always safe to omit a proof, and many close together add nothing.
@@ -222,8 +236,8 @@
             // After a shorter lifetime was granted, what was promised before does not hold any more. Correct it at
             // once, however little time is left.
             if let promised, expiry < promised { return expiry }
-            // A lease that is running gains by any later expiry, as after a change of servers.
-            if let promised, expiry > promised, promised - latest > stopTime { return expiry }
+            // A lease that is running need not wait for more proofs, as after a change of servers.
+            if let promised, expiry >= promised, promised - latest > stopTime { return expiry }
             return isEnough(expiry, latest, role) ? expiry : nil
         }
 

@@ -114,11 +114,12 @@
                 guard !answering.isEmpty, !answering.contains(server), phase == .connected(generation),
                     let handle = state.withLock({ $0.handle })
                 else { return }
-                // After an earlier outage the library may know only this server, and would return to it.
-                if state.withLock({ !answering.isDisjoint(with: $0.offered) }), handle.cut(server) { return }
+                // Only these, or the library might return to the frozen one.
                 let others = ServerProbe.order(servers, answers).filter(answering.contains)
                 state.withLock { $0.offered = others }
+                let before = SystemClock.now()
                 handle.setServers(others)
+                state.withLock { $0.ledger?.drop(connection: generation, during: before...SystemClock.now()) }
             }
         }
 

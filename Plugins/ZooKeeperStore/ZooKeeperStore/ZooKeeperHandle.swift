@@ -200,20 +200,6 @@
             }
         }
 
-        /// Closes the connection, because the server seems frozen, so that the library uses the next server at once.
-        ///
-        /// The library has no call for this and hides its socket. So this finds the process's socket that is connected
-        /// to that server. If there is not exactly one, it does nothing, and the library notices after two thirds of
-        /// the session's lifetime.
-        func cut(_ server: ServerAddress) -> Bool {
-            let open = pointer.withLock { $0 != nil }
-            guard open else { return false }
-            let found = OpenSockets.duplicates { ServerAddress.peer(of: $0) == server }
-            defer { for descriptor in found { Glibc.close(descriptor) } }
-            guard found.count == 1, let descriptor = found.first else { return false }
-            return shutdown(descriptor, Int32(SHUT_RDWR)) == 0
-        }
-
         /// Frees the handle; pending requests end with `closing`. Blocks, for seconds if the server is frozen: do not
         /// call it on the cooperative pool.
         ///
