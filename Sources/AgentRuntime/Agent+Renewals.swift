@@ -70,10 +70,15 @@ extension Agent {
         }
         guard let newer = loaded.settings?.store, newer.name == local.store.name else { return }
         let section = local.store.node.replacing(Self.loginKeys, from: newer.node)
-        guard section.json != local.store.node.json, section != triedSection else { return }
-        triedSection = section
+        guard section.json != local.store.node.json else { return }
         let link = current.id
-        guard case .taken = await current.store.reconfigure(section), current.id == link else { return }
+        let outcome = await current.store.reconfigure(section)
+        // It is tried again, because the store may accept it only later.
+        if case .refused(let complaints) = outcome, section != triedSection {
+            for complaint in complaints { logger.warning("the new login is not used yet: \(complaint)") }
+        }
+        triedSection = section
+        guard case .taken = outcome, current.id == link else { return }
         local.take(StoreSection(name: newer.name, node: section))
         logger.info("the store does not answer: using the login that the configuration file has now")
     }

@@ -31,10 +31,11 @@ struct AgentAPI: AgentControl {
 
     /// Uses certificates, keys and logins that are renewed in place.
     func followRenewals() async {
-        var round = 0
+        var (round, silentRounds) = (0, 0)
         while !Task.isCancelled {
             await agent.takeNewLogin()
-            if round % 12 == 0 || status().storeSilentSince != nil { await agent.takeRenewals(others: onReload) }
+            silentRounds = status().storeSilentSince == nil ? 0 : silentRounds + 1
+            if round % 12 == 0 || silentRounds % 5 == 1 { await agent.takeRenewals(others: onReload) }
             round += 1
             await waitForNextLook()
         }

@@ -139,6 +139,8 @@
                 let result = await Self.send(question, by: way, to: way.endpoints[index], within: limit)
                 guard case .success(let answer) = result, answer.status == 200 else { continue }
                 if index == current { return }
+                // A server that is cut off from the others answers too, with an empty name.
+                if (try? JSONValue.parse(answer.body))?.string?.isEmpty != false { continue }
                 state.withLock { if $0.way === way, $0.current == current { $0.current = index } }
                 onSilence.withLock { $0 }?()
                 return
