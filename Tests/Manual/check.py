@@ -9,7 +9,7 @@ import urllib.parse
 from hosts import MEMBERS, Hosts, get, wait
 
 DOCS, EXAMPLES = pathlib.Path("docs"), pathlib.Path("examples")
-passed = []
+passed, fired = [], set()
 
 
 def ok(what):
@@ -43,6 +43,7 @@ def first_cluster(hosts):
         return all(hosts.sql("select pg_is_in_recovery()") == "f" for _ in MEMBERS)
 
     wait("HAProxy finds the primary", leads_to_primary)
+    fires("NoRecentBackup")
     for script in (connect, backups, planned):
         run(hosts, script)
     leader = hosts.healthy()
@@ -81,13 +82,14 @@ def dashboard():
     ok("each query of the dashboard has data")
 
 
-def alerts(hosts, waiting):
-    def fires(*names):
-        for name in names:
-            wait(f"{name} fires", lambda: "Matriarch" + name in firing())
-            waiting.remove("Matriarch" + name)
-            ok(f"Matriarch{name} fires")
+def fires(*names):
+    for name in names:
+        wait(f"{name} fires", lambda: "Matriarch" + name in firing())
+        fired.add("Matriarch" + name)
+        ok(f"Matriarch{name} fires")
 
+
+def alerts(hosts):
     fires("ConfigurationNotInEffect")  # The manual has changed max_connections.
     leader = hosts.healthy()
     replicas = [number for number in MEMBERS if number != leader]
@@ -100,6 +102,8 @@ def alerts(hosts, waiting):
         hosts.sql("insert into orders values (1); select pg_switch_wal()")
     fires("ReplicaLags", "SlotHoldsWAL", "ArchiveBehind")
     os.chmod("wal", 0o700)
+    hosts.shell(f"$PG_BIN/pg_ctl stop -D pg{replicas[0]}/demo")
+    fires("PostgresDown")
     hosts.shell(
         "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pg1 -days 10 -keyout own.key -out own.crt\n"
         'echo "ctl: {certfile: $PWD/own.crt, keyfile: $PWD/own.key}" >>pg1.yml\n'
@@ -110,7 +114,6 @@ def alerts(hosts, waiting):
     fires("AgentDown", "NoReplicaStreams")
     hosts.stop("store")
     fires("LeaseAtRisk", "NoLeader")
-    assert not waiting, f"never fired: {waiting}"
 
 
 def main():
@@ -125,7 +128,8 @@ def main():
     for page in sorted({path.name for path in DOCS.iterdir()} - {"first-cluster.md", "performance.md"}):
         for script in blocks(page, "sh"):
             run(hosts, script)
-    alerts(hosts, names)
+    alerts(hosts)
+    assert fired == names, f"never fired: {names - fired}"
     print(f"{len(passed)} passed, 0 failed")
 
 

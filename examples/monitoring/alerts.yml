@@ -35,6 +35,14 @@ groups:
           summary: "The agent at {{ $labels.instance }} does not answer"
           description: Start it, and read its log.
 
+      - alert: MatriarchPostgresDown
+        expr: patroni_postgres_running == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "PostgreSQL does not run on {{ $labels.name }} of {{ $labels.scope }}"
+          description: matriarch explain says why.
+
       - alert: MatriarchReplicaLags
         expr: (max by (scope) (patroni_xlog_location) - on (scope) group_right () (patroni_xlog_replayed_location > 0)) > 256 * 2^20
         for: 10m
@@ -58,6 +66,14 @@ groups:
         annotations:
           summary: "The WAL archive of {{ $labels.scope }} is behind"
           description: matriarch list says what is missing.
+
+      - alert: MatriarchNoRecentBackup
+        expr: time() - max by (scope) (matriarch_last_backup_seconds) > 2 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.scope }} has no backup of the last two days"
+          description: matriarch explain --rule backup says whether one has failed.
 
       - alert: MatriarchLongPause
         expr: max by (scope) (patroni_is_paused) == 1

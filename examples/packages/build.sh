@@ -23,8 +23,7 @@ esac
 mkdir -p "$1"
 target=$(cd "$1" && pwd)
 shift
-command -v dpkg-deb >/dev/null || command -v rpmbuild >/dev/null ||
-    fail_setup 'there is neither dpkg-deb nor rpmbuild' 'Install dpkg-dev or rpm-build.'
+if command -v dpkg-deb >/dev/null; then ensure_installed 'dpkg-dev|command -v dpkg-shlibdeps'; fi
 
 # A directory of its own: a static runtime changes every object file.
 scratch=$ROOT/.build/packages

@@ -50,6 +50,7 @@ extension RuleTable {
 
         clone.wait clone.waitForLeader
         This member waits for a server that it can copy.
+        If that lasts, start a member that has data.
 
         clone.noRoom clone.keepOldData
         A new copy does not fit beside the old data.

@@ -10,7 +10,7 @@ extension RuleTable {
 
         adopt.behind
         This former primary is not the latest one: another member is on a newer timeline.
-        Start that member, or name it with `matriarch failover --candidate`.
+        Start the latest primary. If it is gone, name the member with the newest data in `matriarch failover --candidate`.
 
         adopt.livePrimary
         Another member says that it is the primary, and will register the cluster.
@@ -245,7 +245,7 @@ extension RuleTable {
 
         race.unfencedHolder
         The last leader lost its key during a pause, and may still take writes.
-        Stop its PostgreSQL, or start its agent.
+        Stop its PostgreSQL, or start its agent. After one `ttl` without an answer another member leads.
 
         sync.elect sync.cleared
         The leader records in `/sync` who may lead next.
