@@ -122,6 +122,12 @@ enum DemotionRules {
                 "follow.demote", .warning, "\(leader.name) is the leader: stopping this primary immediately",
                 [Fact("leader", leader.name), Fact("fence", leader.fence)], .stopServer(.immediate))
         }
+        if world.isLeaderKeyOurs, world.lease.endedTerms.contains(leader.fence) {
+            // The view may be older than another member's term.
+            return Verdict(
+                "lease.silencing", .warning, "the lease has ended: stopping PostgreSQL", [Fact("fence", leader.fence)],
+                .stopServer(.immediate))
+        }
         if world.isLeaderKeyOurs {
             return .wait(
                 "lease.resuming", "resuming the lease of the previous session", [Fact("fence", leader.fence)])

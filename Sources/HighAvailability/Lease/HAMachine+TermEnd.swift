@@ -137,6 +137,12 @@ extension HAMachine {
 
     /// The key could not be released together with other changes.
     mutating func releaseAlone() {
+        guard world.mayReleaseKey else {
+            // Another program has started PostgreSQL since the first attempt. The key is released after its stop.
+            world.lease.leave()
+            world.store.reads.want()
+            return world.succession.endHandover()
+        }
         guard world.handover?.dropsRequest == true else { return send(.release(newID())) }
         commit(ClusterChange(if: [.leaderIsOurs], [.putFailover(nil), .releaseLeader]), .lastRelease)
     }
