@@ -224,6 +224,7 @@ package struct StoreLink: Hashable, Sendable {
         defer { trouble = nil }
         lastSeen = moment.wall
         lastSeenAt = moment.now
+        if trouble != nil { reads.forgetFailures() }
         return trouble != nil
     }
 

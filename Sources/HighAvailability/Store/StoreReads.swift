@@ -114,6 +114,11 @@ package struct StoreReads: Hashable, Sendable {
         want(at: moment.now + retry.pause(moment.random))
     }
 
+    /// The store answers again. A read that still fails does not inherit the long pauses of the outage.
+    mutating func forgetFailures() {
+        retry.reset()
+    }
+
     /// An answer became the view.
     mutating func viewed(at now: Instant) {
         viewedAt = now
