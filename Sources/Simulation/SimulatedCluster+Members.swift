@@ -264,6 +264,7 @@ extension SimulatedCluster {
 
     package func resumeHost(_ node: SimulatedMember) {
         guard node.isHostPaused else { return }
+        if node.hasUnseenServer { allowForStop(node) }
         node.isHostPaused = false
         // The guard runs again after a few milliseconds, and the backends may be faster.
         after(.milliseconds(4)) { [unowned self, unowned node] in

@@ -143,9 +143,15 @@ extension SimulatedCluster {
             node.byHand = nil
             return false
         }
-        if isWatchedByNobody(node) { node.byHand?.until = max(act.until, now + timeToStop(node)) }
+        if isWatchedByNobody(node) { allowForStop(node) }
         // The leader key allows no writes in a standby cluster.
         return now < node.byHand?.until ?? now && (remote?.isSupervised == true || !holdsLeaderKey(node))
+    }
+
+    /// The time to stop an operator's server begins now, because nobody could until now.
+    func allowForStop(_ node: SimulatedMember) {
+        guard let act = node.byHand else { return }
+        node.byHand?.until = max(act.until, now + timeToStop(node))
     }
 
     /// Whether nobody can find or stop a server that an operator has started or promoted.
