@@ -42,6 +42,7 @@ def arguments():
         "member\nthat inserts every 5 ms, the same store, PostgreSQL and settings, in turn.",
         epilog="scenarios:\n" + listed)
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="rounds of each fault (default 3)")
+    parser.add_argument("--repeat", type=int, default=1, help="how often each fault hits the cluster of a round (default 1)")
     parser.add_argument("--only", action="append", metavar="NAME", choices=[*FAULTS, *SIZES],
                         help="this scenario alone; may be repeated")
     parser.add_argument("--no-patroni", action="store_true", help="Matriarch alone")
@@ -163,7 +164,7 @@ class Benchmark:
                 if self.options.store == "zookeeper":
                     watcher = zookeeper.Watcher(self.server.port, cluster.leader_path)
                 try:
-                    for name in names:
+                    for name in [name for name in names for _ in range(self.options.repeat)]:
                         result = scenarios.run_fault(FAULTS[name], cluster, writers, watcher)
                         done.append(name)
                         self.results[name][contestant.name].append(result)
@@ -221,7 +222,7 @@ class Benchmark:
             if "switchover" in self.wanted:
                 self.say("Bare switchover")
                 self.floor = self.attempt("bare switchover", lambda: scenarios.bare_switchover(
-                    self.tools, self.options.work + "/floor", max(3, self.options.rounds))) or []
+                    self.tools, self.options.work + "/floor", max(3, self.options.rounds * self.options.repeat))) or []
             if any(name in FAULTS for name in self.wanted):
                 for number in range(1, self.options.rounds + 1):
                     self.say(f"Faults, round {number} of {self.options.rounds}")
