@@ -269,6 +269,7 @@ extension Agent {
     private func start(_ id: EffectID, _ job: Job) {
         let yield = self.yield
         var runner = makeRunner { yield(.jobProgress(id, $0)) }
+        runner.shutDown = { yield(.shutDown(id, $0)) }
         runner.hasAskedHooks = hasAskedHooks
         hasAskedHooks = false
         jobTasks[id] = Task { [runner] in

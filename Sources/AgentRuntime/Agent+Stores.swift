@@ -75,6 +75,13 @@ extension Agent {
                 post(.committed(id, await cluster.commit(change, as: name, session: session, within: limit)))
             }
             self.change(link) { $0.lastCommit = task }
+        case .exchange(let id, let change):
+            let name = setup.settings.name
+            let task = Task(executorPreference: storeThread) {
+                let (outcome, versions) = await cluster.exchange(change, as: name, session: session, within: limit)
+                post(.exchanged(id, outcome, versions))
+            }
+            self.change(link) { $0.lastCommit = task }
         case .renew(let id, let holding, let limit):
             guard let session else { return refuse(effect, "no session is open") }
             let told = connection.told
@@ -359,7 +366,7 @@ extension StoreEffect {
         case .openSession(let id, _, _): .sessionFailed(id, why)
         case .closeSession, .checkServer: nil
         case .read(let id, _): .viewFailed(id, why)
-        case .commit(let id, _): .committed(id, .notSent(why))
+        case .commit(let id, _), .exchange(let id, _): .committed(id, .notSent(why))
         case .renew(let id, _, _): .renewed(id, .unknown(why))
         case .release(let id): .released(id, .notSent(why))
         case .expireLeader(let id, _): .expiredLeader(id, .notSent(why))

@@ -96,7 +96,13 @@ extension JobRunner {
         case .fast:
             let limit = await stopLimit
             async let _: Void = endStandstill(of: process)
-            outcome = try await server.stopFast(process, within: limit, lingering: lingering)
+            // The control file of a server that is only starting says "shut down" as well.
+            let wasPrimary = await isPrimary
+            let directory = layout.dataDirectory
+            outcome = try await server.stopFast(process, within: limit, lingering: lingering) {
+                let control = await blocking { try? ControlFile.readAsData(dataDirectory: directory) }
+                if wasPrimary, let control, control.state == .shutDown { shutDown(control) }
+            }
         case .immediate: outcome = try await server.stop(process, plan: [(.immediate, Postmaster.immediateLimit)])
         }
         if outcome == .stillRunning {

@@ -32,6 +32,8 @@ struct JobRunner: Sendable {
     /// whether the data would be removed at once. Returns the reason to keep it; nil if it may go.
     let judgeOldData: @Sendable (String, _ isReady: Bool) async -> String?
     let progress: @Sendable (JSONObject) -> Void
+    /// Reports that the primary which this job stops has written its shutdown checkpoint.
+    var shutDown: @Sendable (ControlData) -> Void = { _ in }
     /// Whether `before_stop` has run already.
     var hasAskedHooks = false
     /// Judges the parameters that are written into PostgreSQL's files.

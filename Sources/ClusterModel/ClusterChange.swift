@@ -53,6 +53,7 @@ public enum ClusterCondition: Hashable, Sendable {
     case syncVersion(EntryVersion?)
     case statusVersion(EntryVersion?)
     case historyVersion(EntryVersion?)
+    case promotionsVersion(EntryVersion?)
     case memberVersion(String, EntryVersion?)
     case failsafeVersion(EntryVersion?)
     case eraVersion(EntryVersion?)
@@ -67,6 +68,19 @@ public struct ClusterChange: Hashable, Sendable {
     public init(if conditions: [ClusterCondition], _ writes: [ClusterWrite]) {
         self.conditions = conditions
         self.writes = writes
+    }
+}
+
+/// The versions that a committed change has given to keys; nil if it has not written the key, or the store does not say.
+public struct WrittenVersions: Hashable, Sendable {
+    public var leader: EntryVersion?
+    public var status: EntryVersion?
+    public var sync: EntryVersion?
+
+    public init(leader: EntryVersion? = nil, status: EntryVersion? = nil, sync: EntryVersion? = nil) {
+        self.leader = leader
+        self.status = status
+        self.sync = sync
     }
 }
 

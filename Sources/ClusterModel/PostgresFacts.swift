@@ -202,6 +202,10 @@ public struct PeerStatus: Hashable, Sendable {
     public var hasUnprovenSlots = false
     /// Matriarch only: why the member, as the leader, has refused the last switchover or failover.
     public var refusedSwitchover: String?
+    /// Matriarch only: the member, as the leader, hands over or has just done so.
+    public var handover: HandoverNotice?
+    /// Matriarch only: the member prepares to take over from the leader.
+    public var candidacy: CandidateReport?
     /// Matriarch only: the newest term that the member knows.
     public var newestFence: Fence?
     /// Matriarch only: the member to which it has granted the leadership in failsafe mode.

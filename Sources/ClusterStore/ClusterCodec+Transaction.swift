@@ -43,6 +43,7 @@ extension ClusterCodec {
         case .syncVersion(let seen): version(ClusterKey.sync, seen)
         case .statusVersion(let seen): version(ClusterKey.status, seen)
         case .historyVersion(let seen): version(ClusterKey.history, seen)
+        case .promotionsVersion(let seen): version(ClusterKey.promotions, seen)
         case .memberVersion(let member, let seen): version(try memberKey(member), seen)
         case .failsafeVersion(let seen): version(ClusterKey.failsafe, seen)
         case .eraVersion(let seen): version(ClusterKey.era, seen)

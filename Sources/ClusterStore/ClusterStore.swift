@@ -54,20 +54,32 @@ public struct ClusterStore: Sendable {
     public func commit(
         _ change: ClusterChange, as name: String, session: (any StoreSession)?, within limit: Duration
     ) async -> ChangeOutcome {
+        await exchange(change, as: name, session: session, within: limit).outcome
+    }
+
+    /// Makes a change like ``commit(_:as:session:within:)``, and also returns the new versions, which saves a read.
+    public func exchange(
+        _ change: ClusterChange, as name: String, session: (any StoreSession)?, within limit: Duration
+    ) async -> (outcome: ChangeOutcome, versions: WrittenVersions) {
         let transaction: StoreTransaction
         do {
             transaction = try ClusterCodec.transaction(
                 for: change, id: Self.nextTransaction(), name: name, session: session?.id, limits: store.limits)
         } catch {
-            return .notSent(error.description)
+            return (.notSent(error.description), WrittenVersions())
         }
         switch await store.commit(transaction, within: limit) {
-        case .committed(let revision, _): return .committed(ClusterCodec.revision(revision, era: era))
-        case .refused(let compare): return .refused(compare?.explanation ?? "the store refused the transaction")
-        case .notSent(let error): return .notSent(error.description)
+        case .committed(let revision, let versions):
+            let written = WrittenVersions(
+                leader: versions[ClusterKey.leader], status: versions[ClusterKey.status],
+                sync: versions[ClusterKey.sync])
+            return (.committed(ClusterCodec.revision(revision, era: era)), written)
+        case .refused(let compare):
+            return (.refused(compare?.explanation ?? "the store refused the transaction"), WrittenVersions())
+        case .notSent(let error): return (.notSent(error.description), WrittenVersions())
         case .unknown(let error):
             lastUnknown.id.withLock { $0 = transaction.id }
-            return .unknown(error.description)
+            return (.unknown(error.description), WrittenVersions())
         }
     }
 

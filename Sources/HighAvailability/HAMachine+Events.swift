@@ -72,6 +72,7 @@ extension HAMachine {
         case .peerSilent(let name, let why): notePeerSilent(name, why)
         case .peerAnswers(let name): askPeers([name])
         case .jobProgress(let id, let progress): world.jobs.note(progress, of: id, at: world.now)
+        case .shutDown(let id, let control): shutDown(id, control)
         case .jobEnded(let id, let end): handle(end, ofJob: id)
         case .copyLacksRoom(let id, let missing, let isReady): copyLacksRoom(id, missing, isReady: isReady)
         case .grantAsked(let id, let request): handle(request, id)
@@ -138,9 +139,10 @@ extension HAMachine {
     private mutating func persisted(_ id: EffectID, _ succeeded: Bool) {
         world.canvass.persisted(id, succeeded, by: world.me, at: world.now)
         if persistedGrant(id, succeeded) { return }
+        world.candidacy.persisted(id, succeeded: succeeded)
         guard case .preparing(let fence, let timeline, marker: id, let intent) = world.promotion.phase else { return }
         guard succeeded else { return failPromotion("the promotion marker could not be written") }
         enterPromotion(.preparing(fence, timeline, marker: nil, intent: intent))
-        world.promotion.mark(PromotionMarker(timeline: timeline, fence: fence), isUsed: false)
+        world.promotion.mark(PromotionMarker(timeline: timeline, fence: world.promotion.name(in: fence)), isUsed: false)
     }
 }

@@ -18,9 +18,10 @@ extension HAMachine {
             carryOutBootstrap(intention)
         case .beginRace, .askPeers, .yield: carryOutRace(intention)
         case .runPrePromote, .beginPromotion, .promote, .failPromotion: carryOutPromotion(intention)
-        case .beginHandover, .handOver, .handOverKey, .cancelHandover, .clearFailover, .stopForHandover,
-            .confirmHandover, .askCandidate, .askLagging, .releaseToCandidate:
+        case .beginHandover, .handOver, .handOverKey, .cancelHandover, .clearFailover, .checkpointAgain,
+            .stopForHandover, .confirmHandover, .askCandidate, .askLagging, .releaseToCandidate, .takeBack:
             carryOutHandover(intention)
+        case .takeOver(let release): takeOver(after: release)
         }
     }
 }

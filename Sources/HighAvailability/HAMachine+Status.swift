@@ -30,7 +30,7 @@ extension HAMachine {
     /// The members that could take over from this leader now, the best first, and why the others could not.
     package var successors: (fit: [String], refused: [(name: String, why: String)]) {
         let handover = Handover(phase: .choosing(since: .distantPast), candidates: [], isLeaving: false)
-        let (fit, reasons) = HandoverRules.candidates(world, handover, .distantPast)
+        let (fit, reasons) = CandidateChoice.candidates(world, handover, .distantPast)
         return (fit, reasons.map { (name: $0.name, why: $0.why) })
     }
 
@@ -75,6 +75,8 @@ extension HAMachine {
         status.silences = world.silence.report.current(at: world.wall)
         status.hasUnprovenSlots = world.hasUnprovenSlots
         status.refusedSwitchover = world.requests.refusal
+        status.handover = world.succession.notice
+        status.candidacy = world.candidateReport
         status.job = world.job?.job.name
         status.progress = world.job?.progress
         status.nextRunBy = reaction.wakeAt
@@ -114,6 +116,8 @@ extension HAMachine {
         status.silentTerm = world.silence.since == nil ? nil : world.silence.term
         status.hasUnprovenSlots = world.hasUnprovenSlots
         status.refusedSwitchover = world.requests.refusal
+        status.handover = world.succession.notice
+        status.candidacy = world.candidateReport
         status.newestFence = world.memory.newestFence
         status.failsafeList = world.failsafeList?.description
         if let grant = world.namedGrant {

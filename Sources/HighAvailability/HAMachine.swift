@@ -61,6 +61,7 @@ public struct HAMachine: Sendable {
         Rule(ask: BootstrapRules.noData),
         Rule(ask: FailsafeRules.leading),
         Rule(ask: LeaderRules.lead),
+        Rule(ask: CandidacyRules.released),
         Rule(ask: TakeoverRules.takeover),
         Rule(ask: RaceRules.race),
         Rule(ask: FollowRules.rejoin),
@@ -83,6 +84,7 @@ public struct HAMachine: Sendable {
         // What one answer brings about may allow the next one at once: a term begins, a phase ends.
         for _ in 0..<8 {
             keepSession()
+            keepCandidacy()
             keepLease()
             keepFailsafe()
             keepSilence()

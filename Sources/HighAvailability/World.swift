@@ -19,6 +19,7 @@ package struct World: Sendable {
     // Who leads.
     @Shared package internal(set) var lease = Lease()
     @Shared package internal(set) var succession = Succession()
+    @Shared package internal(set) var candidacy = Candidacy()
     @Shared package internal(set) var failsafe = FailsafeState()
     @Shared package internal(set) var grants = Grants()
     @Shared package internal(set) var canvass = Canvass()

@@ -31,6 +31,8 @@ extension PeerStatus {
             status.silentTerm = own["silent_term"]?.string.flatMap { Fence($0) }
             status.hasUnprovenSlots = own["unproven_slots"]?.bool ?? false
             status.refusedSwitchover = own["refused_switchover"]?.string
+            status.handover = HandoverNotice(json: own["handover"])
+            status.candidacy = CandidateReport(json: own["candidacy"])
             status.timeline = status.timeline ?? Timeline(stored: own["timeline"])
             status.newestFence = own["newest_term"]?.string.flatMap { Fence($0) }
             status.grantedTo = own["failsafe_granted_to"]?.string

@@ -43,6 +43,7 @@ struct PeerStreamPacer {
         let own = document[Member.ownField]
         for key in [
             "fence", "silent", "let_go", "ballot", "silent_term", "term", "job", "failsafe_granted_to", "failsafe_list",
+            "handover", "candidacy",
         ] {
             part["own." + key] = own?[key]
         }

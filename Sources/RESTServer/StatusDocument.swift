@@ -84,6 +84,8 @@ public enum StatusDocument {
         if let silences = silences(status.silences) { own["leader_silences"] = .object(silences) }
         if status.hasUnprovenSlots { own["unproven_slots"] = true }
         if let why = status.refusedSwitchover { own["refused_switchover"] = .string(why) }
+        if let notice = status.handover { own["handover"] = notice.json }
+        if let report = status.candidacy { own["candidacy"] = report.json }
         if let term = status.term { own["term"] = .string(term.description) }
         if let timeline = status.timeline { own["timeline"] = .integer(Int64(timeline.number)) }
         if status.newestFence > .none { own["newest_term"] = .string(status.newestFence.description) }

@@ -23,6 +23,8 @@ package struct ModelPostgres {
         var leftOut: Set<RecoveryCommand> = []
         /// Whether it answers queries.
         package var isReady = true
+        /// Whether it has written its shutdown checkpoint.
+        var hasShutDown = false
         package var started: Int
         /// A standby that lost its upstream does not connect again before this instant, unless it is woken.
         package var nextTryAt = Instant.distantPast
@@ -173,7 +175,7 @@ package struct ModelPostgres {
 
     mutating func crash() {
         guard let run else { return }
-        state = run.isPrimary ? .inProduction : .inArchiveRecovery
+        if !run.hasShutDown { state = run.isPrimary ? .inProduction : .inArchiveRecovery }
         lastRun = run
         self.run = nil
         isStreaming = false
@@ -181,10 +183,17 @@ package struct ModelPostgres {
 
     /// The shutdown checkpoint adds a WAL record, which connected standbys receive.
     mutating func beginCleanStop() {
-        guard run?.isPrimary == true else { return }
+        guard run?.isPrimary == true, run?.hasShutDown == false else { return }
         checkpoint = lsn
         lsn = LSN(lsn.bytes + 120)
         controlTimeline = branch.timeline
+    }
+
+    /// The shutdown checkpoint is written, and only the last processes are left.
+    mutating func shutDown() {
+        run?.isReady = false
+        run?.hasShutDown = true
+        state = .shutDown
     }
 
     mutating func endCleanStop() {

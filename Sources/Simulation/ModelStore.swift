@@ -227,6 +227,14 @@ package struct ModelStore {
         return .committed(StoreRevision(era: era, number: revision))
     }
 
+    /// The versions of the keys that the last commit has written.
+    var written: WrittenVersions {
+        func version<Value>(_ entry: Entry<Value>?) -> EntryVersion? {
+            entry.flatMap { $0.version.number == revision ? $0.version : nil }
+        }
+        return WrittenVersions(leader: version(leader), status: version(status), sync: version(sync))
+    }
+
     private func objection(_ condition: ClusterCondition, _ name: String, _ session: SessionID?) -> String? {
         func compare(_ found: EntryVersion?, _ wanted: EntryVersion?, _ key: String) -> String? {
             found == wanted ? nil : "\(key) has changed"
@@ -245,6 +253,7 @@ package struct ModelStore {
         case .syncVersion(let version): return compare(sync?.version, version, "sync")
         case .statusVersion(let version): return compare(status?.version, version, "status")
         case .historyVersion(let version): return compare(history?.version, version, "history")
+        case .promotionsVersion(let version): return compare(promotions?.version, version, "promotions")
         case .memberVersion(let member, let version): return compare(members[member]?.version, version, member)
         case .failsafeVersion(let version): return compare(failsafe?.version, version, "failsafe")
         case .eraVersion(let version): return compare(eraEntry?.version, version, "era")

@@ -50,6 +50,8 @@ package struct Scenario: Sendable {
     package var jitter: Duration = .milliseconds(2)
     package var storeDelay: Duration = .milliseconds(2)
     package var writeEvery: Duration = .milliseconds(150)
+    /// How long a primary takes to end after its shutdown checkpoint.
+    package var lingers: Duration = .milliseconds(25)
     package var writeBytes: UInt64 = 4096
     package var priorities: [Int64] = []
     package var noFailover: Set<Int> = []

@@ -172,6 +172,7 @@ extension SimulatedCluster {
                 return .store(sender, .view(id, view))
             }
         case .commit(let id, let change): commit(node, id, change, place, sender, fault)
+        case .exchange(let id, let change): commit(node, id, change, place, sender, fault, tellsVersions: true)
         case .release(let id):
             if node.canAcknowledge, !node.isServerUnheard {
                 complain("\(node.name): releases the leader key while it can acknowledge writes")
@@ -189,11 +190,12 @@ extension SimulatedCluster {
 
     func commit(
         _ node: SimulatedMember, _ id: EffectID, _ change: ClusterChange, _ place: Int, _ sender: StoreLinkID,
-        _ fault: Mishap?
+        _ fault: Mishap?, tellsVersions: Bool = false
     ) {
         let number = storeNumber(place)
         guard stores.indices.contains(number) else { return }
         let name = node.name
+        var versions = WrittenVersions()
         let isCurrent = number == node.home
         let isSeen = !isCurrent || change.writes.contains { stores[number].model.tells($0) }
         let known = node.machine?.world.memory.newestFence ?? .none
@@ -208,6 +210,7 @@ extension SimulatedCluster {
                 let sync = self.stores[number].sync?.value ?? SyncState()
                 let outcome = self.stores[number].commit(change, name: name, session: session, at: self.now)
                 guard case .committed = outcome else { return outcome }
+                versions = self.stores[number].written
                 if change.writes.contains(.releaseLeader), node.canAcknowledge,
                     !wasSilent || node.postgres.run?.isForeign != true
                 {
@@ -221,7 +224,7 @@ extension SimulatedCluster {
                     old.endedTerm = old.machine?.world.term?.fence
                 }
                 if isCurrent {
-                    if change.writes.contains(.acquireLeader) { self.acquired(node, number, before, known) }
+                    if change.writes.contains(.acquireLeader) { self.acquired(node, number, before, sync, known) }
                 } else if number == self.ruling, change.writes.contains(.removeCopy) {
                     self.complain("\(name): removes the copy from the active store")
                 }
@@ -229,12 +232,12 @@ extension SimulatedCluster {
                 if change.writes.contains(.moveLeader), let session { self.judgeMove(node, session) }
                 if isCurrent { self.noteMoved(change, number, node) }
                 return outcome
-            }, { .store(sender, .committed(id, $0)) })
+            }, { .store(sender, tellsVersions ? .exchanged(id, $0, versions) : .committed(id, $0)) })
     }
 
     /// This member has just taken the leader key. Records how much WAL it may lack at this moment.
     private func acquired(
-        _ node: SimulatedMember, _ number: Int, _ request: FailoverRequest?, _ known: Fence
+        _ node: SimulatedMember, _ number: Int, _ request: FailoverRequest?, _ sync: SyncState, _ known: Fence
     ) {
         let store = stores[number]
         let terms = store.terms.suffix(2).map(\.fence)
@@ -249,14 +252,14 @@ extension SimulatedCluster {
         // What a synchronous standby lacks was not acknowledged.
         let isElected =
             ClusterMode(configuration: store.configuration?.value).isSynchronous
-            && store.sync?.value.standbys.contains(node.name) == true
+            && sync.standbys.contains(node.name)
         node.boundAtAcquisition =
             isNamed || isPaused || isElected || node.postgres.run?.isPrimary == true
             ? nil
             : store.status?.value.optime.map {
                 LSN($0.bytes - min($0.bytes, node.settings.maximumLagOnFailover))
             }
-        judgeElection(of: node, store)
+        judgeElection(of: node, sync, store)
     }
 
     private func sample(_ node: SimulatedMember, _ fault: Mishap?) {
@@ -390,7 +393,7 @@ extension StoreEffect {
         case .closeSession: "closeSession"
         case .read(_, .glimpse): "glimpse"
         case .read: "read"
-        case .commit: "commit"
+        case .commit, .exchange: "commit"
         case .renew: "renew"
         case .release: "release"
         case .expireLeader: "expireLeader"
@@ -401,7 +404,7 @@ extension StoreEffect {
     fileprivate var identifier: EffectID? {
         switch self {
         case .openSession(let id, _, _), .read(let id, _), .commit(let id, _), .renew(let id, _, _), .release(let id),
-            .expireLeader(let id, _):
+            .expireLeader(let id, _), .exchange(let id, _):
             id
         case .closeSession, .checkServer: nil
         }

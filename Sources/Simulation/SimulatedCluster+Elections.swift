@@ -21,14 +21,16 @@ extension SimulatedCluster {
     }
 
     /// A member may replace a synchronous primary only if the old one can no longer complete commits, even if it is still running.
-    func judgeElection(of node: SimulatedMember, _ store: ModelStore) {
+    func judgeElection(of node: SimulatedMember, _ sync: SyncState, _ store: ModelStore) {
         guard ClusterMode(configuration: store.configuration?.value).isSynchronous, !node.isOrdered,
-            let sync = store.sync?.value, let old = sync.leader.flatMap(member), old !== node
+            let old = sync.leader.flatMap(member), old !== node
         else { return }
         if node.postgres.run?.isPrimary == true, node.byHand == nil {
             complain("\(node.name) leads again as the primary that it was, although \(old.name) has replaced it")
         }
-        guard sync.standbys.contains(node.name), old.postgres.run?.isPrimary == true, old.byHand == nil else { return }
+        guard sync.standbys.contains(node.name), old.postgres.run?.isPrimary == true, old.byHand == nil,
+            old.postgres.run?.hasShutDown != true
+        else { return }
         func isAttached(_ name: String) -> Bool { member(name)?.postgres.run?.upstream == old.name }
         let attached = sync.standbys.filter { $0 != node.name && isAttached($0) }
         if attached.count >= sync.standbys.count - sync.quorum {

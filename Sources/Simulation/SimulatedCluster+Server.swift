@@ -25,7 +25,8 @@ extension SimulatedCluster {
         silent(node, exit: exit)
     }
 
-    func cleanStop(_ node: SimulatedMember, _ done: @escaping () -> Void) {
+    /// `checkpointed`: called when a primary has written its shutdown checkpoint. It then takes a moment to end.
+    func cleanStop(_ node: SimulatedMember, checkpointed: (() -> Void)? = nil, _ done: @escaping () -> Void) {
         guard let started = node.postgres.run?.started else { return done() }
         if node.postgres.hangsInStop || node.isServerFrozen {
             // Only a kill from outside ends it.
@@ -39,9 +40,18 @@ extension SimulatedCluster {
             if node.isServerFrozen || node.isHostPaused { return self.cleanStop(node, done) }
             node.postgres.beginCleanStop()
             self.replicate()
-            node.postgres.endCleanStop()
-            self.silent(node, exit: "exited with status 0")
-            done()
+            let end = { [unowned self, unowned node] in
+                node.postgres.endCleanStop()
+                self.silent(node, exit: "exited with status 0")
+                done()
+            }
+            guard let checkpointed, node.postgres.isWritable else { return end() }
+            node.postgres.shutDown()
+            checkpointed()
+            self.after(self.lingers) { [unowned self, unowned node] in
+                guard node.postgres.run?.started == started else { return done() }
+                if node.isServerFrozen || node.isHostPaused { self.cleanStop(node, done) } else { end() }
+            }
         }
     }
 
@@ -98,7 +108,14 @@ extension SimulatedCluster {
         case .stop(let mode):
             later(.zero) { [unowned self] in
                 if mode == .fast {
-                    self.cleanStop(node) { later(.milliseconds(8)) { self.end(node, id, .done) } }
+                    let checkpointed = {
+                        later(.zero) {
+                            node.postgres.control.map { self.deliverInOrder(node, .shutDown(id, $0)) } ?? ()
+                        }
+                    }
+                    self.cleanStop(node, checkpointed: checkpointed) {
+                        later(.milliseconds(8)) { self.end(node, id, .done) }
+                    }
                 } else {
                     self.stopServer(node, mode)
                     later(.milliseconds(30)) { self.end(node, id, .done) }
@@ -332,10 +349,18 @@ extension SimulatedCluster {
             if run.isPrimary, node.byHand?.started != run.started {
                 self.complain("\(node.name): a primary is promoted")
             }
-            if node.marker?.fence != fence { self.complain("\(node.name): promoted without a marker") }
+            // After a handover, the promotion has the number of the term before.
+            let before = self.store.terms.last { $0.fence < fence }?.fence
+            let name = node.marker?.fence == before ? before : fence
+            if node.marker?.fence != name || node.marker?.timeline != timeline {
+                self.complain("\(node.name): promoted without a marker")
+            }
             // If the store lost the record between then and now, no member can help it.
             if self.now - self.exchangedAt > self.ttl,
-                self.store.promotions?.value.records.values.contains(where: { $0.fence == fence }) != true
+                self.store.promotions?.value.records.values.contains(where: {
+                    $0.fence == name && $0.leader == node.name
+                })
+                    != true
             {
                 self.complain("\(node.name): promoted without a record of it in the store")
             }

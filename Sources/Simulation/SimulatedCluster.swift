@@ -74,6 +74,8 @@ package final class SimulatedCluster {
     var wordsLost: UInt64 = 0
     var wordsTwice: UInt64 = 0
     /// Whether all decisions are kept for the story, or only the newest.
+    /// How long a primary waits for its standbys and its archiver after its shutdown checkpoint.
+    package var lingers: Duration = .milliseconds(25)
     package var keepsStory = true
     /// The names under which servers that are no members stream from each primary. They have everything at once.
     package var strangers: [String] = []
@@ -322,6 +324,7 @@ package final class SimulatedCluster {
         if decision.rule == "switchover.release", let name = decision["confirmed"]?.string {
             confirmed = (name, member.postgres.branch, member.postgres.lsn)
         }
+        if decision.rule == "switchover.release" { tally["handovers", default: 0] += 1 }
         if decision.rule == "takeover.end" { judgeTakeoverDecision(of: member) }
         if decision.rule == "migration.movedAway" {
             after(.seconds(3)) { [unowned self, unowned member] in self.correctConfiguration(member) }

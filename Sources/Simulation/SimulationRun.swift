@@ -115,6 +115,7 @@ package struct SimulationRun {
         cluster.keepsStory = false
         cluster.jitter = scenario.jitter
         cluster.storeDelay = scenario.storeDelay
+        cluster.lingers = scenario.lingers
         cluster.store.model = scenario.store
         var random = SplitMix(seed: scenario.seed ^ 0xC10C)
         for member in cluster.all {

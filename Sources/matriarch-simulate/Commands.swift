@@ -43,6 +43,7 @@ struct Seeds: ParsableCommand {
     var takeovers = false
     @Flag(help: "Runs of another kind: the leader loses the store and goes on by majority, while members come and go.")
     var majorities = false
+    @Flag(help: "Runs of another kind: something breaks in the middle of a switchover.") var handovers = false
     @Flag(help: "Print everything that happens.") var trace = false
     @Flag(help: "Print which phases may follow each other in the machine, as diagrams, and run nothing.") var diagram =
         false
@@ -75,9 +76,10 @@ struct Seeds: ParsableCommand {
         limits.members = members
         limits.store = store
         limits.steps = steps
-        let (ofTakeovers, ofMajorities) = (takeovers, majorities)
+        let (ofTakeovers, ofMajorities, ofHandovers) = (takeovers, majorities, handovers)
         let fixed = limits
         let make: @Sendable (Int) -> Scenario = { number in
+            if ofHandovers { return .handovers(seed: UInt64(number), store: fixed.store) }
             if ofMajorities { return .majorities(seed: UInt64(number), store: fixed.store) }
             return ofTakeovers
                 ? .takeovers(seed: UInt64(number), store: fixed.store) : .make(seed: UInt64(number), limits: fixed)

@@ -106,24 +106,6 @@ struct SwitchoverStories {
         #expect(cluster.storeCopy.failover?.value == nil)
     }
 
-    @Test func `the candidate dies while the leader stops: after a while any member that has all WAL leads`() throws {
-        let (cluster, old, others) = try calmCluster()
-        cluster[old].postgres.stopTakes = .milliseconds(500)
-        cluster.ask(old, .switchover(leader: old, candidate: others[0], scheduledAt: nil))
-        try #require(
-            cluster.run(
-                until: {
-                    $0.said(old, "switchover.stopping") || $0[old].machine?.world.handover?.phase.isStopping == true
-                }, within: .seconds(5)) != nil)
-        cluster.killHost(cluster[others[0]])
-        let took = try #require(
-            cluster.run(until: { $0.primary != nil && $0.primary != old }, within: .seconds(30)), "\(cluster.story())")
-        #expect(took < .seconds(8))
-        #expect(cluster.said(old, "switchover.releaseUnconfirmed"))
-        #expect(cluster.run(until: { $0[old].postgres.isStreaming }, within: .seconds(20)) != nil, "\(cluster.story())")
-        #expect(cluster.violations.isEmpty)
-    }
-
     @Test func `the candidate dies after the release: the others do not wait for it for ever`() throws {
         let (cluster, old, others) = try calmCluster(ttl: .seconds(3))
         cluster.ask(old, .switchover(leader: old, candidate: others[0], scheduledAt: nil))

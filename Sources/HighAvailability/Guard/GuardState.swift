@@ -21,6 +21,9 @@ package struct GuardState: Hashable, Sendable {
     /// The earliest time to tell it again, after it refused.
     private(set) var nextPostureAt: Instant = .distantPast
 
+    /// Whether it has yet to hear that the term is over, because it would cut the end of a clean shutdown short.
+    private(set) var owesEnd = false
+
     /// Why the configured watchdog cannot be used; nil if it can, or if there is none.
     private(set) var watchdogFailure: String?
 
@@ -48,6 +51,10 @@ package struct GuardState: Hashable, Sendable {
 
     mutating func end(_ fence: Fence) {
         endedTerm = max(endedTerm ?? fence, fence)
+    }
+
+    mutating func oweEnd(_ isOwed: Bool) {
+        owesEnd = isOwed
     }
 
     func hasEnded(_ fence: Fence) -> Bool { endedTerm.map { fence <= $0 } ?? false }

@@ -3,6 +3,7 @@ import ClusterModel
 extension HAMachine {
     /// Tells the guard what it has to enforce. That follows from the lease and the pause.
     mutating func keepPosture() {
+        if world.guardian.owesEnd, world.server.shutDown == nil { endTermOfGuard() }
         guard world.guardian.isReady, world.isServerUp, world.job?.job != .bootstrap, let wanted = wantedPosture,
             world.guardian.posture != wanted
         else { return }
@@ -11,10 +12,17 @@ extension HAMachine {
         emit(.posture(wanted))
     }
 
+    /// Tells the guard that the term is over. It then stops PostgreSQL at once, so one that has shut down may end first: the
+    /// guard's last deadline holds meanwhile.
+    mutating func endTermOfGuard() {
+        world.guardian.oweEnd(world.server.shutDown != nil)
+        if !world.guardian.owesEnd { emit(.endTerm) }
+    }
+
     /// nil leaves the guard as it is.
     private var wantedPosture: GuardPosture? {
         // The stop of the handover has told it.
-        if world.handover?.isSilencing == true { return nil }
+        if world.handover?.isSilencing == true || world.server.shutDown != nil { return nil }
         if world.view?.isPaused == true {
             // A promotion or a start is enforced to its end, in a pause too.
             if world.isBecomingPrimary || world.promotion.phase != .none { return nil }

@@ -14,11 +14,12 @@ extension HAMachine {
             return true
         case .handOver(let candidates):
             let id = newID()
-            world.succession.choose(candidates, checkpoint: id, at: world.now)
+            let notice = CandidateChoice.notice(world, among: candidates)
+            world.succession.choose(candidates, notice: notice, checkpoint: id, at: world.now)
             emit(.checkpoint(id))
             return false
         case .handOverKey(let candidates):
-            world.succession.choose(candidates, checkpoint: newID(), at: world.now)
+            world.succession.choose(candidates, notice: nil, checkpoint: newID(), at: world.now)
             world.succession.release()
             release()
             return false
@@ -33,17 +34,22 @@ extension HAMachine {
             refuseSwitchover(why)
             clearFailover()
             return false
+        case .checkpointAgain:
+            let id = newID()
+            world.succession.checkpointAgain(id, at: world.now)
+            emit(.checkpoint(id))
+            return false
         case .stopForHandover:
             stopForHandover()
             return false
         case .confirmHandover(let final):
             world.succession.confirm(final: final, at: world.now)
-            writeFinalStatus(final)
-            askPeers(world.handover?.candidates)
+            // A candidate that is prepared answers the notice.
+            if world.reportOfCandidate == nil { askCandidates(final) }
             return true
         case .askCandidate:
             world.succession.askedCandidate(at: world.now)
-            askPeers(world.handover?.candidates)
+            if case .confirming(let final, _, _)? = world.handover?.phase { askCandidates(final) }
             return false
         case .askLagging:
             world.succession.askedAgain(at: world.now)
@@ -51,11 +57,14 @@ extension HAMachine {
             askPeers(world.handover?.candidate.map { [$0] })
             return false
         case .releaseToCandidate(let final):
-            writeFinalStatus(final)
-            let isLaggard = isLaggard(final)
-            let heirs = heirs(final)
-            world.succession.release(droppingRequest: isLaggard)
-            release(to: heirs, droppingRequest: isLaggard)
+            releaseToCandidate(final)
+            return false
+        case .takeBack(let final, let why):
+            refuseSwitchover(why)
+            world.succession.takeBack(at: world.now)
+            // The other members wait for the candidate of a request.
+            let request = FailoverRequest(leader: world.me, candidate: world.me)
+            release(with: [.putFailover(request), .putStatus(world.finalStatus(final))])
             return false
         default: return false
         }
@@ -76,11 +85,23 @@ extension HAMachine {
         }
     }
 
+    /// The first checkpoint may take long, and the candidate prepares meanwhile. A second one writes what has changed since.
+    mutating func checkpointedForHandover(_ succeeded: Bool) {
+        guard let handover = world.handover else { return }
+        if succeeded, !handover.isPrepared, !handover.candidates.isEmpty, !needsHooks(handover) {
+            return world.succession.prepare(at: world.now)
+        }
+        stopForHandover()
+    }
+
+    private func needsHooks(_ handover: Handover) -> Bool {
+        world.settings.hookTimeout != nil && !handover.isAllowed && !handover.candidates.isEmpty
+    }
+
     private mutating func stopForHandover() {
         guard let term = world.term, let handover = world.handover else { return }
         switch handover.phase {
-        case .checkpointing
-        where world.settings.hookTimeout != nil && !handover.isAllowed && !handover.candidates.isEmpty:
+        case .checkpointing where needsHooks(handover):
             // While the lease is still renewed: a slow hook must not cost a clean stop.
             let id = newID()
             world.succession.ask(id, at: world.now)
@@ -89,7 +110,7 @@ extension HAMachine {
                 .askHooks(
                     id, term.fence, candidate: handover.candidate ?? only, isLeaving: handover.isLeaving))
         case .checkpointing: break
-        case .choosing, .asking, .stopping, .confirming, .releasing: return
+        case .choosing, .asking, .preparing, .stopping, .confirming, .releasing: return
         }
         world.lease.freeze()
         world.succession.stop(at: world.now)
@@ -101,13 +122,44 @@ extension HAMachine {
         world.callbacks.begins(because: handover.isLeaving ? "the agent is stopping" : "another member is to lead")
     }
 
-    /// The other members compare their positions with the one at which this leader stopped.
+    /// PostgreSQL has written its shutdown checkpoint, so the handover need not wait for its last processes.
+    mutating func shutDown(_ id: EffectID, _ control: ControlData) {
+        guard let job = world.job, job.id == id, case .stopping? = world.handover?.phase, !world.isPaused,
+            // Another program may have started the next server already.
+            case .up(_, let since) = world.server.phase, since <= job.since
+        else { return }
+        world.server.noteShutDown(control, at: world.now)
+    }
+
+    private mutating func askCandidates(_ final: LSN) {
+        writeFinalStatus(final)
+        askPeers(world.handover?.candidates)
+    }
+
+    private mutating func releaseToCandidate(_ final: LSN) {
+        let isLaggard = isLaggard(final)
+        let heirs = heirs(final)
+        var writes: [ClusterWrite] = isLaggard ? [.putFailover(nil)] : []
+        if let notice = world.succession.notice, world.hasAllWAL(notice.candidate, final) {
+            writes.append(.putStatus(world.finalStatus(final)))
+        } else {
+            world.succession.withdrawNotice()
+            writeFinalStatus(final)
+        }
+        world.succession.release(droppingRequest: isLaggard)
+        release(to: heirs, with: writes)
+    }
+
+    /// The release has gone through. The candidate hears of it from this member, which is faster than from the store.
+    mutating func handedOver(_ id: EffectID, _ versions: WrittenVersions) {
+        if let view = world.view { world.succession.released(by: id, versions, view) }
+    }
+
     private mutating func writeFinalStatus(_ final: LSN) {
-        guard world.isLeaderKeyOurs else { return }
-        var status = world.view?.status ?? ClusterStatus()
-        let final = world.control?.lastRecordBeforeSwitch ?? final
-        if status.optime == final || world.store.isCommitting(.finalStatus) { return }
-        status.optime = final
+        let status = world.finalStatus(final)
+        guard world.isLeaderKeyOurs, status != world.view?.status, !world.store.isCommitting(.finalStatus) else {
+            return
+        }
         world.store.expect(status)
         commit(ClusterChange(if: [.leaderIsOurs], [.putStatus(status)]), .finalStatus)
     }
@@ -118,10 +170,7 @@ extension HAMachine {
         guard world.isSynchronous, let name = world.handover?.candidate, !world.syncInForce.admits(name) else {
             return false
         }
-        // After an unclean stop, the end of the WAL is unknown.
-        if world.control?.state == .shutDown, let position = world.peers[name]?.position, position > final {
-            return false
-        }
+        if world.hasAllWAL(name, final) { return false }
         record(
             "switchover.candidateBehind", .warning,
             "\(name) may not have received all WAL, so a synchronous standby leads")
@@ -131,12 +180,10 @@ extension HAMachine {
     /// The candidates that have everything up to the last record of a PostgreSQL that has stopped. With a quorum they
     /// would need votes; as the only synchronous standbys they need none.
     private func heirs(_ final: LSN) -> SyncState? {
-        guard let view = world.view, world.isSynchronous, world.control?.state == .shutDown,
-            let handover = world.handover
-        else { return nil }
+        guard let view = world.view, world.isSynchronous, let handover = world.handover else { return nil }
         let isOutsider = handover.request?.isSwitchover == true && handover.candidate.map(view.sync.admits) == false
         guard view.sync.quorum > 0 || isOutsider else { return nil }
-        let heirs = handover.candidates.filter { world.peers[$0]?.position.map { $0 > final } == true }
+        let heirs = handover.candidates.filter { world.hasAllWAL($0, final) }
         return heirs.isEmpty ? nil : SyncState(leader: world.me, standbys: heirs.sorted())
     }
 
@@ -153,5 +200,28 @@ extension HAMachine {
         guard let view = world.view, view.failover != nil, !world.store.isCommitting(.failover) else { return }
         commit(ClusterChange(if: [.failoverVersion(view.failoverVersion)], [.putFailover(nil)]), .failover)
         world.store.forgetFailover()
+    }
+}
+
+extension World {
+    /// Whether a member has received the shutdown checkpoint that begins at `final`. After an unclean stop, the end of the WAL is
+    /// unknown.
+    func hasAllWAL(_ name: String, _ final: LSN) -> Bool {
+        finalControl?.state == .shutDown && peers[name]?.position.map { $0 > final } == true
+    }
+
+    /// What the candidate that this leader has named says of this handover.
+    var reportOfCandidate: CandidateReport? {
+        guard let notice = succession.notice, let report = peers[notice.candidate]?.candidacy,
+            report.term == notice.term
+        else { return nil }
+        return report
+    }
+
+    /// The other members compare their positions with the one at which this leader stopped.
+    fileprivate func finalStatus(_ final: LSN) -> ClusterStatus {
+        var status = view?.status ?? ClusterStatus()
+        status.optime = finalControl?.lastRecordBeforeSwitch ?? final
+        return status
     }
 }

@@ -9,19 +9,22 @@ package struct Handover: Hashable, Sendable {
         case checkpointing(EffectID, since: Instant)
         /// The hooks run.
         case asking(EffectID, since: Instant)
+        /// The candidate gets ready, while PostgreSQL still accepts writes.
+        case preparing(since: Instant)
         case stopping(since: Instant)
-        /// PostgreSQL is down. The candidate must receive the shutdown checkpoint.
+        /// PostgreSQL has written its shutdown checkpoint. The candidate must receive it.
         case confirming(final: LSN, since: Instant, askedAt: Instant)
         case releasing
 
         package enum Name: String, CaseIterable, Sendable {
-            case choosing, checkpointing, asking, stopping, confirming, releasing
+            case choosing, checkpointing, asking, preparing, stopping, confirming, releasing
         }
 
         static let subject = "the handover"
         static let moves: [Name: [Name]] = [
             .choosing: [.checkpointing, .stopping, .releasing],
-            .checkpointing: [.asking, .stopping, .releasing],
+            .checkpointing: [.asking, .preparing, .stopping, .releasing],
+            .preparing: [.checkpointing],
             .asking: [.choosing],
             .stopping: [.confirming, .releasing],
             .confirming: [.releasing],
@@ -32,6 +35,7 @@ package struct Handover: Hashable, Sendable {
             case .choosing: .choosing
             case .checkpointing: .checkpointing
             case .asking: .asking
+            case .preparing: .preparing
             case .stopping: .stopping
             case .confirming: .confirming
             case .releasing: .releasing
@@ -49,6 +53,10 @@ package struct Handover: Hashable, Sendable {
     package var request: FailoverRequest?
     /// Whether the hooks have run.
     package var isAllowed = false
+    /// When the candidates were chosen.
+    package var chosenAt: Instant = .distantPast
+    /// Whether the candidate was waited for. The checkpoint after that is the last one.
+    package var isPrepared = false
     /// Whether the request goes together with the leader key, because its candidate lacks WAL.
     package var dropsRequest = false
     /// When candidates that were too far behind were last asked.
@@ -58,7 +66,7 @@ package struct Handover: Hashable, Sendable {
     package var isSilencing: Bool {
         switch phase {
         case .stopping, .confirming, .releasing: true
-        case .choosing, .checkpointing, .asking: false
+        case .choosing, .checkpointing, .asking, .preparing: false
         }
     }
 }

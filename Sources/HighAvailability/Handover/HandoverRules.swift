@@ -1,28 +1,24 @@
 import ClusterModel
 
-/// A planned change of leader: check, checkpoint, hooks, stop, confirm, release.
+/// A planned change of leader: check, checkpoint, hooks, wait for the candidate, checkpoint again, stop, confirm, release.
+///
+/// `CandidacyRules` is the candidate's side.
 enum HandoverRules {
-    /// A member that cannot take over, and why.
-    struct Unfit {
-        var name: String
-        var why: String
-        /// It may catch up.
-        var isBehind: Bool
-
-        init(_ name: String, _ why: String, isBehind: Bool = false) {
-            self.name = name
-            self.why = why
-            self.isBehind = isBehind
-        }
-    }
-
     /// How long candidates have to answer the check.
     static let choosingLimit: Duration = .seconds(2)
     /// How long to wait for candidates that are behind. Under load, their last known positions are too.
     static let catchUpLimit: Duration = .seconds(5)
     /// How long the checkpoint before the stop may take. A longer one is not waited for.
     static let checkpointLimit: Duration = .seconds(60)
-    /// How long to wait for a candidate after PostgreSQL has stopped.
+    /// How long a candidate has to answer the notice. An older release never does.
+    static let noticeLimit: Duration = .milliseconds(250)
+    /// How long it has to get ready. A follower of ZooKeeper confirms a session only after more than a tick.
+    static let preparingLimit: Duration = .seconds(8)
+    /// How long the other candidates wait for the one that has prepared.
+    static let preferenceLimit: Duration = .milliseconds(100)
+    /// When a switchover is taken back that no candidate has confirmed. PostgreSQL waits a second for its standbys.
+    static let takingBackLimit: Duration = .milliseconds(1500)
+    /// How long to wait for a candidate after PostgreSQL has stopped, if there is no way back.
     static let confirmingLimit: Duration = .seconds(3)
     static let askInterval: Duration = .milliseconds(20)
     /// The interval after the first moments, so that a candidate that does not answer is not flooded.
@@ -51,6 +47,7 @@ enum HandoverRules {
                     "switchover.interrupted", .warning, "switchover given up: \(why)", facts, .cancelHandover(why))
             }
             return .wait("switchover.hooks", "waiting for pre_switchover and before_stop", facts)
+        case .preparing(let since): return preparing(world, handover, since, facts)
         case .stopping: return stopping(world, facts)
         case .confirming(let final, let since, let askedAt):
             return confirming(world, handover, final, since, askedAt, facts)
@@ -81,7 +78,7 @@ enum HandoverRules {
         {
             return .wait("switchover.measuring", "waiting for our own position", facts)
         }
-        let (fit, reasons) = candidates(world, handover, since)
+        let (fit, reasons) = CandidateChoice.candidates(world, handover, since)
         facts.append(Fact("candidates", .array(fit.map(JSONValue.string))))
         if !reasons.isEmpty {
             facts.append(Fact("refused", .object(JSONObject(reasons.map { ($0.name, .string($0.why)) }))))
@@ -112,10 +109,37 @@ enum HandoverRules {
             "switchover.handOver", .action, "switchover: running a checkpoint first", facts, .handOver(fit))
     }
 
+    /// PostgreSQL still accepts writes, so a candidate that does not get ready costs nothing.
+    private static func preparing(_ world: World, _ handover: Handover, _ since: Instant, _ facts: [Fact]) -> Verdict {
+        if let name = world.succession.notice?.candidate, world.isServerUp {
+            let report = world.reportOfCandidate
+            if let what = report?.waitsFor, world.now - since >= preparingLimit, isOptional(handover, world) {
+                let why = "\(name) did not get ready: it waits for \(what)"
+                return Verdict(
+                    "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
+            }
+            let isAwaited =
+                report.map { $0.waitsFor != nil && world.now - since < preparingLimit }
+                ?? (world.now - handover.chosenAt < noticeLimit)
+            if isAwaited {
+                return .wait(
+                    "switchover.preparing", "waiting until \(name) is ready",
+                    facts + [Fact("waits_for", report?.waitsFor)])
+            }
+        }
+        return Verdict(
+            "switchover.checkpoint", .routine, "switchover: running the last checkpoint", facts, .checkpointAgain)
+    }
+
+    /// Whether this member can go on leading if the handover fails.
+    private static func isOptional(_ handover: Handover, _ world: World) -> Bool {
+        handover.request?.isSwitchover == true && !handover.isLeaving && world.obstacles.isEmpty && !world.isPaused
+    }
+
     /// PostgreSQL is being stopped, or has stopped.
     private static func stopping(_ world: World, _ known: [Fact]) -> Verdict {
         var facts = known
-        if let control = world.control, world.job == nil, !world.server.mayAcknowledge {
+        if let control = world.finalControl, world.job == nil || world.isServerUp, !world.server.mayAcknowledge {
             facts += [Fact("state", control.state.rawValue), Fact("final", control.checkpoint)]
             if control.state != .shutDown {
                 return Verdict(
@@ -148,16 +172,20 @@ enum HandoverRules {
     ) -> Verdict {
         var facts = known
         facts.append(Fact("final", final))
-        let ready = handover.candidates.first { name in
-            guard let peer = world.peers[name], let position = peer.position else { return false }
-            // The position must be behind the start of the shutdown checkpoint: then the whole record was received.
-            return position > final
-        }
-        if let ready {
+        let having = handover.candidates.filter { world.hasAllWAL($0, final) }
+        let prepared = world.succession.notice?.candidate
+        let mayBeOther = prepared == nil || world.now - since > preferenceLimit
+        if let ready = having.first(where: { $0 == prepared }) ?? (mayBeOther ? having.first : nil) {
             return Verdict(
                 "switchover.release", .action, "\(ready) has received all WAL: releasing the leader key",
                 facts + [Fact("confirmed", ready), Fact("its_position", world.peers[ready]?.position)],
                 .releaseToCandidate(final))
+        }
+        if isOptional(handover, world), world.now - since > takingBackLimit {
+            let why = "\(handover.candidate ?? "the candidate") did not confirm that it has received all WAL"
+            return Verdict(
+                "switchover.takeBack", .warning, "\(why): this member leads again", facts,
+                .takeBack(final, "\(why), so \(world.me) leads again"))
         }
         if handover.candidates.isEmpty || world.now - since > confirmingLimit {
             return Verdict(
@@ -173,53 +201,16 @@ enum HandoverRules {
         return .wait("switchover.confirming", "waiting until the candidate has received all WAL", facts)
     }
 
-    /// Whether an operator has ordered a failover to this member. It gets everything before this leader gives way, so it need
-    /// not be a synchronous standby.
-    private static func isOrdered(_ handover: Handover, _ name: String) -> Bool {
-        handover.request?.isSwitchover == false && handover.candidate == name
-    }
-
-    /// The members that could take over now, and why the others cannot.
-    static func candidates(_ world: World, _ handover: Handover, _ since: Instant) -> ([String], [Unfit]) {
-        var fit: [(name: String, position: LSN)] = []
-        var reasons: [Unfit] = []
-        let members = world.otherMembers.filter { handover.candidate == nil || $0.name == handover.candidate }
-        if members.isEmpty, let name = handover.candidate { reasons.append(Unfit(name, "no such member")) }
-        for member in members {
-            guard let peer = world.peers.answer(of: member.name, since: since) else {
-                reasons.append(Unfit(member.name, "does not answer"))
-                continue
-            }
-            if peer.tags.isNoFailover {
-                reasons.append(Unfit(member.name, HostRules.reason(member) ?? "its tags forbid it"))
-            } else if peer.watchdogFailed {
-                reasons.append(Unfit(member.name, "its watchdog failed"))
-            } else if let why = HostRules.reason(member), !handover.isLeaving,
-                handover.candidate == nil || world.obstacles.isEmpty
-            {
-                reasons.append(Unfit(member.name, why))
-            } else if peer.hasUnprovenSlots, !handover.isLeaving {
-                reasons.append(
-                    Unfit(member.name, "its copies of logical slots are not ready yet: try again in a moment"))
-            } else if peer.state != .running || peer.isInRecovery != true {
-                reasons.append(Unfit(member.name, "its PostgreSQL is not a running standby"))
-            } else if let ours = world.sample?.timeline, let theirs = peer.timeline, theirs < ours {
-                reasons.append(Unfit(member.name, "it is on timeline \(theirs), we are on \(ours)"))
-            } else if let position = peer.position, let ours = world.position {
-                let lag = ours.bytes(aheadOf: position)
-                if lag > world.settings.maximumLagOnFailover {
-                    reasons.append(Unfit(member.name, "it is \(lag) bytes behind", isBehind: true))
-                } else if !world.syncInForce.admits(member.name), !isOrdered(handover, member.name),
-                    handover.candidate == nil || !ZoneRules.mayInherit(peer, world)
-                {
-                    reasons.append(Unfit(member.name, "it is not a synchronous standby"))
-                } else {
-                    fit.append((member.name, position))
-                }
-            } else {
-                reasons.append(Unfit(member.name, "its position is not known"))
-            }
-        }
-        return (fit.sorted { ($0.position, $1.name) > ($1.position, $0.name) }.map(\.name), reasons)
+    /// This member has just released the leader key to take it again: its guard never resumes a term that it has stopped.
+    /// PostgreSQL then starts as the primary that it was.
+    static func takenBack(_ world: World, _ control: ControlData) -> Verdict? {
+        guard let view = world.view, let request = view.failover, request.leader == world.me,
+            request.candidate == world.me, world.now - world.succession.tookBackAt < RaceRules.candidateWait,
+            control.state == .shutDown, control.timeline >= view.currentTimeline ?? control.timeline,
+            world.syncInForce.leader ?? world.me == world.me
+        else { return nil }
+        return Verdict(
+            "switchover.takenBack", .action, "taking the leader key again after the failed switchover", [],
+            .acquire(settling: request, systemIdentifier: nil))
     }
 }

@@ -2,7 +2,7 @@ import ClusterModel
 
 /// What becomes of a switchover or failover that an operator asks for: it is refused at once, or begins at its time.
 ///
-/// The leader checks the candidates again when it begins (`HandoverRules.candidates`). Texts that scripts may look for
+/// The leader checks the candidates again when it begins (`CandidateChoice.candidates`). Texts that scripts may look for
 /// are Patroni's.
 enum SwitchoverRules {
     /// A request in the store: the leader begins it, at its time if it is scheduled, or drops it.

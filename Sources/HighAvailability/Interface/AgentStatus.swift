@@ -70,6 +70,10 @@ public struct AgentStatus: Sendable {
     public var hasUnprovenSlots = false
     /// Why this leader refused the last switchover or failover. The member that received the request reads it here.
     public var refusedSwitchover: String?
+    /// This leader hands over, or has just done so.
+    public var handover: HandoverNotice?
+    /// This member prepares to take over from the leader.
+    public var candidacy: CandidateReport?
     /// The long job that runs, in words (`cloning from pg1`), with its progress.
     public var job: String?
     public var progress: JSONObject?

@@ -280,6 +280,8 @@ public enum Event: Hashable, Sendable {
     /// The connection to this member has ended: the member has closed it, or was silent for long.
     case peerEnded(String, String)
     case jobProgress(EffectID, JSONObject)
+    /// The primary that this job stops has written its shutdown checkpoint. It may still wait for its standbys and its archiver.
+    case shutDown(EffectID, ControlData)
     case jobEnded(EffectID, JobEnd)
     /// The running copy does not fit beside the old data; the text says what is missing. `isReady`: if the old data may go,
     /// it goes at once. Answered with `answerCopy`.

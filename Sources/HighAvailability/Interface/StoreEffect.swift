@@ -40,6 +40,8 @@ public enum StoreEffect: Hashable, Sendable {
     /// Answered with `glimpse` for a glimpse, and with `view` otherwise.
     case read(EffectID, ReadScope)
     case commit(EffectID, ClusterChange)
+    /// A commit that is answered with `exchanged`.
+    case exchange(EffectID, ClusterChange)
     /// Renews the session; with `holding` the answer also proves that this member holds the leader key.
     case renew(EffectID, holding: Bool, within: Duration)
     /// Releases the leader key.
@@ -59,6 +61,7 @@ public enum StoreEvent: Hashable, Sendable {
     case glimpse(EffectID, ClusterGlimpse)
     case viewFailed(EffectID, String)
     case committed(EffectID, ChangeOutcome)
+    case exchanged(EffectID, ChangeOutcome, WrittenVersions)
     case renewed(EffectID, RenewalOutcome)
     case released(EffectID, ChangeOutcome)
     case expiredLeader(EffectID, ChangeOutcome)
@@ -76,7 +79,7 @@ public enum StoreEvent: Hashable, Sendable {
         switch self {
         case .sessionOpened(let id, _), .sessionFailed(let id, _), .view(let id, _), .glimpse(let id, _),
             .viewFailed(let id, _), .committed(let id, _), .renewed(let id, _), .released(let id, _),
-            .expiredLeader(let id, _):
+            .expiredLeader(let id, _), .exchanged(let id, _, _):
             id
         case .changed, .connected, .disconnected, .sessionLost, .sessionChanged: nil
         }

@@ -75,12 +75,18 @@ package enum Intention: Hashable, Sendable {
     case handOverKey([String])
     case cancelHandover(String)
     case clearFailover(String)
+    /// The last checkpoint before the stop.
+    case checkpointAgain
     case stopForHandover
     case confirmHandover(LSN)
     case askCandidate
     /// Asks the candidates again, because they were too far behind.
     case askLagging
     case releaseToCandidate(LSN)
+    /// The switchover has failed after the stop, for this reason. This member leads again.
+    case takeBack(LSN, String)
+    /// Take the leader key, which the leader says it has released.
+    case takeOver(HandoverNotice.Release)
 }
 
 /// The answer of a rule: what to do, and why.

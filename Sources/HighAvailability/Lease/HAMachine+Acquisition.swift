@@ -4,6 +4,7 @@ import ClusterModel
 extension HAMachine {
     mutating func acquire(settling request: FailoverRequest?, systemIdentifier: String?) {
         guard let view = world.view, world.store.facts != nil, world.lease.isNone else { return }
+        if systemIdentifier == nil, world.isPreparedCandidate { return takeOver(view, settling: request) }
         let id = newID()
         world.lease.acquire(id)
         send(.commit(id, acquisition(view, settling: request, systemIdentifier: systemIdentifier)))
@@ -116,7 +117,7 @@ extension HAMachine {
         }
     }
 
-    private mutating func prove(_ fence: Fence) {
+    mutating func prove(_ fence: Fence) {
         world.succession.endRace()
         if let deadlines = world.lease.earlyProof, world.now < deadlines.finish {
             // Confirmed while the key was being read. That proof may be old already, so the next one is due now.

@@ -75,7 +75,8 @@ extension HAMachine {
         case .proving, .unresolved: return true
         case .none:
             let competes =
-                world.race != nil && world.publication.member != nil && !world.settings.tags.isNoFailover
+                (world.race != nil || world.candidacy.call != nil) && world.publication.member != nil
+                && !world.settings.tags.isNoFailover
             return competes || isIdle || world.store.isSessionDoubted ? false : nil
         case .acquiring, .ending, .releasing: return isIdle ? false : nil
         }
@@ -100,6 +101,7 @@ extension HAMachine {
     /// How often to renew while nothing is held. After half of its lifetime a session has time for two more attempts. A
     /// race wants fresh proofs at first.
     private func idleInterval(_ facts: SessionFacts) -> Duration {
+        if world.candidacy.call != nil { return min(facts.granted / 2, interval(facts)) }
         guard let race = world.race else { return facts.granted / 2 }
         return min(facts.granted / 2, max(interval(facts), (world.now - race.began) / 8))
     }
@@ -120,8 +122,11 @@ extension HAMachine {
             world.store.renewals.proven()
             world.store.doubtSession(false)
             storeAnswered()
-            // It proves the session alone, while the leader key is known to be lost.
-            if world.term != nil, !renewal.isHolding { return }
+            if world.term != nil, !renewal.isHolding {
+                // It proves the session alone: the leader key is known to be lost, or it was sent before the term began.
+                if world.failsafe.leaseLost == nil { world.store.renewals.due(at: world.now) }
+                return
+            }
             // The store may have shortened the session since this was sent.
             let deadlines = LeaseDeadlines(
                 notExpiredBefore: min(notExpiredBefore, sent + facts.granted), granted: facts.granted)
@@ -134,7 +139,8 @@ extension HAMachine {
             proved(deadlines, sent: sent)
         case .gone(let why): gone(why, renewal, facts)
         case .unknown(let why):
-            let pause = world.lease.isNone ? interval(facts) / 2 : world.store.renewals.pause(world.random)
+            let isIdle = world.lease.isNone && world.candidacy.call == nil
+            let pause = isIdle ? interval(facts) / 2 : world.store.renewals.pause(world.random)
             world.store.renewals.due(at: world.now + pause)
             guard world.term != nil else { break }
             if world.store.renewals.sentAt >= world.store.lastSeenAt { trouble(why) }
@@ -177,7 +183,8 @@ extension HAMachine {
         case .proving(let fence, _):
             guard world.now < deadlines.finish else { return }
             begin(Term(fence: fence, deadlines: deadlines, since: world.now))
-        case .none, .acquiring, .ending, .releasing: break
+        case .none, .acquiring: if world.candidacy.call != nil { world.lease.keep(proof: deadlines) }
+        case .ending, .releasing: break
         }
     }
 

@@ -91,12 +91,16 @@ extension HAMachine {
 
     // MARK: - Release
 
-    /// Releases the leader key. Does nothing while PostgreSQL may accept writes. `heirs`: `/sync` for the members that
-    /// have everything, written in the same transaction. `droppingRequest`: a switchover or failover goes with the key.
-    mutating func release(to heirs: SyncState? = nil, droppingRequest: Bool = false) {
+    /// Releases the leader key. Does nothing while PostgreSQL may accept writes.
+    ///
+    /// - Parameters:
+    ///   - heirs: `/sync` for the members that have everything.
+    ///   - writes: what else is written in the same transaction.
+    mutating func release(to heirs: SyncState? = nil, with writes: [ClusterWrite] = []) {
         guard world.mayReleaseKey else { return }
         enterPromotion(.none)
-        announceDemotion(because: "this member releases the leader key")
+        // The scripts hear of a stop when its last process has ended.
+        if world.server.shutDown == nil { announceDemotion(because: "this member releases the leader key") }
         let hasLed = !world.lease.isNone && world.rollback.loss == nil
         let fence: Fence
         switch world.lease.phase {
@@ -110,7 +114,7 @@ extension HAMachine {
         world.lease.noteEnded(fence)
         dropUnusedMarker(fence)
         world.guardian.arm(nil)
-        emit(.endTerm)
+        endTermOfGuard()
         guard world.store.facts != nil, world.isLeaderKeyOurs else {
             world.lease.leave()
             world.store.reads.want()
@@ -122,7 +126,7 @@ extension HAMachine {
         world.lease.release(fence)
         // This leader has stopped, so the next one need not ask any member to turn away from it.
         let list = world.view?.failsafeList.flatMap { $0.majorityLeader == world.me && hasLed ? $0.unanimous : nil }
-        guard heirs != nil || droppingRequest || list != nil, let view = world.view else {
+        guard heirs != nil || !writes.isEmpty || list != nil, let view = world.view else {
             return send(.release(newID()))
         }
         var change = ClusterChange(if: world.leaderIsOurs(fence), [.releaseLeader])
@@ -131,8 +135,11 @@ extension HAMachine {
             change.writes.insert(.putSync(heirs), at: 0)
         }
         if let list { change.writes.insert(.putFailsafe(list.stored), at: 0) }
-        if droppingRequest { change.writes.insert(.putFailover(nil), at: 0) }
-        commit(change, .appointment)
+        change.writes.insert(contentsOf: writes, at: 0)
+        let id = newID()
+        world.store.begin(id, .appointment)
+        world.succession.releases(by: id, sync: heirs)
+        send(world.succession.notice == nil ? .commit(id, change) : .exchange(id, change))
     }
 
     /// The key could not be released together with other changes.

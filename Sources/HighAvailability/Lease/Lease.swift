@@ -105,9 +105,10 @@ package struct Lease: Hashable, Sendable {
 
     // MARK: - Taking the key
 
-    mutating func acquire(_ id: EffectID) {
+    /// `keepsProof`: the term may begin with the session's last renewal, which this member has kept fresh for it.
+    mutating func acquire(_ id: EffectID, keepsProof: Bool = false) {
         enter(.acquiring(id))
-        earlyProof = nil
+        if !keepsProof { earlyProof = nil }
     }
 
     /// The store tells whose the key is.

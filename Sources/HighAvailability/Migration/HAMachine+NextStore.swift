@@ -54,7 +54,7 @@ extension HAMachine {
             }
         case .renewed(let id, let outcome): renewedNext(id, outcome)
         case .sessionChanged(let facts): world.moves.running?.next.changed(facts)
-        case .glimpse, .released, .expiredLeader, .changed, .connected, .disconnected: break
+        case .glimpse, .exchanged, .released, .expiredLeader, .changed, .connected, .disconnected: break
         }
     }
 

@@ -18,6 +18,7 @@ extension HAMachine {
             }
         }
         world.peers.heard(status)
+        noteHandover(status)
         noteUnfenced(status)
         judgeNumbers(of: status)
         noteGrant(of: status)
@@ -64,7 +65,7 @@ extension HAMachine {
         // The members change with the view only.
         if world.peers.isNews(viewedAt: view.requestedAt) { watch(world.peerAddresses) }
         switch world.handover?.phase {
-        case .choosing?, .confirming?: wake(at: world.now + .milliseconds(20))
+        case .choosing?, .preparing?, .confirming?: wake(at: world.now + .milliseconds(20))
         case .checkpointing?, .asking?, .stopping?, .releasing?: wake(at: world.now + .milliseconds(500))
         case nil: break
         }
@@ -84,6 +85,8 @@ extension HAMachine {
     private mutating func keepLeaderAsked() {
         let isWaiting = !world.isServerUp && world.job == nil && !world.isPaused
         guard world.isLagging || isWaiting || world.rollback.unlisted != nil, let leader = world.view?.leader,
+            // A leader that hands over reports each step.
+            world.peers[leader.name]?.handover == nil,
             let peer = world.peerAddresses.first(where: { $0.name == leader.name })
         else { return }
         readOwnHistory()

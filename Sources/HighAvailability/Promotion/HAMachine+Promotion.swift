@@ -9,20 +9,13 @@ extension HAMachine {
     /// Marker on disk, intent in the store, guard armed: PostgreSQL is promoted only after all three.
     mutating func prepare(_ fence: Fence, _ timeline: Timeline) {
         let marker = newID()
-        var records = world.view?.promotions ?? PromotionRecords()
-        records.records[timeline] = PromotionRecords.Record(leader: world.me, fence: fence)
-        records.takeBack(world.promotion.marker, leader: world.me)
+        let records = world.promotions(announcing: timeline, as: fence)
+        world.promotion.name(fence, in: fence)
         emit(.persistMarker(marker, PromotionMarker(timeline: timeline, fence: fence)))
         // An intent of an earlier term with the same session may arrive late. It must not replace this one.
         var conditions = world.leaderIsOurs(fence)
         var writes: [ClusterWrite] = [.putPromotions(records)]
-        // A strict server that was started to acknowledge nothing leaves the others their chance until it does. One that may go on
-        // alone would do so later because of that.
-        let isBlocked =
-            world.settings.synchronous.isStrict && world.synchrony.acknowledgement.isBlocked
-            && world.view?.sync.admits(world.me) == true
-        if world.isSynchronous, !isBlocked, let view = world.view, view.sync != SyncState(leader: world.me) {
-            // No standby has what the new primary is going to acknowledge.
+        if let view = world.view, world.leadsAloneFirst(after: view.sync), view.sync != SyncState(leader: world.me) {
             conditions.append(.syncVersion(view.syncVersion))
             writes.append(.putSync(SyncState(leader: world.me)))
         }
@@ -99,7 +92,9 @@ extension HAMachine {
 
     /// A marker whose promotion was never signalled says nothing about our data. It must not pass for a twin later.
     mutating func dropUnusedMarker(_ fence: Fence) {
-        guard let marker = world.promotion.marker, marker.fence == fence, !world.promotion.isMarkerUsed else { return }
+        guard world.promotion.marker?.fence == world.promotion.name(in: fence), !world.promotion.isMarkerUsed else {
+            return
+        }
         clearMarker()
     }
 
@@ -144,7 +139,25 @@ extension HAMachine {
         if world.promotion.endCheckpoint(id, succeeded: succeeded), !succeeded {
             world.upkeep.wait(until: world.now + .seconds(1))
         }
-        if case .checkpointing(id, _)? = world.handover?.phase { _ = perform(.stopForHandover) }
+        if case .checkpointing(id, _)? = world.handover?.phase { checkpointedForHandover(succeeded) }
+    }
+}
+
+extension World {
+    /// The records of promotions with the one that this member is about to make.
+    func promotions(announcing timeline: Timeline, as name: Fence) -> PromotionRecords {
+        var records = view?.promotions ?? PromotionRecords()
+        records.records[timeline] = PromotionRecords.Record(leader: me, fence: name)
+        records.takeBack(promotion.marker, leader: me)
+        return records
+    }
+
+    /// Whether `/sync` must name this member alone before its promotion, because no standby has what it is going to acknowledge.
+    ///
+    /// A strict server that was started to acknowledge nothing leaves the others their chance until it does. One that may go on
+    /// alone would do so later because of that.
+    func leadsAloneFirst(after sync: SyncState) -> Bool {
+        isSynchronous && !(settings.synchronous.isStrict && synchrony.acknowledgement.isBlocked && sync.admits(me))
     }
 }
 

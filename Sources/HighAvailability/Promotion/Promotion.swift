@@ -47,6 +47,8 @@ package struct Promotion: Hashable, Sendable {
     package private(set) var marker: PromotionMarker?
     /// Whether the promotion of the marker may have been signalled, by this instance or an earlier one.
     private(set) var isMarkerUsed = true
+    /// The number in the marker, by term, where it is not the term's own. See ``name(in:)``.
+    private var names: [Fence: Fence] = [:]
     /// Whether the checkpoint after the promotion is still to be done: members can rewind to this one only after it.
     package private(set) var needsCheckpoint = false
     private(set) var checkpoint: EffectID?
@@ -71,6 +73,14 @@ package struct Promotion: Hashable, Sendable {
     /// The marker names another timeline than the one that PostgreSQL created.
     mutating func correct(_ marker: PromotionMarker?) {
         self.marker = marker
+    }
+
+    /// The number by which marker and record know the promotion of a term. After a handover it is that of the term before,
+    /// because both are written before the store has numbered the new one. A term is handed over once, so it is as unique.
+    func name(in term: Fence) -> Fence { names[term] ?? term }
+
+    mutating func name(_ name: Fence, in term: Fence) {
+        names = [term: name]
     }
 
     mutating func agreed(to fence: Fence) {

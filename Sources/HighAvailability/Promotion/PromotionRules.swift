@@ -70,7 +70,8 @@ enum PromotionRules {
             return .wait("promote.hook", "running pre_promote", facts)
         case .preparing(let fence, let next, nil, nil) where fence == term.fence:
             // PostgreSQL has ended in the meantime, and with it what was prepared.
-            guard world.promotion.marker == PromotionMarker(timeline: next, fence: fence) else {
+            guard world.promotion.marker == PromotionMarker(timeline: next, fence: world.promotion.name(in: fence))
+            else {
                 return prepare(world, term, timeline, left, needed, facts)
             }
             guard world.guardian.armedTerm == fence else {
@@ -94,6 +95,17 @@ enum PromotionRules {
     /// How many timelines to skip after a store has lost its records: they may exist.
     private static let lostTimelines: UInt32 = 8
 
+    /// The timeline that a promotion in this era creates.
+    static func nextTimeline(_ world: World, _ view: ClusterView, after timeline: Timeline, era: UInt32) -> Timeline {
+        // If the store has lost its records, members may be on timelines that it does not know.
+        let heard = world.peers.all.compactMap(world.timeline(of:)).max() ?? timeline
+        let next = view.promotions.next(after: max(timeline, view.currentTimeline ?? timeline, heard))
+        let isKnown = view.promotions.records.values.contains { $0.isMade && $0.fence.era == era }
+        guard world.rollback.triedEra > 0, era == world.rollback.triedEra, !isKnown else { return next }
+        // The records are new with this term. Timelines that no member remembers may exist, so their numbers are skipped.
+        return next.advanced(by: lostTimelines)
+    }
+
     private static func prepare(
         _ world: World, _ term: Term, _ timeline: Timeline, _ left: Duration, _ needed: Duration, _ facts: [Fact]
     ) -> Verdict {
@@ -107,15 +119,7 @@ enum PromotionRules {
         guard world.isViewFresh, let view = world.view, world.isLeaderKeyOurs else {
             return .wait("store.stale", "waiting for a fresh view of the store", facts)
         }
-        // If the store has lost its records, members may be on timelines that it does not know.
-        let heard = world.peers.all.compactMap(world.timeline(of:)).max() ?? timeline
-        var next = view.promotions.next(after: max(timeline, view.currentTimeline ?? timeline, heard))
-        let isKnown = view.promotions.records.values.contains { $0.isMade && $0.fence.era == term.fence.era }
-        if world.rollback.triedEra > 0, term.fence.era == world.rollback.triedEra, !isKnown {
-            // The records are new with this term. Timelines that no member remembers may exist, so their numbers are
-            // skipped.
-            next = next.advanced(by: lostTimelines)
-        }
+        let next = nextTimeline(world, view, after: timeline, era: term.fence.era)
         let facts = facts + [Fact("new_timeline", next)]
         return Verdict(
             "promote.prepare", .action, "preparing the promotion", facts,

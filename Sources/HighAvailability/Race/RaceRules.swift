@@ -218,6 +218,7 @@ enum RaceRules {
             return .wait("race.needsClone", "our data must be copied again: waiting for a leader")
         }
         guard world.guardian.isReady else { return .wait("guard.waiting", "waiting for the guard") }
+        if let verdict = HandoverRules.takenBack(world, control) { return verdict }
         // During a handover the candidate takes the leader key in a moment. A start now would only delay our return.
         if let request = world.view?.failover, let candidate = request.candidate, candidate != world.me,
             let free = world.race?.freeSince, world.now - free < candidateWait, !world.peers.isUnreachable(candidate)
@@ -365,15 +366,17 @@ enum RaceRules {
             .acquire(settling: view.failover, systemIdentifier: nil))
     }
 
+    /// Orders members that have the same data.
+    static func rank(hasRoom: Bool, _ tags: Tags, _ world: World) -> (Int, Int, Int64) {
+        (hasRoom ? 1 : 0, world.isPreferred(tags) ? 1 : 0, tags.failoverPriority)
+    }
+
     /// A member that goes first, and why: by its data, then by its host, its zone and its priority.
     private static func better(
         among heard: [PeerStatus], _ world: World, _ sample: PostgresSample, _ view: ClusterView
     ) -> (PeerStatus, String)? {
-        func rank(_ hasRoom: Bool, _ tags: Tags) -> (Int, Int, Int64) {
-            (hasRoom ? 1 : 0, world.isPreferred(tags) ? 1 : 0, tags.failoverPriority)
-        }
         let mine = (sample.timeline, sample.position)
-        let own = rank(world.obstacles.isEmpty, world.settings.tags)
+        let own = rank(hasRoom: world.obstacles.isEmpty, world.settings.tags, world)
         for peer in heard where isEligible(peer, world) {
             let theirs = (world.timeline(of: peer) ?? Timeline(0), peer.position ?? .zero)
             if theirs > mine {
@@ -381,7 +384,7 @@ enum RaceRules {
                     peer, "Wal position of \(peer.name) is ahead of my wal position [\(sample.position)]: it goes first"
                 )
             }
-            let other = rank(HostRules.reason(view.member(peer.name)) == nil, peer.tags)
+            let other = rank(hasRoom: HostRules.reason(view.member(peer.name)) == nil, peer.tags, world)
             guard theirs == mine, peer.name != world.memory.lastHolder?.name, other > own else { continue }
             if other.0 > own.0, let obstacle = world.obstacles.first {
                 return (peer, "\(obstacle.text): \(peer.name) goes first")

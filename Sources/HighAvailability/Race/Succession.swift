@@ -1,9 +1,16 @@
-import ClusterModel
+package import ClusterModel
 
 /// How the leadership passes on: the race after a leader was lost, or the handover to a successor.
 package struct Succession: Hashable, Sendable {
     package private(set) var race: Race?
     package private(set) var handover: Handover?
+    /// What the other members are told of the handover. It stays until another member leads.
+    package private(set) var notice: HandoverNotice?
+    /// The transaction that releases the leader key, and the `/sync` that it writes.
+    private var releasing: EffectID?
+    private var heirs: SyncState?
+    /// When this member released the leader key to take it again, because its switchover had failed.
+    private(set) var tookBackAt: Instant = .distantPast
     /// A change of the handover's phase that the table does not have.
     private(set) var illegalMove: String?
 
@@ -57,15 +64,27 @@ package struct Succession: Hashable, Sendable {
     ) {
         handover = Handover(
             phase: .choosing(since: now), candidate: candidate, candidates: [], isLeaving: isLeaving, request: request)
+        notice = nil
     }
 
     mutating func askedAgain(at now: Instant) {
         handover?.askedAgainAt = now
     }
 
-    mutating func choose(_ candidates: [String], checkpoint: EffectID, at now: Instant) {
+    mutating func choose(_ candidates: [String], notice: HandoverNotice?, checkpoint: EffectID, at now: Instant) {
         handover?.candidates = candidates
+        handover?.chosenAt = now
+        self.notice = notice
         enter(.checkpointing(checkpoint, since: now))
+    }
+
+    mutating func prepare(at now: Instant) {
+        enter(.preparing(since: now))
+    }
+
+    mutating func checkpointAgain(_ id: EffectID, at now: Instant) {
+        handover?.isPrepared = true
+        enter(.checkpointing(id, since: now))
     }
 
     mutating func ask(_ id: EffectID, at now: Instant) {
@@ -84,6 +103,7 @@ package struct Succession: Hashable, Sendable {
 
     /// Waits until a candidate has received everything up to `final`.
     mutating func confirm(final: LSN, at now: Instant) {
+        notice?.final = final
         enter(.confirming(final: final, since: now, askedAt: now))
     }
 
@@ -97,7 +117,29 @@ package struct Succession: Hashable, Sendable {
         enter(.releasing)
     }
 
+    mutating func takeBack(at now: Instant) {
+        tookBackAt = now
+        withdrawNotice()
+        release(droppingRequest: true)
+    }
+
+    mutating func releases(by id: EffectID, sync: SyncState?) {
+        (releasing, heirs) = (id, sync)
+    }
+
+    /// The leader key is free. `view` is the last one before that.
+    mutating func released(by id: EffectID, _ versions: WrittenVersions, _ view: ClusterView) {
+        guard releasing == id, let status = versions.status, heirs == nil || versions.sync != nil else { return }
+        notice?.release = HandoverNotice.Release(
+            statusVersion: status, sync: heirs ?? view.sync, syncVersion: versions.sync ?? view.syncVersion)
+    }
+
+    mutating func withdrawNotice() {
+        notice = nil
+    }
+
     mutating func endHandover() {
         handover = nil
+        if notice?.release == nil { notice = nil }
     }
 }

@@ -41,7 +41,7 @@ extension HAMachine {
 
     private mutating func ended(_ data: DataDirectoryFacts, _ exit: String?) {
         let wasUp = world.isServerUp
-        let wasWritable = world.server.mayAcknowledge
+        let wasWritable = world.server.mayAcknowledge || world.server.shutDown != nil
         // A server that fails to start leaves the data as it was.
         let hadAnswered = world.sample != nil
         let isPlanned = world.server.isStopAsked || world.stopping.isAsked || world.job?.job.stopsServer == true
@@ -199,14 +199,14 @@ extension HAMachine {
         // A server on its way to be a primary may be one in the next moment.
         if !world.isBecomingPrimary, !world.server.isPromoteSignalled { world.server.allowWrites(false) }
         if let marker = world.promotion.marker, sample.timeline < marker.timeline, !world.server.isPromoteSignalled,
-            sample.receiver?.status == "streaming", world.promotion.phase == .none
+            sample.receiver?.status == "streaming", world.promotion.phase == .none, world.candidacy.attempt == nil
         {
             // It streams an earlier timeline, so the promotion of the marker has not happened.
             clearMarker()
         }
         noteLineage(sample)
         if before?.receiver?.status == "streaming", sample.receiver == nil, world.race == nil,
-            let leader = world.view?.leader, world.term == nil,
+            let leader = world.view?.leader, world.term == nil, world.peers[leader.name]?.handover == nil,
             world.server.receiving.upstream.flatMap({ $0?.name }) == leader.name
         {
             suspect("the WAL receiver ended")
@@ -231,7 +231,9 @@ extension HAMachine {
         if let since = world.server.downSince, world.isPaused, world.term != nil {
             wake(at: since + PauseRules.returnLimit)
         }
-        guard world.isServerUp, !world.server.samples.isInFlight, !world.stopping.isLeaving else { return }
+        guard world.isServerUp, !world.server.samples.isInFlight, !world.stopping.isLeaving,
+            world.server.shutDown == nil
+        else { return }
         var due = world.server.samples.nextAt
         if world.race != nil || world.isLagging || isChangingTimeline || world.sample == nil {
             let least: Duration = world.race == nil ? .seconds(1) : .milliseconds(300)

@@ -24,6 +24,8 @@ enum JobRules {
             if let source, let verdict = sourceChanged(world, source, name) { return verdict }
         case .rewind(let source):
             if let verdict = sourceChanged(world, source, name) { return verdict }
+        // The handover goes on while PostgreSQL waits for its standbys and its archiver.
+        case .stop where world.handover != nil && world.server.shutDown != nil: return nil
         case .start(.standby), .restart(.standby), .stop, .demote, .follow, .reload, .nameStandbys, .bootstrap,
             .discardBootstrap:
             break

@@ -15,6 +15,8 @@ package struct LocalServer: Hashable, Sendable {
     private(set) var controlBeforeStart: ControlData?
     /// Whether this server may accept writes. A server counts as a primary until it is known to be a standby.
     package private(set) var mayAcknowledge = false
+    /// What pg_control says of a primary that has written its shutdown checkpoint and has not ended yet.
+    private(set) var shutDown: ControlData?
     /// Whether the guard has reported that no process of PostgreSQL is left.
     private(set) var isGone = false
     /// Whether the running server may have been told to promote. That it is in recovery now may change at any moment.
@@ -109,6 +111,7 @@ package struct LocalServer: Hashable, Sendable {
     /// What was known of the last server does not hold for the next one.
     private mutating func forgetRun() {
         controlBeforeStart = nil
+        shutDown = nil
         isJustStarted = false
         isPromoteSignalled = false
         samples.forget()
@@ -170,6 +173,14 @@ package struct LocalServer: Hashable, Sendable {
 
     package mutating func allowWrites(_ isAllowed: Bool) {
         mayAcknowledge = isAllowed
+        if isAllowed { shutDown = nil }
+    }
+
+    /// PostgreSQL writes its shutdown checkpoint after the last session has ended, and no WAL after it.
+    mutating func noteShutDown(_ control: ControlData, at now: Instant) {
+        shutDown = control
+        mayAcknowledge = false
+        samples.forget(before: now)
     }
 
     mutating func signalledPromotion() {

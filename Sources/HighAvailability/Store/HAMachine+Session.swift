@@ -3,6 +3,13 @@ import ClusterModel
 /// What the current store answers and reports, and the session with it.
 extension HAMachine {
     mutating func handle(_ event: StoreEvent, from link: StoreLinkID) {
+        if case .exchanged(let id, let outcome, let versions) = event {
+            if link == world.store.id, !world.store.isOutdated(event), outcome.isCommitted {
+                if tookOver(id, versions) { return }
+                handedOver(id, versions)
+            }
+            return handle(.committed(id, outcome), from: link)
+        }
         if link.store == world.store.id.store + 1 { return handle(next: event) }
         if link == world.store.change?.link { return handle(change: event) }
         // The cluster may have moved on since this was sent.
@@ -46,6 +53,7 @@ extension HAMachine {
             // A read that was sent before the store last answered says nothing new.
             if world.store.reads.sentAt >= world.store.lastSeenAt { trouble(why) }
         case .committed(let id, let outcome): committed(id, outcome)
+        case .exchanged: break
         case .renewed(let id, let outcome): renewed(id, outcome)
         case .released(_, let outcome): released(outcome)
         case .expiredLeader(let id, let outcome): expiredLeader(id, outcome)

@@ -113,7 +113,7 @@ extension HAMachine {
         world.publication.outdate()
     }
 
-    private mutating func noteLeader(_ view: ClusterView, before: ClusterView?) {
+    mutating func noteLeader(_ view: ClusterView, before: ClusterView?) {
         judgeOwnKey(view)
         guard let leader = view.leader else { return noteNoLeader(view, before: before) }
         // A store that went back shows a leader that no member follows.
@@ -128,6 +128,7 @@ extension HAMachine {
                 "\(leader.name) is the leader",
                 [Fact("leader", leader.name), Fact("fence", leader.fence), Fact("before", before?.leader?.name)])
             world.lease.sitOut(until: .distantPast)
+            if world.handover == nil { world.succession.withdrawNotice() }
             world.memory.noteNewLeader(at: world.now)
             world.jobs.forgetFailures()
             world.rejoin.looksForRoomAgain()

@@ -208,7 +208,7 @@ extension World {
     var standbyNames: SynchronousNames? {
         guard settings.synchronous.isOn else { return nil }
         guard settings.synchronous.isStrict || mayTakeOver else { return .noStandby }
-        return race?.freeSince == nil ? .blocking : firstStandbys ?? .blocking
+        return race?.freeSince == nil && candidacy.call == nil ? .blocking : firstStandbys ?? .blocking
     }
 
     /// The members that will follow this one if it wins the race. As a primary it completes commits as soon as one of them
@@ -216,7 +216,8 @@ extension World {
     private var firstStandbys: SynchronousNames? {
         guard mayTakeOver, !settings.synchronous.isStrict, synchrony.isEffective, let view else { return nil }
         let following = view.members.filter { member in
-            member.name != me && member.name != endedLeader && member.state == .running && !member.tags.isNoSync
+            member.name != me && member.name != endedLeader && member.name != candidacy.call?.leader
+                && member.state == .running && !member.tags.isNoSync
                 && !member.tags.isNoStream && member.tags.replicateFrom == nil
                 && SynchronousNames.canName(member.name) && peers.lateSince(member.name) == nil
         }.map { member in

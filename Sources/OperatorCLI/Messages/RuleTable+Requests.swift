@@ -146,6 +146,17 @@ extension RuleTable {
         switchover.notLeader switchover.stale switchover.toItself
         A request no longer fits the cluster, and is dropped.
 
+        switchover.prepare switchover.preparing
+        The candidate gets ready to take over, while the primary still accepts writes.
+
+        switchover.notReady
+        The candidate did not get ready, so nothing was stopped.
+        Run `matriarch doctor` on the candidate's host.
+
+        switchover.takeBack switchover.takenBack
+        The candidate may lack WAL, so the old primary starts again. No commit is lost.
+        Find out why the candidate does not stream, or name another one.
+
         switchover.candidateBehind switchover.releaseUnconfirmed switchover.notClean switchover.noData switchover.leaseLost
         The switchover ends as a failover, because no candidate is known to have all WAL.
         `matriarch diverged` on the old primary shows whether writes were lost.

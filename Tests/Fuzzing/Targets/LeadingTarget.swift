@@ -144,7 +144,7 @@ struct DrivenMember {
         case .closeSession, .checkServer: return nil
         case .read(let id, .glimpse): return .glimpse(id, view().glimpse)
         case .read(let id, _): return .view(id, view())
-        case .commit(let id, let change): return .committed(id, commit(change))
+        case .commit(let id, let change), .exchange(let id, let change): return .committed(id, commit(change))
         case .renew(let id, let holding, _):
             let isGone = holding && store["leader"]?.owner != Self.session
             return .renewed(id, isGone ? .gone("not ours") : .proven(sent: now, notExpiredBefore: now + .seconds(30)))

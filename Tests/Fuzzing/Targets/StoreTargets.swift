@@ -63,7 +63,8 @@ extension FuzzTarget {
                 let snapshot = StoreSnapshot(
                     revision: StoreRevision(number: revision), entries: entries, isCut: true, requestedAt: now)
                 return .view(id, ClusterCodec.view(of: snapshot))
-            case .commit(let id, _): return .committed(id, .committed(StoreRevision(number: revision)))
+            case .commit(let id, _), .exchange(let id, _):
+                return .committed(id, .committed(StoreRevision(number: revision)))
             case .renew(let id, _, _):
                 return .renewed(id, .proven(sent: now, notExpiredBefore: now + .seconds(30)))
             case .expireLeader(let id, _): return .expiredLeader(id, .refused("the lease is renewed"))

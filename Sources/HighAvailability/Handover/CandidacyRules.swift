@@ -1,0 +1,67 @@
+import ClusterModel
+
+/// The candidate's side of a handover.
+///
+/// While the old primary still writes, the candidate confirms its session, reads the store and sets
+/// `synchronous_standby_names`. Then one transaction takes the leader key and announces the promotion. Whatever is not as
+/// expected leads to the ordinary race.
+enum CandidacyRules {
+    /// How long the leader's word about its release is acted on.
+    static let wordLimit: Duration = .seconds(1)
+
+    /// The leader says that it has released its key. The transaction compares all that the view could be wrong about.
+    static func released(_ world: World) -> Verdict? {
+        guard let call = world.candidacy.call, let release = call.notice.release, let at = call.releasedAt,
+            world.now - at < wordLimit, world.lease.isNone, world.isPreparedCandidate, world.hasAllWALOfLeader,
+            world.now >= world.lease.nextTryAt, let view = world.view, let sample = world.sample,
+            // The release has rewritten that list.
+            view.majorityLeader == nil,
+            RaceRules.unfit(world, sample, view) == nil, HostRules.refusal(world) == nil,
+            RestartRules.raised(world) == nil
+        else { return nil }
+        return Verdict(
+            "race.candidate", .action, "taking the leader key, which \(call.leader) has released for this member",
+            [Fact("candidate", world.me), Fact("position", sample.position)], .takeOver(release))
+    }
+
+    /// The marker of the promotion, if nothing has to be done between the acquisition and the promote signal.
+    static func marker(_ world: World, _ view: ClusterView) -> PromotionMarker? {
+        guard let call = world.candidacy.call, let sample = world.sample, !world.settings.hasPrePromote,
+            sample.takenAt >= world.synchrony.appliedAt, !world.needsStandbyNames(sample),
+            RestartRules.raised(world) == nil
+        else { return nil }
+        let timeline = PromotionRules.nextTimeline(world, view, after: sample.timeline, era: view.era ?? 0)
+        return PromotionMarker(timeline: timeline, fence: call.notice.term)
+    }
+}
+
+extension World {
+    /// What this candidate tells the leader.
+    var candidateReport: CandidateReport? {
+        guard let call = candidacy.call else { return nil }
+        let waitsFor = call.notice.final == nil ? awaitedByCandidate : nil
+        return CandidateReport(term: call.notice.term, waitsFor: waitsFor, hasAllWAL: hasAllWALOfLeader)
+    }
+
+    private var awaitedByCandidate: String? {
+        guard let call = candidacy.call else { return nil }
+        if lease.earlyProof.map({ now >= $0.finish }) ?? true { return "the store to confirm its session" }
+        guard isViewFresh, let view, view.requestedAt >= call.since else { return "an answer of the store" }
+        if settings.requiresGuard, !guardian.isReady { return "its guard" }
+        if let job { return "the end of a job: \(job.job.name)" }
+        guard isRunningStandby, let sample, sample.takenAt >= synchrony.appliedAt else { return "its PostgreSQL" }
+        return nil
+    }
+
+    var hasAllWALOfLeader: Bool {
+        guard let final = candidacy.call?.notice.final, let position else { return false }
+        return position > final
+    }
+
+    /// Whether this member has prepared to follow the last leader, and nothing unusual goes on in the store.
+    var isPreparedCandidate: Bool {
+        guard let call = candidacy.call, awaitedByCandidate == nil, let view, store.facts != nil else { return false }
+        return (view.leader?.fence ?? memory.lastHolder?.fence) == call.notice.term && !isPaused && !isStandbyCluster
+            && eraToWrite(view) == nil && view.migration?.state != .leaving && view.sync.ended == nil
+    }
+}

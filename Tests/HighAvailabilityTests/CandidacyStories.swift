@@ -1,0 +1,177 @@
+import ClusterModel
+import HighAvailability
+import Simulation
+import Testing
+
+/// The candidate of a switchover prepares while the old primary still writes. `ttl` is 30 s.
+struct CandidacyStories {
+    enum Mode: CaseIterable {
+        case asynchronous, synchronous, strict, quorum, takeover
+    }
+
+    private func cluster(_ mode: Mode = .asynchronous) throws -> (SimulatedCluster, old: String, candidate: String) {
+        let (cluster, old, others) = try calmCluster { settings, _ in
+            guard mode != .asynchronous else { return }
+            let isQuorum = mode == .quorum || mode == .takeover
+            settings.takeoverAfter = mode == .takeover ? .seconds(1) : nil
+            settings.synchronous = SynchronousSettings(
+                mode: isQuorum ? .quorum : .on, isStrict: mode == .strict, count: 1)
+            settings.bootstrapConfiguration?["synchronous_mode"] = isQuorum ? "quorum" : true
+        }
+        cluster.clientsWrite()
+        return (cluster, old, cluster.store.sync?.value.standbys.first ?? others[0])
+    }
+
+    private func switchOver(_ cluster: SimulatedCluster, _ old: String, to candidate: String?) -> RequestID {
+        cluster.ask(old, .switchover(leader: old, candidate: candidate, scheduledAt: nil))
+    }
+
+    private func runUntilStop(_ cluster: SimulatedCluster, _ old: String) throws {
+        try #require(
+            cluster.run(until: { $0[old].machine?.world.handover?.phase.isStopping == true }, within: .seconds(10))
+                != nil,
+            "\(cluster.story())")
+    }
+
+    private func settle(_ cluster: SimulatedCluster, members: Int = 3) {
+        #expect(cluster.run(until: { $0.isHealthy(members) }, within: .seconds(60)) != nil, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
+    /// Notes what a member does between the old primary's stop and its own promote signal, and waits for that signal.
+    private func steps(of name: String, _ cluster: SimulatedCluster) -> [String] {
+        var steps: [String] = []
+        cluster.fault = { node, effect in
+            guard node.name == name, !steps.contains("promote") else { return nil }
+            switch effect {
+            case .store(_, .exchange), .store(_, .commit): steps.append("transaction")
+            case .startJob(_, let job): steps.append(job.name)
+            case .queryPeers: steps.append("question")
+            default: break
+            }
+            return nil
+        }
+        cluster.run(until: { _ in steps.contains("promote") }, within: .seconds(5))
+        cluster.fault = nil
+        return steps
+    }
+
+    @Test(arguments: Mode.allCases, [true, false])
+    func `after the stop, the candidate needs one transaction`(mode: Mode, isLeaving: Bool) throws {
+        let (cluster, old, named) = try cluster(mode)
+        if isLeaving { cluster.deliver(cluster[old], .stopAsked) } else { _ = switchOver(cluster, old, to: named) }
+        try runUntilStop(cluster, old)
+        let candidate = try #require(cluster.names.first { cluster.said($0, "switchover.prepare") })
+        #expect(isLeaving || candidate == named)
+        #expect(steps(of: candidate, cluster) == ["transaction", "promote"], "\(cluster.story())")
+        #expect(!cluster.said(candidate, "lease.unresolved") && !cluster.said(candidate, "race.begin"))
+        settle(cluster, members: isLeaving ? 2 : 3)
+        #expect(cluster.primary == candidate)
+        #expect(cluster[candidate].postgres.branch.timeline == Timeline(2))
+        #expect(!cluster.said(old, "rejoin.rewind") && !cluster.said(old, "rejoin.clone"))
+    }
+
+    @Test func `a leader whose disk fills hands over in the same way`() throws {
+        let (cluster, old, _) = try cluster()
+        cluster[old].settings.minimumFreeSpace = 256 << 20
+        cluster.deliver(cluster[old], .settings(cluster[old].settings))
+        cluster.deliver(cluster[old], .diskMeasured([FreeSpace(path: "/data", bytes: 1 << 20, holdsWAL: true)]))
+        try #require(cluster.run(until: { $0.said(old, "leader.move") }, within: .seconds(60)) != nil)
+        try runUntilStop(cluster, old)
+        let candidate = try #require(cluster.names.first { cluster.said($0, "switchover.prepare") })
+        #expect(steps(of: candidate, cluster) == ["transaction", "promote"], "\(cluster.story())")
+    }
+
+    @Test(arguments: ["pg2", "pg3"])
+    func `without a named candidate, the one with the highest priority prepares`(favourite: String) throws {
+        let (cluster, old, _) = try calmCluster(4) { settings, name in
+            if name == favourite { settings.tags = Tags(["failover_priority": 5]) }
+        }
+        try #require(old != favourite)
+        _ = switchOver(cluster, old, to: nil)
+        #expect(cluster.run(until: { $0.primary == favourite }, within: .seconds(2)) != nil, "\(cluster.story())")
+        #expect(cluster.said(favourite, "switchover.prepare"))
+    }
+
+    @Test func `the candidate does not wait for the old primary's archiver, and nobody cuts that short`() throws {
+        let (cluster, old, candidate) = try cluster()
+        cluster.lingers = .milliseconds(900)
+        _ = switchOver(cluster, old, to: candidate)
+        try #require(cluster.run(until: { $0.primary == candidate }, within: .seconds(5)) != nil)
+        #expect(cluster[old].postgres.run != nil)
+        settle(cluster)
+        #expect(cluster.decisions(old, "postgres.stopped").first?["exit"]?.string == "exited with status 0")
+        #expect(cluster[old].callbacks.suffix(2) == ["on_stop primary", "on_role_change replica"])
+    }
+
+    @Test func `a candidate that does not get ready costs no write`() throws {
+        let (cluster, old, candidate) = try cluster()
+        cluster.cutStore(cluster[candidate])
+        let id = switchOver(cluster, old, to: candidate)
+        #expect(cluster.run(until: { $0.answer(id) != nil || $0.primary != old }, within: .seconds(12)) != nil)
+        #expect(
+            cluster.answer(id)?.text
+                == "Switchover failed: \(candidate) did not get ready: it waits for the store to confirm its session")
+        #expect(cluster.primary == old && !cluster.said(old, "postgres.stopped"))
+        cluster.joinStore(cluster[candidate])
+        cluster.run(for: .seconds(1))
+        settle(cluster)
+        #expect(cluster[candidate].machine?.status.candidacy == nil)
+    }
+
+    @Test(arguments: Mode.allCases, [true, false])
+    func `a candidate that misses the last WAL does not lead: the old primary goes on`(mode: Mode, dies: Bool) throws {
+        let (cluster, old, candidate) = try cluster(mode)
+        let id = switchOver(cluster, old, to: candidate)
+        try runUntilStop(cluster, old)
+        if dies { cluster.killHost(cluster[candidate]) } else { cluster[candidate].postgres.isReplicationHeld = true }
+        try #require(cluster.run(until: { $0.primary == nil }, within: .seconds(1)) != nil)
+        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(2)) != nil, "\(cluster.story())")
+        #expect(cluster.primary == old && cluster[old].postgres.branch.timeline == Timeline(1))
+        #expect(cluster.answer(id)?.text.hasSuffix("has received all WAL, so \(old) leads again") == true)
+        if dies { cluster.startHost(cluster[candidate]) } else { cluster[candidate].postgres.isReplicationHeld = false }
+        settle(cluster)
+        #expect(cluster.primary == old && cluster.store.failover?.value == nil)
+    }
+
+    @Test func `an agent that exits hands over to another member if the candidate dies`() throws {
+        let (cluster, old, _) = try cluster()
+        cluster.deliver(cluster[old], .stopAsked)
+        try runUntilStop(cluster, old)
+        let candidate = try #require(cluster.names.first { cluster.said($0, "switchover.prepare") })
+        cluster.killHost(cluster[candidate])
+        #expect(
+            cluster.run(until: { $0.primary.map { $0 != old } ?? false }, within: .seconds(3)) != nil,
+            "\(cluster.story())")
+        #expect(cluster.violations.isEmpty)
+    }
+
+    @Test(arguments: Mode.allCases) func `without the leader's word, the store tells the candidate`(mode: Mode) throws {
+        let (cluster, old, candidate) = try cluster(mode)
+        _ = switchOver(cluster, old, to: candidate)
+        try #require(cluster.run(until: { $0.said(old, "switchover.release") }, within: .seconds(5)) != nil)
+        cluster.cut(cluster[old], from: [cluster[candidate]], oneWay: false)
+        #expect(
+            cluster.run(until: { $0.primary == candidate }, within: .milliseconds(300)) != nil, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty)
+    }
+
+    @Test func `a transaction that arrives after another member's whole term is refused`() throws {
+        let (cluster, old, candidate) = try cluster()
+        var isLate = true
+        cluster.fault = { node, effect in
+            guard case .store(_, .exchange) = effect, node.name == candidate, isLate else { return nil }
+            isLate = false
+            return .late(.seconds(8))
+        }
+        _ = switchOver(cluster, old, to: candidate)
+        try #require(cluster.run(until: { _ in !isLate }, within: .seconds(5)) != nil)
+        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(7)) != nil, "\(cluster.story())")
+        let other = try #require(cluster.primary)
+        #expect(other != candidate)
+        for name in cluster.names where name != candidate { cluster.killHost(cluster[name]) }
+        cluster.store.deleteLeader()
+        #expect(cluster.run(until: { $0.said(candidate, "lease.refused") }, within: .seconds(10)) != nil)
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+}
