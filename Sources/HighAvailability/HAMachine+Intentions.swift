@@ -19,7 +19,7 @@ extension HAMachine {
         case .beginRace, .askPeers, .yield: carryOutRace(intention)
         case .runPrePromote, .beginPromotion, .promote, .failPromotion: carryOutPromotion(intention)
         case .beginHandover, .handOver, .handOverKey, .cancelHandover, .clearFailover, .checkpointAgain,
-            .stopForHandover, .confirmHandover, .askCandidate, .askLagging, .releaseToCandidate, .takeBack:
+            .stopForHandover, .stopAgain, .confirmHandover, .askCandidate, .askLagging, .releaseToCandidate, .takeBack:
             carryOutHandover(intention)
         case .takeOver(let release): takeOver(after: release)
         }

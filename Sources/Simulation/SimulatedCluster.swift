@@ -321,7 +321,7 @@ package final class SimulatedCluster {
         lines.append(Line(at: now, node: member.name, decision: decision))
         digest?.note(now, member.name, decision.rule.description)
         if !keepsStory, lines.count > 400 { lines.removeFirst(200) }
-        if decision.rule == "switchover.release", let name = decision["confirmed"]?.string {
+        if decision.rule == "switchover.release", let name = decision["confirmed"]?.string, !member.isServerUnheard {
             confirmed = (name, member.postgres.branch, member.postgres.lsn)
         }
         if decision.rule == "switchover.release" { tally["handovers", default: 0] += 1 }

@@ -134,6 +134,24 @@ struct CandidacyStories {
         #expect(cluster.primary == old && cluster.store.failover?.value == nil)
     }
 
+    @Test func `what a primary writes that is started by hand in the middle reaches the candidate too`() throws {
+        let (cluster, old, candidate) = try cluster()
+        _ = switchOver(cluster, old, to: candidate)
+        try runUntilStop(cluster, old)
+        cluster[candidate].postgres.isReplicationHeld = true
+        try #require(cluster.run(until: { $0[old].postgres.run == nil }, within: .seconds(1)) != nil)
+        cluster[old].postgres.startTakes = .milliseconds(1)
+        cluster.startByHand(cluster[old])
+        cluster.run(for: .milliseconds(2))
+        #expect(cluster.write() == old)
+        let written = cluster[old].postgres.lsn
+        try #require(cluster.run(until: { $0.said(old, "switchover.stopAgain") }, within: .seconds(1)) != nil)
+        cluster[candidate].postgres.isReplicationHeld = false
+        settle(cluster)
+        #expect(cluster.primary.map { cluster[$0].postgres.lsn > written } == true, "\(cluster.story())")
+        #expect(!cluster.said(old, "rejoin.rewind"))
+    }
+
     @Test func `an agent that exits hands over to another member if the candidate dies`() throws {
         let (cluster, old, _) = try cluster()
         cluster.deliver(cluster[old], .stopAsked)

@@ -42,6 +42,12 @@ extension HAMachine {
         case .stopForHandover:
             stopForHandover()
             return false
+        case .stopAgain:
+            world.succession.stop(at: world.now)
+            guard world.isServerUp else { return true }
+            world.server.expectStop(true)
+            start(.stop(.fast))
+            return false
         case .confirmHandover(let final):
             world.succession.confirm(final: final, at: world.now)
             // A candidate that is prepared answers the notice.

@@ -27,7 +27,7 @@ package struct Handover: Hashable, Sendable {
             .preparing: [.checkpointing],
             .asking: [.choosing],
             .stopping: [.confirming, .releasing],
-            .confirming: [.releasing],
+            .confirming: [.stopping, .releasing],
         ]
 
         package var name: Name {

@@ -27,6 +27,11 @@ enum HandoverRules {
     static func steps(_ world: World) -> Verdict? {
         guard let handover = world.handover else { return nil }
         var facts = [Fact("to", handover.candidate), Fact("leaving", .bool(handover.isLeaving))]
+        if isOvertaken(world, handover) {
+            return Verdict(
+                "switchover.stopAgain", .warning,
+                "another program has started PostgreSQL during the switchover: stopping it again", facts, .stopAgain)
+        }
         switch handover.phase {
         case .choosing(let since): return choose(world, handover, since, facts)
         case .checkpointing(_, let since):
@@ -53,6 +58,16 @@ enum HandoverRules {
             return confirming(world, handover, final, since, askedAt, facts)
         case .releasing:
             return .wait("switchover.releasing", "releasing the leader key", facts)
+        }
+    }
+
+    /// Whether PostgreSQL has run again since its stop. The candidate needs what that server has written, too.
+    private static func isOvertaken(_ world: World, _ handover: Handover) -> Bool {
+        switch (handover.phase, world.server.phase) {
+        case (.stopping(let since), .up(_, let started)): world.job == nil && started > since
+        case (.confirming(let final, _, _), _):
+            world.finalControl.map { $0.checkpoint != final || $0.state != .shutDown } ?? world.isServerUp
+        default: false
         }
     }
 

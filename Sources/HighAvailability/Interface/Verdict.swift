@@ -78,6 +78,8 @@ package enum Intention: Hashable, Sendable {
     /// The last checkpoint before the stop.
     case checkpointAgain
     case stopForHandover
+    /// Another program has started PostgreSQL after that stop.
+    case stopAgain
     case confirmHandover(LSN)
     case askCandidate
     /// Asks the candidates again, because they were too far behind.

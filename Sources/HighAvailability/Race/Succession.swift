@@ -98,6 +98,7 @@ package struct Succession: Hashable, Sendable {
     }
 
     mutating func stop(at now: Instant) {
+        notice?.final = nil
         enter(.stopping(since: now))
     }
 

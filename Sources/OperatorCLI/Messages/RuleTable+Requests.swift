@@ -149,6 +149,10 @@ extension RuleTable {
         switchover.prepare switchover.preparing
         The candidate gets ready to take over, while the primary still accepts writes.
 
+        switchover.stopAgain
+        Another program has started PostgreSQL in the middle of a switchover.
+        Find out which one, and keep it from starting PostgreSQL.
+
         switchover.notReady
         The candidate did not get ready, so nothing was stopped.
         Run `matriarch doctor` on the candidate's host.
