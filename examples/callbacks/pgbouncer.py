@@ -26,18 +26,22 @@ it after the switchover, so it cannot be behind an address that moves. The user 
 password in ~postgres/.pgpass.
 Needs Python 3.6 and psql. Patroni has no pre_switchover: run that command by hand before `patronictl switchover`."""
 import argparse
-import concurrent.futures
-import http.client
+import glob
 import json
 import os
 import re
+import shutil
 import socket
-import ssl
 import subprocess
 import sys
 import syslog
+import threading
 import time
-import urllib.request
+
+# Clients wait while this runs. Debian's /usr/bin/psql is a script that takes longer to start than psql to do its work.
+PSQL = "psql"
+if os.path.realpath(shutil.which(PSQL) or "").endswith("/pg_wrapper"):
+    PSQL = max(glob.glob("/usr/lib/postgresql/*/bin/psql"), default=PSQL)
 
 
 def main():
@@ -180,9 +184,20 @@ def insist(limit, server, *commands):
 
 def on_all(options, work):
     """Does something on all servers at the same time. Returns the errors."""
-    with concurrent.futures.ThreadPoolExecutor(len(options.pgbouncer)) as pool:
-        return [error for error in [run.exception() for run in [
-            pool.submit(work, server) for server in options.pgbouncer]] if error]
+    errors = []
+
+    def run(server):
+        try:
+            work(server)
+        except Exception as error:
+            errors.append(error)
+
+    threads = [threading.Thread(target=run, args=(server,)) for server in options.pgbouncer]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    return errors
 
 
 def report(failures):
@@ -196,7 +211,7 @@ def on_databases(command, options):
 
 def ask(server, *commands, within=5):
     """Runs commands on the admin console and returns the output."""
-    arguments = ["psql", "-X", "-A", "-P", "footer=off", "-q", "-w", "-d", server + " dbname=pgbouncer"]
+    arguments = [PSQL, "-X", "-A", "-P", "footer=off", "-q", "-w", "-d", server + " dbname=pgbouncer"]
     for command in commands:
         arguments += ["-c", command]
     try:
@@ -217,8 +232,13 @@ def ask(server, *commands, within=5):
 
 def confirmed(url):
     """Whether the URL answers 200. Right after a promotion that may take a moment."""
+    # These take long to load.
+    import http.client
+    import ssl
+    import urllib.request
+
     # The certificate is for the host's name, not for 127.0.0.1.
-    context = ssl.create_default_context()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     opener = urllib.request.build_opener(
@@ -231,7 +251,7 @@ def confirmed(url):
         except (OSError, http.client.HTTPException):
             if time.monotonic() > deadline:
                 return False
-            time.sleep(0.1)
+            time.sleep(0.02)
 
 
 if __name__ == "__main__":
