@@ -18,7 +18,7 @@ extension HAMachine {
             carryOutBootstrap(intention)
         case .beginRace, .askPeers, .yield: carryOutRace(intention)
         case .runPrePromote, .beginPromotion, .promote, .failPromotion: carryOutPromotion(intention)
-        case .beginHandover, .handOver, .handOverKey, .cancelHandover, .clearFailover, .checkpointAgain,
+        case .beginHandover, .handOver, .handOverKey, .cancelHandover, .clearFailover, .lastSteps,
             .stopForHandover, .stopAgain, .confirmHandover, .askCandidate, .askLagging, .releaseToCandidate, .takeBack:
             carryOutHandover(intention)
         case .takeOver(let release): takeOver(after: release)

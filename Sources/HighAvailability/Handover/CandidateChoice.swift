@@ -71,8 +71,11 @@ enum CandidateChoice {
         func rank(_ peer: PeerStatus) -> (Int, Int, Int64) {
             RaceRules.rank(hasRoom: HostRules.reason(world.view?.member(peer.name)) == nil, peer.tags, world)
         }
+        // Among equals, one that has prepared stays the candidate.
+        let named = world.succession.notice?.candidate
+        let ordered = candidates.filter { $0 == named } + candidates.filter { $0 != named }
         guard let term = world.term, !world.isPaused,
-            let best = candidates.compactMap({ world.peers[$0] }).max(by: { rank($0) < rank($1) }),
+            let best = ordered.compactMap({ world.peers[$0] }).max(by: { rank($0) < rank($1) }),
             // A Patroni says nothing of a guard.
             best.fenceState != nil
         else { return nil }

@@ -34,7 +34,13 @@ extension HAMachine {
             refuseSwitchover(why)
             clearFailover()
             return false
-        case .checkpointAgain:
+        case .lastSteps:
+            world.succession.prepared()
+            // The hooks may make clients wait, so they come after all that can take long. A checkpoint follows them.
+            if let handover = world.handover, needsHooks(handover) {
+                stopForHandover()
+                return false
+            }
             let id = newID()
             world.succession.checkpointAgain(id, at: world.now)
             emit(.checkpoint(id))
@@ -94,7 +100,7 @@ extension HAMachine {
     /// The first checkpoint may take long, and the candidate prepares meanwhile. A second one writes what has changed since.
     mutating func checkpointedForHandover(_ succeeded: Bool) {
         guard let handover = world.handover else { return }
-        if succeeded, !handover.isPrepared, !handover.candidates.isEmpty, !needsHooks(handover) {
+        if succeeded, !handover.isPrepared, !handover.candidates.isEmpty {
             return world.succession.prepare(at: world.now)
         }
         stopForHandover()
@@ -107,7 +113,7 @@ extension HAMachine {
     private mutating func stopForHandover() {
         guard let term = world.term, let handover = world.handover else { return }
         switch handover.phase {
-        case .checkpointing where needsHooks(handover):
+        case .checkpointing where needsHooks(handover), .preparing where needsHooks(handover):
             // While the lease is still renewed: a slow hook must not cost a clean stop.
             let id = newID()
             world.succession.ask(id, at: world.now)

@@ -24,7 +24,7 @@ package struct Handover: Hashable, Sendable {
         static let moves: [Name: [Name]] = [
             .choosing: [.checkpointing, .stopping, .releasing],
             .checkpointing: [.asking, .preparing, .stopping, .releasing],
-            .preparing: [.checkpointing],
+            .preparing: [.checkpointing, .asking],
             .asking: [.choosing],
             .stopping: [.confirming, .releasing],
             .confirming: [.stopping, .releasing],

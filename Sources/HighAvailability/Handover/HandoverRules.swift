@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// A planned change of leader: check, checkpoint, hooks, wait for the candidate, checkpoint again, stop, confirm, release.
+/// A planned change of leader: check, checkpoint, wait for the candidate, hooks, checkpoint again, stop, confirm, release.
 ///
 /// `CandidacyRules` is the candidate's side.
 enum HandoverRules {
@@ -143,7 +143,7 @@ enum HandoverRules {
             }
         }
         return Verdict(
-            "switchover.checkpoint", .routine, "switchover: running the last checkpoint", facts, .checkpointAgain)
+            "switchover.prepared", .routine, "switchover: only the last steps are left", facts, .lastSteps)
     }
 
     /// Whether this member can go on leading if the handover fails.

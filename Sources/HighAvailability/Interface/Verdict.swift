@@ -75,8 +75,8 @@ package enum Intention: Hashable, Sendable {
     case handOverKey([String])
     case cancelHandover(String)
     case clearFailover(String)
-    /// The last checkpoint before the stop.
-    case checkpointAgain
+    /// The candidate is ready: the hooks run, and the last checkpoint.
+    case lastSteps
     case stopForHandover
     /// Another program has started PostgreSQL after that stop.
     case stopAgain

@@ -82,8 +82,11 @@ package struct Succession: Hashable, Sendable {
         enter(.preparing(since: now))
     }
 
-    mutating func checkpointAgain(_ id: EffectID, at now: Instant) {
+    mutating func prepared() {
         handover?.isPrepared = true
+    }
+
+    mutating func checkpointAgain(_ id: EffectID, at now: Instant) {
         enter(.checkpointing(id, since: now))
     }
 

@@ -146,7 +146,7 @@ extension RuleTable {
         switchover.notLeader switchover.stale switchover.toItself
         A request no longer fits the cluster, and is dropped.
 
-        switchover.prepare switchover.preparing
+        switchover.prepare switchover.preparing switchover.prepared
         The candidate gets ready to take over, while the primary still accepts writes.
 
         switchover.stopAgain
