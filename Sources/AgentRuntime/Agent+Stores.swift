@@ -53,6 +53,19 @@ extension Agent {
         let cluster = connection.cluster
         let session = connection.session
         let limit = storeLimit
+        func renew(_ id: EffectID, _ send: @escaping @Sendable (any StoreSession) async -> RenewOutcome) {
+            guard let session else { return refuse(effect, "no session is open") }
+            let told = connection.told
+            Task(executorPreference: storeThread) {
+                let outcome = await send(session)
+                if let facts = told.news(session) { post(.sessionChanged(facts)) }
+                switch outcome {
+                case .proven(let sent, let until): post(.renewed(id, .proven(sent: sent, notExpiredBefore: until)))
+                case .gone(let why): post(.renewed(id, .gone(why)))
+                case .unknown(let error): post(.renewed(id, .unknown(error.description)))
+                }
+            }
+        }
         switch effect {
         case .openSession(let id, let lifetime, let resume): open(id, lifetime, resume: resume, connection)
         case .closeSession(let abandon): closeSession(of: connection, abandon: abandon)
@@ -82,18 +95,8 @@ extension Agent {
                 post(.exchanged(id, outcome, versions))
             }
             self.change(link) { $0.lastCommit = task }
-        case .renew(let id, let holding, let limit):
-            guard let session else { return refuse(effect, "no session is open") }
-            let told = connection.told
-            Task(executorPreference: storeThread) {
-                let outcome = await session.renew(holding: holding, within: limit)
-                if let facts = told.news(session) { post(.sessionChanged(facts)) }
-                switch outcome {
-                case .proven(let sent, let until): post(.renewed(id, .proven(sent: sent, notExpiredBefore: until)))
-                case .gone(let why): post(.renewed(id, .gone(why)))
-                case .unknown(let error): post(.renewed(id, .unknown(error.description)))
-                }
-            }
+        case .renew(let id, let holding, let limit): renew(id) { await $0.renew(holding: holding, within: limit) }
+        case .prove(let id, let limit): renew(id) { await $0.prove(within: limit) }
         case .release(let id):
             guard let session else { return refuse(effect, "no session is open") }
             Task(executorPreference: storeThread) {
@@ -367,7 +370,7 @@ extension StoreEffect {
         case .closeSession, .checkServer: nil
         case .read(let id, _): .viewFailed(id, why)
         case .commit(let id, _), .exchange(let id, _): .committed(id, .notSent(why))
-        case .renew(let id, _, _): .renewed(id, .unknown(why))
+        case .renew(let id, _, _), .prove(let id, _): .renewed(id, .unknown(why))
         case .release(let id): .released(id, .notSent(why))
         case .expireLeader(let id, _): .expiredLeader(id, .notSent(why))
         }

@@ -170,7 +170,7 @@ extension World {
     /// Whether another promotion created a timeline with the same number as ours. Then our data looks right, but is
     /// not.
     ///
-    /// An announced promotion is not yet one: it counts once the history names its member, or while that very term
+    /// An announced promotion is not yet one: it counts once the history names its member, or while that member
     /// leads.
     package func isTwin(on timeline: Timeline) -> Bool {
         guard let view, let marker = promotion.marker, marker.timeline <= timeline else { return false }
@@ -187,6 +187,9 @@ extension World {
             return isStandbyCluster || isLedByOther
         }
         if record.fence == view.leader?.fence { return true }
+        // After a handover the record has the number of the term before.
+        let isNewest = marker.timeline == view.promotions.records.keys.max()
+        if isNewest, !record.isMade, record.leader == view.leader?.name { return true }
         guard let row = view.history?.rows.last(where: { $0.timeline < marker.timeline }) else { return true }
         return row.newLeader == record.leader
     }

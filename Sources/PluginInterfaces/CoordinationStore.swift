@@ -217,6 +217,9 @@ public protocol StoreSession: Sendable {
     /// `holding` says that this member holds the leader key; the renewal checks that too. If it is false, a cheap
     /// heartbeat will do: return the `notExpiredBefore` of the last proven renewal.
     func renew(holding: Bool, within: Duration) async -> RenewOutcome
+    /// Renews the session of a member that is about to take the leader key, with a new proof. Implement it if ``renew(holding:within:)``
+    /// may answer with an old one: a switchover then takes one round trip less.
+    func prove(within: Duration) async -> RenewOutcome
     /// Reads after an unknown outcome, and makes sure that the transaction cannot take effect later.
     func resolve(_ id: TransactionID, _ keys: KeySelection, within: Duration) async throws(StoreError) -> StoreSnapshot
     /// Deletes the leader key if this session holds it. Other entries of the session may be deleted too. Never sent
@@ -235,6 +238,7 @@ extension StoreSession {
     public var intervalsBehind: Int { 0 }
     public var endsLate: Bool { false }
 
+    public func prove(within limit: Duration) async -> RenewOutcome { await renew(holding: false, within: limit) }
     public func expireLeader(_ holder: SessionID, _ version: EntryVersion) async -> CommitOutcome { .refused(nil) }
 }
 

@@ -183,6 +183,7 @@ extension SimulatedCluster {
                 { .store(sender, .released(id, $0)) })
         case .renew(let id, let holding, let within):
             renew(node, place, holding, within, fault) { .store(sender, .renewed(id, $0)) }
+        case .prove(let id, let within): renew(node, place, false, within, fault) { .store(sender, .renewed(id, $0)) }
         case .expireLeader(let id, let leader):
             expireLeader(node, number, leader, fault) { .store(sender, .expiredLeader(id, $0)) }
         }
@@ -394,7 +395,7 @@ extension StoreEffect {
         case .read(_, .glimpse): "glimpse"
         case .read: "read"
         case .commit, .exchange: "commit"
-        case .renew: "renew"
+        case .renew, .prove: "renew"
         case .release: "release"
         case .expireLeader: "expireLeader"
         case .checkServer: "checkServer"
@@ -404,7 +405,7 @@ extension StoreEffect {
     fileprivate var identifier: EffectID? {
         switch self {
         case .openSession(let id, _, _), .read(let id, _), .commit(let id, _), .renew(let id, _, _), .release(let id),
-            .expireLeader(let id, _), .exchange(let id, _):
+            .expireLeader(let id, _), .exchange(let id, _), .prove(let id, _):
             id
         case .closeSession, .checkServer: nil
         }

@@ -98,7 +98,7 @@ struct CandidacyStories {
         cluster.lingers = .milliseconds(900)
         _ = switchOver(cluster, old, to: candidate)
         try #require(cluster.run(until: { $0.primary == candidate }, within: .seconds(5)) != nil)
-        #expect(cluster[old].postgres.run != nil)
+        #expect(cluster[old].postgres.run != nil && cluster[old].callbacks.last == "on_stop primary")
         settle(cluster)
         #expect(cluster.decisions(old, "postgres.stopped").first?["exit"]?.string == "exited with status 0")
         #expect(cluster[old].callbacks.suffix(2) == ["on_stop primary", "on_role_change replica"])
@@ -117,6 +117,14 @@ struct CandidacyStories {
         cluster.run(for: .seconds(1))
         settle(cluster)
         #expect(cluster[candidate].machine?.status.candidacy == nil)
+    }
+
+    @Test func `a hook pauses no client for a candidate that does not get ready`() throws {
+        let (cluster, old, others) = try calmCluster { settings, _ in settings.hookTimeout = .seconds(30) }
+        cluster.cutStore(cluster[others[0]])
+        let id = switchOver(cluster, old, to: others[0])
+        #expect(cluster.run(until: { $0.answer(id) != nil }, within: .seconds(12)) != nil)
+        #expect(cluster.said(old, "switchover.notReady") && cluster[old].askedHooks.isEmpty)
     }
 
     @Test(arguments: Mode.allCases, [true, false])

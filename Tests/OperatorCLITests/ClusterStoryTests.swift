@@ -31,6 +31,13 @@ import Testing
         #expect(event.sentences.last?.text.contains("pg_rewind") == true)
     }
 
+    @Test func `a switchover that was taken back is told as one that failed`() throws {
+        let event = try #require(
+            events("9 a switchover.confirm", "10 a switchover.takeBack", "10 a leader.none a", "11 a lease.acquired")
+                .first)
+        #expect(event.title == "A switchover failed, and a leads again" && event.isWarning)
+    }
+
     @Test(arguments: [
         (["8 a switchover.begin"], "An operator asked for it."),
         (["8 a stop.handover"], "The agent of a was told to stop"),

@@ -243,6 +243,14 @@
         // MARK: Renewing
 
         func renew(holding: Bool, within limit: Duration) async -> RenewOutcome {
+            await renew(holding: holding, needsProof: holding, within: limit)
+        }
+
+        func prove(within limit: Duration) async -> RenewOutcome {
+            await renew(holding: false, needsProof: true, within: limit)
+        }
+
+        private func renew(holding: Bool, needsProof: Bool, within limit: Duration) async -> RenewOutcome {
             if let end = state.withLock({ $0.end }) { return .gone(end) }
             let sent = SystemClock.now()
             // What proves the lease is the look afterwards. The timer needs a new start only now and then.
@@ -259,7 +267,7 @@
             }
             // A member that does not lead needs no proof each time, but it needs one well before the session is in
             // doubt.
-            if !holding, let expiry = state.withLock({ $0.ledger.isFresh(at: sent) ? $0.ledger.expiry : nil }) {
+            if !needsProof, let expiry = state.withLock({ $0.ledger.isFresh(at: sent) ? $0.ledger.expiry : nil }) {
                 return .proven(sent: sent, notExpiredBefore: expiry)
             }
             // A deposed leader also answers renewals. Only the leader of a majority can answer the next request.

@@ -83,12 +83,20 @@
         private static let longestUnproven = Duration.seconds(30)
 
         func renew(holding: Bool, within: Duration) async -> RenewOutcome {
+            await renew(holding: holding, needsProof: holding, within: within)
+        }
+
+        func prove(within: Duration) async -> RenewOutcome {
+            await renew(holding: false, needsProof: true, within: within)
+        }
+
+        private func renew(holding: Bool, needsProof: Bool, within: Duration) async -> RenewOutcome {
             let deadline = SystemClock.now() + within
             let (lost, isClosed) = state.withLock { ($0.lost, $0.isClosed) }
             if let lost { return .gone(lost) }
             if isClosed { return .gone(Self.closed) }
             let lastProof = state.withLock { $0.lastProof }
-            let isIdle = !holding && lastProof.map { SystemClock.now() - $0.sent < Self.longestUnproven } ?? false
+            let isIdle = !needsProof && lastProof.map { SystemClock.now() - $0.sent < Self.longestUnproven } ?? false
             let result = await cluster.race("renew the lease", until: deadline) {
                 [self] endpoint -> Result<Proof, GatewayFailure> in
                 if isIdle, let lastProof, let sent = await beat(at: endpoint, until: deadline) {

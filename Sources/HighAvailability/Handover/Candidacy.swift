@@ -7,6 +7,8 @@ package struct Candidacy: Hashable, Sendable {
         var leader: String
         var notice: HandoverNotice
         var since: Instant
+        /// Whether the store has confirmed our session since.
+        var isConfirmed = false
         /// When this member heard of the shutdown checkpoint.
         var finalAt: Instant?
         /// When this member heard that the leader key is free; nil once it has acted on that.
@@ -37,9 +39,16 @@ package struct Candidacy: Hashable, Sendable {
         // An answer may be older than what the leader has said by itself.
         if known?.notice.release != nil { return false }
         call = Call(
-            leader: leader, notice: notice, since: known?.since ?? now,
+            leader: leader, notice: notice, since: known?.since ?? now, isConfirmed: known?.isConfirmed ?? false,
             finalAt: notice.final == nil ? nil : known?.finalAt ?? now, releasedAt: notice.release == nil ? nil : now)
         return known == nil
+    }
+
+    /// A renewal has succeeded. Returns whether it counts, because it was sent after the call.
+    mutating func confirm(sent: Instant) -> Bool {
+        guard let since = call?.since, sent >= since else { return false }
+        call?.isConfirmed = true
+        return true
     }
 
     mutating func end() {

@@ -20,7 +20,7 @@ enum CandidacyRules {
             RestartRules.raised(world) == nil
         else { return nil }
         return Verdict(
-            "race.candidate", .action, "taking the leader key, which \(call.leader) has released for this member",
+            "race.handedOver", .action, "taking the leader key, which \(call.leader) has released for this member",
             [Fact("candidate", world.me), Fact("position", sample.position)], .takeOver(release))
     }
 
@@ -45,7 +45,7 @@ extension World {
 
     private var awaitedByCandidate: String? {
         guard let call = candidacy.call else { return nil }
-        if lease.earlyProof.map({ now >= $0.finish }) ?? true { return "the store to confirm its session" }
+        if !call.isConfirmed { return "the store to confirm its session" }
         guard isViewFresh, let view, view.requestedAt >= call.since else { return "an answer of the store" }
         if settings.requiresGuard, !guardian.isReady { return "its guard" }
         if let job { return "the end of a job: \(job.job.name)" }
@@ -60,7 +60,7 @@ extension World {
 
     /// Whether this member has prepared to follow the last leader, and nothing unusual goes on in the store.
     var isPreparedCandidate: Bool {
-        guard let call = candidacy.call, awaitedByCandidate == nil, let view, store.facts != nil else { return false }
+        guard let call = candidacy.call, awaitedByCandidate == nil, let view, usableProof != nil else { return false }
         return (view.leader?.fence ?? memory.lastHolder?.fence) == call.notice.term && !isPaused && !isStandbyCluster
             && eraToWrite(view) == nil && view.migration?.state != .leaving && view.sync.ended == nil
     }

@@ -88,7 +88,7 @@ extension HAMachine {
     mutating func tookOver(_ id: EffectID, _ versions: WrittenVersions) -> Bool {
         guard let attempt = world.candidacy.attempt, attempt.id == id, case .acquiring(id) = world.lease.phase,
             let version = versions.leader, let before = world.view, let session = world.store.facts?.id,
-            let proof = world.lease.earlyProof, world.now < proof.finish,
+            world.usableProof != nil,
             // A late answer must not put the view back.
             before.revision.number < version.created || before.leader?.version == version,
             world.rollback.loss == nil, before.era ?? 0 == world.candidacy.call?.notice.term.era

@@ -141,6 +141,8 @@ extension HAMachine {
             case .up(_, let since) = world.server.phase, since <= job.since
         else { return }
         world.server.noteShutDown(control, at: world.now)
+        // Before the next leader's scripts hear anything: they may move an address.
+        tellScripts(.primary, because: world.callbacks.cause) { $0.stopped() }
     }
 
     private mutating func askCandidates(_ final: LSN) {

@@ -44,6 +44,8 @@ public enum StoreEffect: Hashable, Sendable {
     case exchange(EffectID, ClusterChange)
     /// Renews the session; with `holding` the answer also proves that this member holds the leader key.
     case renew(EffectID, holding: Bool, within: Duration)
+    /// Renews the session without the leader key, and with a new proof. Answered with `renewed`.
+    case prove(EffectID, within: Duration)
     /// Releases the leader key.
     case release(EffectID)
     /// Changes to another of the store's servers unless the present one answers within this time.

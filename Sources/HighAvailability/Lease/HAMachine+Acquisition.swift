@@ -119,7 +119,7 @@ extension HAMachine {
 
     mutating func prove(_ fence: Fence) {
         world.succession.endRace()
-        if let deadlines = world.lease.earlyProof, world.now < deadlines.finish {
+        if let deadlines = world.usableProof {
             // Confirmed while the key was being read. That proof may be old already, so the next one is due now.
             begin(Term(fence: fence, deadlines: deadlines, since: world.now))
             return world.store.renewals.due(at: world.now)
@@ -173,6 +173,12 @@ extension HAMachine {
 }
 
 extension World {
+    /// A renewal from before the term with which the term may begin: there is time left for the next one.
+    var usableProof: LeaseDeadlines? {
+        guard let proof = lease.earlyProof, let facts = store.facts else { return nil }
+        return now + facts.renewalInterval / 2 < proof.finish ? proof : nil
+    }
+
     /// Whether this member does not take up this term again, although it may still hold the leader key.
     func isOver(_ fence: Fence) -> Bool {
         lease.endedTerms.contains(fence) || !isPaused && settings.requiresGuard && guardian.hasEnded(fence)

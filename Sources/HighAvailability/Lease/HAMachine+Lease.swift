@@ -37,8 +37,9 @@ extension HAMachine {
         let id = newID()
         world.store.renewals.begin(.init(id: id, fence: heldFence, isHolding: isHolding), at: world.now)
         // Cancelled a little before the next one is due: two may fail in a row, and a third is still sent before F.
-        send(
-            .renew(id, holding: isHolding, within: max(interval(facts) - Self.renewalPause, .milliseconds(100))))
+        let limit = max(interval(facts) - Self.renewalPause, .milliseconds(100))
+        let isCandidate = !isHolding && world.candidacy.call != nil
+        send(isCandidate ? .prove(id, within: limit) : .renew(id, holding: isHolding, within: limit))
         checkLateRenewal()
     }
 
@@ -183,7 +184,11 @@ extension HAMachine {
         case .proving(let fence, _):
             guard world.now < deadlines.finish else { return }
             begin(Term(fence: fence, deadlines: deadlines, since: world.now))
-        case .none, .acquiring: if world.candidacy.call != nil { world.lease.keep(proof: deadlines) }
+        case .none, .acquiring:
+            guard world.candidacy.call != nil else { break }
+            world.lease.keep(proof: deadlines)
+            // One that was under way when the leader named this member may have been a mere heartbeat.
+            if !world.candidacy.confirm(sent: sent) { world.store.renewals.due(at: world.now) }
         case .ending, .releasing: break
         }
     }

@@ -99,8 +99,7 @@ extension HAMachine {
     mutating func release(to heirs: SyncState? = nil, with writes: [ClusterWrite] = []) {
         guard world.mayReleaseKey else { return }
         enterPromotion(.none)
-        // The scripts hear of a stop when its last process has ended.
-        if world.server.shutDown == nil { announceDemotion(because: "this member releases the leader key") }
+        announceDemotion(because: "this member releases the leader key")
         let hasLed = !world.lease.isNone && world.rollback.loss == nil
         let fence: Fence
         switch world.lease.phase {

@@ -41,7 +41,8 @@ extension HAMachine {
 
     private mutating func ended(_ data: DataDirectoryFacts, _ exit: String?) {
         let wasUp = world.isServerUp
-        let wasWritable = world.server.mayAcknowledge || world.server.shutDown != nil
+        let wasWritable = world.server.mayAcknowledge
+        let isTold = world.server.shutDown != nil
         // A server that fails to start leaves the data as it was.
         let hadAnswered = world.sample != nil
         let isPlanned = world.server.isStopAsked || world.stopping.isAsked || world.job?.job.stopsServer == true
@@ -57,10 +58,19 @@ extension HAMachine {
         if case .initialized(let control) = data { dropMarker(ifUnusedIn: control) }
         if wasUp {
             let isByHand = !isPlanned && hadAnswered && world.control?.isShutDown == true
+            if isPlanned, !isTold { tellStop(wasWritable: wasWritable) }
             reportEnd(data, exit, isPlanned: isPlanned, isByHand: isByHand, wasWritable: wasWritable)
         }
         world.server.expectStop(false)
         if case .promoting = world.promotion.phase { enterPromotion(.none) }
+    }
+
+    private mutating func tellStop(wasWritable: Bool) {
+        guard world.job?.job.startsServerAgain != true, !world.isMakingCluster else { return }
+        // A promotion that is begun anew has not made it a primary.
+        let wasPrimary = wasWritable && !world.server.recovery.isPending
+        let standby: MemberRole = world.callbacks.role == .standbyLeader ? .standbyLeader : .replica
+        tellScripts(wasPrimary ? .primary : standby, because: world.callbacks.cause) { $0.stopped() }
     }
 
     private mutating func reportEnd(
@@ -69,12 +79,6 @@ extension HAMachine {
         var facts = [Fact("exit", exit)]
         if case .initialized(let control) = data {
             facts += [Fact("state", control.state.rawValue), Fact("timeline", control.timeline)]
-        }
-        if isPlanned, world.job?.job.startsServerAgain != true, !world.isMakingCluster {
-            // A promotion that is begun anew has not made it a primary.
-            let wasPrimary = wasWritable && !world.server.recovery.isPending
-            let standby: MemberRole = world.callbacks.role == .standbyLeader ? .standbyLeader : .replica
-            tellScripts(wasPrimary ? .primary : standby, because: world.callbacks.cause) { $0.stopped() }
         }
         if isByHand {
             // No crash. With `pg_ctl restart` and the like, the next server is about to come.

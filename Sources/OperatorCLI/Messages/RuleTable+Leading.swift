@@ -208,7 +208,7 @@ extension RuleTable {
         race.begin race.asking race.measuring race.startFirst
         The cluster has no leader. The members compare their positions.
 
-        race.acquire race.candidate race.copier
+        race.acquire race.candidate race.handedOver race.copier
         This member takes the leader key. The facts say why it may.
 
         race.behind race.holdBack race.gaveWay race.sitOut

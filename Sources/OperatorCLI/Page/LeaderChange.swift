@@ -45,7 +45,13 @@ struct LeaderChange {
     var event: StoryEvent {
         var event = StoryEvent(at: acquired.time, kind: .leader, title: "\(new) became the leader", leader: new)
         var moments: [(String, MemberDecision?)] = []
-        if let old, let stopped = last(old, ["switchover.confirm", "switchover.notClean", "switchover.handOverKey"]) {
+        if let old, old == new, let failed = last(old, ["switchover.takeBack"]) {
+            (event.title, event.isWarning) = ("A switchover failed, and \(old) leads again", true)
+            event.sentences = [.init("\(failed.text). No commit was lost.", failed, acquired)]
+            return event
+        } else if let old,
+            let stopped = last(old, ["switchover.confirm", "switchover.notClean", "switchover.handOverKey"])
+        {
             let begin = term.last { $0.member == old && ["switchover.begin", "stop.handover"].contains($0.rule) }
             (event.kind, event.title) = (.switchover, "Switchover from \(old) to \(new)")
             event.sentences = planned(old, begin, stopped)
@@ -137,11 +143,12 @@ struct LeaderChange {
     }
 
     private var election: StoryEvent.Sentence {
-        let race = last(new, ["race.acquire", "race.candidate"])
+        let race = last(new, ["race.acquire", "race.candidate", "race.handedOver"])
         let ahead = race?.facts["ahead"]?.string
         let unheard = (race?.facts["silent"]?.array ?? []).compactMap(\.string).filter { $0 != old }
         let why =
             switch race?.rule {
+            case "race.handedOver"?: ", because \(old ?? "the old leader") handed it over"
             case "race.candidate"?: ", because it was the named candidate"
             case "race.acquire"? where ahead != nil: ", although \(ahead ?? "") should have gone first and did not"
             case "race.acquire"? where !unheard.isEmpty: " without an answer from \(unheard.joined(last: "and"))"

@@ -148,6 +148,7 @@ struct DrivenMember {
         case .renew(let id, let holding, _):
             let isGone = holding && store["leader"]?.owner != Self.session
             return .renewed(id, isGone ? .gone("not ours") : .proven(sent: now, notExpiredBefore: now + .seconds(30)))
+        case .prove(let id, _): return .renewed(id, .proven(sent: now, notExpiredBefore: now + .seconds(30)))
         case .expireLeader(let id, _): return .expiredLeader(id, .refused("the lease is renewed"))
         case .release(let id):
             store["leader"] = nil

@@ -65,7 +65,7 @@ extension FuzzTarget {
                 return .view(id, ClusterCodec.view(of: snapshot))
             case .commit(let id, _), .exchange(let id, _):
                 return .committed(id, .committed(StoreRevision(number: revision)))
-            case .renew(let id, _, _):
+            case .renew(let id, _, _), .prove(let id, _):
                 return .renewed(id, .proven(sent: now, notExpiredBefore: now + .seconds(30)))
             case .expireLeader(let id, _): return .expiredLeader(id, .refused("the lease is renewed"))
             case .release(let id): return .released(id, .committed(StoreRevision(number: revision)))
