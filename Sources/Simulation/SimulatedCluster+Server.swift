@@ -350,9 +350,8 @@ extension SimulatedCluster {
                 self.complain("\(node.name): a primary is promoted")
             }
             // After a handover, the promotion has the number of the term before.
-            let before = self.store.terms.last { $0.fence < fence }?.fence
-            let name = node.marker?.fence == before ? before : fence
-            if node.marker?.fence != name || node.marker?.timeline != timeline {
+            let name = node.machine?.world.promotion.name(in: fence) ?? fence
+            if node.marker != PromotionMarker(timeline: timeline, fence: name) || name > fence {
                 self.complain("\(node.name): promoted without a marker")
             }
             // If the store lost the record between then and now, no member can help it.

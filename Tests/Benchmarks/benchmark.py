@@ -42,7 +42,8 @@ def arguments():
         "member\nthat inserts every 5 ms, the same store, PostgreSQL and settings, in turn.",
         epilog="scenarios:\n" + listed)
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="rounds of each fault (default 3)")
-    parser.add_argument("--repeat", type=int, default=1, help="how often each fault hits the cluster of a round (default 1)")
+    parser.add_argument("--repeat", type=int, default=1, metavar="N",
+                        help="how often each fault hits the cluster of a round (default 1); Patroni's at most 3 times")
     parser.add_argument("--only", action="append", metavar="NAME", choices=[*FAULTS, *SIZES],
                         help="this scenario alone; may be repeated")
     parser.add_argument("--no-patroni", action="store_true", help="Matriarch alone")
@@ -164,7 +165,8 @@ class Benchmark:
                 if self.options.store == "zookeeper":
                     watcher = zookeeper.Watcher(self.server.port, cluster.leader_path)
                 try:
-                    for name in [name for name in names for _ in range(self.options.repeat)]:
+                    times = self.options.repeat if contestant.is_matriarch else min(self.options.repeat, 3)
+                    for name in [name for name in names for _ in range(times)]:
                         result = scenarios.run_fault(FAULTS[name], cluster, writers, watcher)
                         done.append(name)
                         self.results[name][contestant.name].append(result)

@@ -77,7 +77,7 @@ package struct Promotion: Hashable, Sendable {
 
     /// The number by which marker and record know the promotion of a term. After a handover it is that of the term before,
     /// because both are written before the store has numbered the new one. A term is handed over once, so it is as unique.
-    func name(in term: Fence) -> Fence { names[term] ?? term }
+    package func name(in term: Fence) -> Fence { names[term] ?? term }
 
     mutating func name(_ name: Fence, in term: Fence) {
         names = [term: name]
