@@ -37,6 +37,7 @@
 #
 # Environment: MATRIARCH_ROUNDS=N rounds of each fault (default 1); MATRIARCH_STORES=one for system tests as in `all`,
 # or the one store for them (zooKeeper); MATRIARCH_PG_BIN the directory with PostgreSQL's programs;
+# MATRIARCH_BIN a directory with another build of the agent and its guard to test;
 # MATRIARCH_KEEP=1 keeps the directories of the system tests; MATRIARCH_ACCOUNT the account that runs PostgreSQL when this
 # runs as root (made if missing); MATRIARCH_PG_BIN_NEW the programs of a newer PostgreSQL. The test of `matriarch upgrade`
 # needs it and is left out without it.
@@ -218,6 +219,7 @@ if [[ $selection == system || $selection == faults || $selection == upgrade || $
     trap 'exit 130' INT TERM HUP
     chmod 755 "$stage"
     stage_programs "$programs" "$stage/bin"
+    if [[ -n ${MATRIARCH_BIN:-} ]]; then install -m 755 "$MATRIARCH_BIN"/matriarch{,-guard} "$stage/bin"; fi
     mkdir "$stage/work"
     export MATRIARCH_BIN=$stage/bin MATRIARCH_WORK=$stage/work
     # Only root changes the account; anybody else runs the cluster as himself.
