@@ -119,6 +119,21 @@ struct CandidacyStories {
         #expect(cluster[candidate].machine?.status.candidacy == nil)
     }
 
+    @Test func `the leader asks a candidate whose last report is out of date`() throws {
+        let (cluster, old, candidate) = try cluster()
+        let id = switchOver(cluster, old, to: candidate)
+        try #require(cluster.run(until: { $0[candidate].machine?.status.candidacy != nil }, within: .seconds(5)) != nil)
+        let first = try #require(cluster[candidate].machine?.status.candidacy)
+        try #require(cluster.run(until: { $0[candidate].machine?.status.candidacy?.waitsFor == nil }) != nil)
+        cluster.run(for: .milliseconds(4))
+        let current = cluster[candidate].machine?.peerStatus(askedAt: cluster.now)
+        var stale = try #require(current)
+        stale.candidacy = first
+        cluster.deliver(cluster[old], .peer(stale))
+        #expect(cluster.run(until: { $0.answer(id) != nil }, within: .seconds(1)) != nil, "\(cluster.story())")
+        #expect(cluster.said(old, "switchover.preparing") && cluster.primary == candidate)
+    }
+
     @Test func `a hook pauses no client for a candidate that does not get ready`() throws {
         let (cluster, old, others) = try calmCluster { settings, _ in settings.hookTimeout = .seconds(30) }
         cluster.cutStore(cluster[others[0]])

@@ -137,9 +137,11 @@ enum HandoverRules {
                 report.map { $0.waitsFor != nil && world.now - since < preparingLimit }
                 ?? (world.now - handover.chosenAt < noticeLimit)
             if isAwaited {
-                return .wait(
-                    "switchover.preparing", "waiting until \(name) is ready",
-                    facts + [Fact("waits_for", report?.waitsFor)])
+                // Its report may have been lost with its connection.
+                let isDue = world.now - (handover.askedAgainAt ?? since) >= laterAskInterval
+                return Verdict(
+                    "switchover.preparing", .routine, "waiting until \(name) is ready",
+                    facts + [Fact("waits_for", report?.waitsFor)], isDue ? .askLagging : .nothing)
             }
         }
         return Verdict(

@@ -82,7 +82,7 @@ package enum Intention: Hashable, Sendable {
     case stopAgain
     case confirmHandover(LSN)
     case askCandidate
-    /// Asks the candidates again, because they were too far behind.
+    /// Asks the candidates again, because they were too far behind or not ready.
     case askLagging
     case releaseToCandidate(LSN)
     /// The switchover has failed after the stop, for this reason. This member leads again.
