@@ -1,6 +1,7 @@
 #if ZooKeeper
     import ClusterModel
     import Glibc
+    import LocalCluster
     import PluginInterfaces
     import StoreConformance
     import Synchronization
@@ -198,9 +199,12 @@
             }
             #expect(try #require(left) > session.granted - .milliseconds(1100))
             #expect(await !log.has(.sessionLost))
+            // The session is on the second follower if the first one was slow to answer.
+            let connected = try #require(
+                followers.first { fourLetters("cons", port: $0.port)?.contains("sid=0x") == true })
             let count = log.count
             let killedAt = SystemClock.now()
-            followers[0].kill()
+            connected.kill()
             #expect(await log.first(after: count, within: .seconds(5)) { $0 == .connected } != nil)
             // The connect has updated the session, but all that is known of its time is that it was after the last
             // renewal through the lost follower.
