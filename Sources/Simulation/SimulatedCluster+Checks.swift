@@ -59,7 +59,10 @@ extension SimulatedCluster {
         if member.takenOver == member.postgres.run?.started { return true }
         switch member.machine?.world.lease.phase {
         case .held(let term)?, .ending(let term, _)?: return term.fence == member.endedTerm
-        default: return false
+        // The agent has died since, and its guard still enforces that term.
+        default:
+            return member.endedTerm != nil && member.guardian.deadlines != nil
+                && member.guardian.term == member.endedTerm
         }
     }
 

@@ -148,7 +148,7 @@ extension SimulatedCluster {
         return now < node.byHand?.until ?? now && (remote?.isSupervised == true || !holdsLeaderKey(node))
     }
 
-    /// The time to stop an operator's server begins now, because nobody could until now.
+    /// Restarts the time limit for stopping an operator's server, because the agent and the guard could not act until now.
     func allowForStop(_ node: SimulatedMember) {
         guard let act = node.byHand else { return }
         node.byHand?.until = max(act.until, now + timeToStop(node))
