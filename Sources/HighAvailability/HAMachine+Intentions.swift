@@ -21,7 +21,7 @@ extension HAMachine {
         case .beginHandover, .handOver, .handOverKey, .cancelHandover, .clearFailover, .lastSteps,
             .stopForHandover, .stopAgain, .confirmHandover, .askCandidate, .askLagging, .releaseToCandidate, .takeBack:
             carryOutHandover(intention)
-        case .takeOver(let release): takeOver(after: release)
+        case .inherit(let release): inherit(after: release)
         }
     }
 }

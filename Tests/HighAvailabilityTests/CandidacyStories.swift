@@ -93,7 +93,7 @@ struct CandidacyStories {
         #expect(cluster.said(favourite, "switchover.prepare"))
     }
 
-    @Test func `the candidate does not wait for the old primary's archiver, and nobody cuts that short`() throws {
+    @Test func `the candidate is promoted while the old primary's archiver finishes its work`() throws {
         let (cluster, old, candidate) = try cluster()
         cluster.lingers = .milliseconds(900)
         _ = switchOver(cluster, old, to: candidate)
@@ -195,6 +195,22 @@ struct CandidacyStories {
         #expect(
             cluster.run(until: { $0.primary == candidate }, within: .milliseconds(300)) != nil, "\(cluster.story())")
         #expect(cluster.violations.isEmpty)
+    }
+
+    @Test(arguments: Mode.allCases)
+    func `the candidate stays prepared if the store answers the release late`(mode: Mode) throws {
+        let (cluster, old, candidate) = try cluster(mode)
+        _ = switchOver(cluster, old, to: candidate)
+        try #require(cluster.run(until: { $0.said(old, "switchover.release") }, within: .seconds(5)) != nil)
+        // The old leader sees the free key first.
+        var view = try #require(cluster[old].machine?.world.view)
+        view.leader = nil
+        view.requestedAt = cluster.now
+        cluster.deliver(cluster[old], .store(0, .view(EffectID(0), view)))
+        #expect(cluster.run(until: { $0.primary == candidate }, within: .seconds(1)) != nil, "\(cluster.story())")
+        #expect(!cluster.said(candidate, "lease.unresolved"), "\(cluster.story())")
+        settle(cluster)
+        #expect(cluster[old].machine?.status.handover == nil)
     }
 
     @Test func `a transaction that arrives after another member's whole term is refused`() throws {

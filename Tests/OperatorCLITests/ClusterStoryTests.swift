@@ -31,7 +31,7 @@ import Testing
         #expect(event.sentences.last?.text.contains("pg_rewind") == true)
     }
 
-    @Test func `a switchover that was taken back is told as one that failed`() throws {
+    @Test func `a switchover that was taken back is shown as failed`() throws {
         let event = try #require(
             events("9 a switchover.confirm", "10 a switchover.takeBack", "10 a leader.none a", "11 a lease.acquired")
                 .first)

@@ -21,7 +21,7 @@ enum CandidacyRules {
         else { return nil }
         return Verdict(
             "race.handedOver", .action, "taking the leader key, which \(call.leader) has released for this member",
-            [Fact("candidate", world.me), Fact("position", sample.position)], .takeOver(release))
+            [Fact("candidate", world.me), Fact("position", sample.position)], .inherit(release))
     }
 
     /// The marker of the promotion, if nothing has to be done between the acquisition and the promote signal.

@@ -41,7 +41,7 @@ extension HAMachine {
     // MARK: - The leader key
 
     /// Takes the leader key on the leader's word.
-    mutating func takeOver(after release: HandoverNotice.Release) -> Bool {
+    mutating func inherit(after release: HandoverNotice.Release) -> Bool {
         guard var view = world.view else { return false }
         if let leader = view.leader {
             record("leader.none", .action, "the cluster has no leader", [Fact("before", leader.name)])
@@ -50,12 +50,12 @@ extension HAMachine {
         view.statusVersion = release.statusVersion
         (view.sync, view.syncVersion) = (release.sync, release.syncVersion)
         let request = view.failover.flatMap { $0.scheduledAt.map { $0 > world.wall } == true ? nil : $0 }
-        takeOver(view, settling: request)
+        inherit(view, settling: request)
         return false
     }
 
     /// One transaction takes the leader key and announces the promotion. The marker goes to disk meanwhile.
-    mutating func takeOver(_ view: ClusterView, settling request: FailoverRequest?) {
+    mutating func inherit(_ view: ClusterView, settling request: FailoverRequest?) {
         var change = acquisition(view, settling: request, systemIdentifier: nil)
         change.conditions += [
             .failoverVersion(view.failoverVersion), .promotionsVersion(view.promotionsVersion),
@@ -85,7 +85,7 @@ extension HAMachine {
 
     /// The transaction has gone through. The term begins without a read: the store has told its number, and the key lives as
     /// long as the session, which is confirmed. Returns false if the store has to be read after all.
-    mutating func tookOver(_ id: EffectID, _ versions: WrittenVersions) -> Bool {
+    mutating func inherited(_ id: EffectID, _ versions: WrittenVersions) -> Bool {
         guard let attempt = world.candidacy.attempt, attempt.id == id, case .acquiring(id) = world.lease.phase,
             let version = versions.leader, let before = world.view, let session = world.store.facts?.id,
             world.usableProof != nil,

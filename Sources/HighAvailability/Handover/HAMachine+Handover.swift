@@ -164,11 +164,6 @@ extension HAMachine {
         release(to: heirs, with: writes)
     }
 
-    /// The release has gone through. The candidate hears of it from this member, which is faster than from the store.
-    mutating func handedOver(_ id: EffectID, _ versions: WrittenVersions) {
-        if let view = world.view { world.succession.released(by: id, versions, view) }
-    }
-
     private mutating func writeFinalStatus(_ final: LSN) {
         let status = world.finalStatus(final)
         guard world.isLeaderKeyOurs, status != world.view?.status, !world.store.isCommitting(.finalStatus) else {

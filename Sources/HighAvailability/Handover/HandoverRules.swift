@@ -145,7 +145,8 @@ enum HandoverRules {
             }
         }
         return Verdict(
-            "switchover.prepared", .routine, "switchover: only the last steps are left", facts, .lastSteps)
+            "switchover.prepared", .routine, "switchover: running a second checkpoint before the stop", facts,
+            .lastSteps)
     }
 
     /// Whether this member can go on leading if the handover fails.

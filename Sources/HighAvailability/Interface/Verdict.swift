@@ -88,7 +88,7 @@ package enum Intention: Hashable, Sendable {
     /// The switchover has failed after the stop, for this reason. This member leads again.
     case takeBack(LSN, String)
     /// Take the leader key, which the leader says it has released.
-    case takeOver(HandoverNotice.Release)
+    case inherit(HandoverNotice.Release)
 }
 
 /// The answer of a rule: what to do, and why.

@@ -124,9 +124,7 @@ enum DemotionRules {
         }
         if world.isLeaderKeyOurs, world.lease.endedTerms.contains(leader.fence) {
             // The view may be older than another member's term.
-            return Verdict(
-                "lease.silencing", .warning, "the lease has ended: stopping PostgreSQL", [Fact("fence", leader.fence)],
-                .stopServer(.immediate))
+            return LeaseRules.silence(leader.fence)
         }
         if world.isLeaderKeyOurs {
             return .wait(

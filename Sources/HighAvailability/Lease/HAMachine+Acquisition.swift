@@ -4,7 +4,7 @@ import ClusterModel
 extension HAMachine {
     mutating func acquire(settling request: FailoverRequest?, systemIdentifier: String?) {
         guard let view = world.view, world.store.facts != nil, world.lease.isNone else { return }
-        if systemIdentifier == nil, world.isPreparedCandidate { return takeOver(view, settling: request) }
+        if systemIdentifier == nil, world.isPreparedCandidate { return inherit(view, settling: request) }
         let id = newID()
         world.lease.acquire(id)
         send(.commit(id, acquisition(view, settling: request, systemIdentifier: systemIdentifier)))

@@ -137,7 +137,7 @@ extension HAMachine {
         change.writes.insert(contentsOf: writes, at: 0)
         let id = newID()
         world.store.begin(id, .appointment)
-        world.succession.releases(by: id, sync: heirs)
+        world.succession.releases(by: id, heirs: heirs, view)
         send(world.succession.notice == nil ? .commit(id, change) : .exchange(id, change))
     }
 

@@ -12,9 +12,7 @@ enum LeaseRules {
         }
         if world.server.mayAcknowledge {
             if world.isPaused { return nil }
-            return Verdict(
-                "lease.silencing", .warning, "the lease has ended: stopping PostgreSQL", [Fact("fence", leader.fence)],
-                .stopServer(.immediate))
+            return silence(leader.fence)
         }
         // The exit closes the session, and the key disappears with it.
         if world.stopping.isAsked { return nil }
@@ -22,6 +20,13 @@ enum LeaseRules {
         return Verdict(
             "lease.release", .action, "releasing our leader key, whose lease has ended", [Fact("fence", leader.fence)],
             .release)
+    }
+
+    /// PostgreSQL may accept writes although the term of our leader key has ended.
+    static func silence(_ fence: Fence) -> Verdict {
+        Verdict(
+            "lease.silencing", .warning, "the lease has ended: stopping PostgreSQL", [Fact("fence", fence)],
+            .stopServer(.immediate))
     }
 
     /// This member was renamed, and still holds the leader key under its former name. Nothing begins before the key has the

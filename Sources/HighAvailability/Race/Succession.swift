@@ -6,13 +6,21 @@ package struct Succession: Hashable, Sendable {
     package private(set) var handover: Handover?
     /// What the other members are told of the handover. It stays until another member leads.
     package private(set) var notice: HandoverNotice?
-    /// The transaction that releases the leader key, and the `/sync` that it writes.
-    private var releasing: EffectID?
-    private var heirs: SyncState?
+    /// The transaction that releases the leader key.
+    private var releasing: Releasing?
     /// When this member released the leader key to take it again, because its switchover had failed.
     private(set) var tookBackAt: Instant = .distantPast
     /// A change of the handover's phase that the table does not have.
     private(set) var illegalMove: String?
+
+    private struct Releasing: Hashable, Sendable {
+        var id: EffectID
+        /// `/sync` after it.
+        var sync: SyncState
+        /// The version of `/sync`; nil if the transaction writes that key, or there is none.
+        var syncVersion: EntryVersion?
+        var writesSync: Bool
+    }
 
     package init() {}
 
@@ -127,15 +135,19 @@ package struct Succession: Hashable, Sendable {
         release(droppingRequest: true)
     }
 
-    mutating func releases(by id: EffectID, sync: SyncState?) {
-        (releasing, heirs) = (id, sync)
+    mutating func releases(by id: EffectID, heirs: SyncState?, _ view: ClusterView) {
+        releasing = Releasing(
+            id: id, sync: heirs ?? view.sync, syncVersion: heirs == nil ? view.syncVersion : nil,
+            writesSync: heirs != nil)
     }
 
-    /// The leader key is free. `view` is the last one before that.
-    mutating func released(by id: EffectID, _ versions: WrittenVersions, _ view: ClusterView) {
-        guard releasing == id, let status = versions.status, heirs == nil || versions.sync != nil else { return }
+    /// The leader key is free. The notice tells the candidate, which is faster than the store.
+    mutating func released(by id: EffectID, _ versions: WrittenVersions) {
+        guard let releasing, releasing.id == id, let status = versions.status,
+            !releasing.writesSync || versions.sync != nil
+        else { return }
         notice?.release = HandoverNotice.Release(
-            statusVersion: status, sync: heirs ?? view.sync, syncVersion: versions.sync ?? view.syncVersion)
+            statusVersion: status, sync: releasing.sync, syncVersion: versions.sync ?? releasing.syncVersion)
     }
 
     mutating func withdrawNotice() {
@@ -143,7 +155,8 @@ package struct Succession: Hashable, Sendable {
     }
 
     mutating func endHandover() {
+        // A view may show the free key before the store has answered the release. The candidate must stay prepared then.
+        if let handover, handover.phase != .releasing { notice = nil }
         handover = nil
-        if notice?.release == nil { notice = nil }
     }
 }

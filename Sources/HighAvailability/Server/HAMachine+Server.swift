@@ -67,7 +67,7 @@ extension HAMachine {
 
     private mutating func tellStop(wasWritable: Bool) {
         guard world.job?.job.startsServerAgain != true, !world.isMakingCluster else { return }
-        // A promotion that is begun anew has not made it a primary.
+        // A server that stops so that its promotion can be repeated was not a primary yet.
         let wasPrimary = wasWritable && !world.server.recovery.isPending
         let standby: MemberRole = world.callbacks.role == .standbyLeader ? .standbyLeader : .replica
         tellScripts(wasPrimary ? .primary : standby, because: world.callbacks.cause) { $0.stopped() }

@@ -72,8 +72,8 @@ extension World {
             moves.movedAway == nil, !isPaused, !stopping.isAsked
         else { return nil }
         // A leader that has lost its lease cannot reach the store to say so.
-        let isSilent =
-            store.expiry.isSuspected || peers.isUnreachable(leader.name) || peers[leader.name]?.role == .demoted
+        let hasLostLease = peers[leader.name].map { $0.role == .demoted && $0.handover == nil } ?? false
+        let isSilent = store.expiry.isSuspected || peers.isUnreachable(leader.name) || hasLostLease
         return isSilent ? leader : nil
     }
 }

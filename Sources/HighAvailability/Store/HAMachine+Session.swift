@@ -5,8 +5,8 @@ extension HAMachine {
     mutating func handle(_ event: StoreEvent, from link: StoreLinkID) {
         if case .exchanged(let id, let outcome, let versions) = event {
             if link == world.store.id, !world.store.isOutdated(event), outcome.isCommitted {
-                if tookOver(id, versions) { return }
-                handedOver(id, versions)
+                if inherited(id, versions) { return }
+                world.succession.released(by: id, versions)
             }
             return handle(.committed(id, outcome), from: link)
         }

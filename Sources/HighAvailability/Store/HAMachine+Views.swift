@@ -128,7 +128,7 @@ extension HAMachine {
                 "\(leader.name) is the leader",
                 [Fact("leader", leader.name), Fact("fence", leader.fence), Fact("before", before?.leader?.name)])
             world.lease.sitOut(until: .distantPast)
-            if world.handover == nil { world.succession.withdrawNotice() }
+            if leader.fence != world.succession.notice?.term { world.succession.withdrawNotice() }
             world.memory.noteNewLeader(at: world.now)
             world.jobs.forgetFailures()
             world.rejoin.looksForRoomAgain()
