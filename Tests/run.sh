@@ -508,10 +508,7 @@ if [[ $selection == faults || ($selection == all && -z $narrowed) ]]; then
     account_faults "${PIPESTATUS[0]}"
     end_part faults
 fi
-if [[ -s $failures ]]; then
-    say 'What failed:'
-    cut -c1-600 "$failures"
-fi
+what_failed=$(cut -c1-1100 "$failures")
 rm -f "$log" "$failures"
 
 if ((passed + failed + skipped == 0)); then
@@ -526,5 +523,9 @@ fi
 ((allow_skip)) || failed=$((failed + skipped))
 say "Took $((SECONDS / 60)) min $((SECONDS % 60)) s:"
 printf '%s\n' ${parts[@]+"${parts[@]}"}
+if [[ -n $what_failed ]]; then
+    say 'What failed:'
+    printf '%s\n' "$what_failed"
+fi
 say "$passed passed, $((failed + broken)) failed, $skipped skipped"
 exit $status

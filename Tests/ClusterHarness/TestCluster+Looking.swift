@@ -114,6 +114,17 @@ extension TestCluster {
         }
     }
 
+    /// One line: whether each agent runs, and what it said last.
+    func lastLines() -> String {
+        members.compactMap { member in
+            guard let agent = member.agent else { return nil }
+            let lines = (readText(member.log) ?? "").split(separator: "\n")
+            let last = lines.last { $0.contains("Fatal error") || $0.contains("Program crashed") } ?? lines.last ?? ""
+            let state = agent.exitStatus.map { "ended with status \($0)" } ?? "runs"
+            return "| \(member.name) \(state): \(last.prefix(220))"
+        }.joined(separator: " ")
+    }
+
     /// For a failed test: the table, and the ends of the logs.
     package func lastWords() -> String {
         var text = (try? list().map(\.summary).joined(separator: ", ")) ?? "nobody answers GET /cluster"

@@ -176,9 +176,10 @@ package final class TestCluster {
                 cluster.end()
                 return result
             } catch {
-                let words = cluster.lastWords()
+                // A run's summary repeats only the first line.
+                let (first, words) = (cluster.lastLines(), cluster.lastWords())
                 cluster.end()
-                throw SystemFailure("[\(plan.store)] \(error)\n\(words)")
+                throw SystemFailure("[\(plan.store)] \(error) \(first)\n\(words)")
             }
         }
     }
