@@ -150,7 +150,7 @@ public enum StoreSignal: Hashable, Sendable {
 /// The session that the agent wants.
 public struct SessionRequest: Hashable, Sendable {
     /// The lifetime wanted. The store may grant another. For a resumed session it is at most the one for which the
-    /// session was created.
+    /// session was created. Do not shorten that session, because the guard may still enforce a deadline that rests on it.
     public var lifetime: Duration
     /// The member's name, for stores that show it.
     public var name: String

@@ -74,10 +74,10 @@ package struct ModelStore {
         return id
     }
 
-    /// Another instance resumes a session, for no longer than it was opened for.
-    mutating func resume(_ id: SessionID, _ lifetime: Duration, at now: Instant) {
+    /// Another instance resumes a session, with the lifetime for which it was opened.
+    mutating func resume(_ id: SessionID, at now: Instant) {
         guard let session = sessions[id] else { return }
-        sessions[id]?.asked = min(lifetime, session.openedFor)
+        sessions[id]?.asked = session.openedFor
         negotiate(id, at: now)
     }
 

@@ -104,7 +104,7 @@ extension SimulatedCluster {
                 self.stores[number].touch(session, at: self.now)
             {
                 isResumed = true
-                self.stores[number].resume(session, lifetime, at: self.now)
+                self.stores[number].resume(session, at: self.now)
                 self.stores[number].sessions[session]?.signs += 1
             } else {
                 node.sessions[place] = self.stores[number].open(lifetime: lifetime, at: self.now)
