@@ -114,6 +114,7 @@ extension HAMachine {
     /// What the agent found when it started.
     private mutating func begin(_ start: InstanceStart) {
         world.promotion.mark(start.marker.flatMap { $0.timeline.number > 0 ? $0 : nil }, isUsed: true)
+        world.promotion.note(isUnexplained: start.wasStandby)
         world.memory.remember(start.cachedConfiguration)
         world.store.rememberSession(start.hasSavedSession)
         world.bootstrap.resume(start.bootstrapVersion)

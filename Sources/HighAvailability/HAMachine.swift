@@ -80,6 +80,7 @@ public struct HAMachine: Sendable {
         world.advance(to: moment)
         take(event)
         dropFalseTimelines()
+        keepLineage()
         if let version = world.bootstrap.takeRecord() { emit(.persistBootstrap(version)) }
         // What one answer brings about may allow the next one at once: a term begins, a phase ends.
         for _ in 0..<8 {

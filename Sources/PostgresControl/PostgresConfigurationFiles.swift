@@ -129,6 +129,18 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
         }
     }
 
+    /// Whether the agent has configured this member to stream, and the data is no standby's. A promotion leaves that
+    /// behind. A copy of another member's files has that member's name. Blocks.
+    public func showsPromotion() -> Bool {
+        guard !Files.exists(layout.dataDirectory + "/standby.signal"),
+            let text = try? Files.readText(layout.mainConfigFile), text.hasPrefix(Self.header)
+        else { return false }
+        let name = Quoting.configuration(" application_name=\(Quoting.connectionValue(layout.memberName)) ")
+        return text.split(separator: "\n").contains {
+            $0.hasPrefix("primary_conninfo = ") && $0.contains(name.dropFirst().dropLast())
+        }
+    }
+
     // MARK: - Texts
 
     static let header = "# Written by Matriarch. Do not edit: changes are lost at the next write.\n"

@@ -45,6 +45,8 @@ extension SimulatedCluster {
             hasSavedSession: resume, bootstrapVersion: node.bootstrapVersion, grants: grantFile(node),
             migration: record(of: node), slotNames: node.slotNames)
         begin.twin = node.twin
+        begin.wasStandby =
+            (node.postgres.run ?? node.postgres.lastRun).map { $0.isPrimary && $0.upstream != nil } == true
         begin.isIncomplete = node.isIncomplete
         begin.lastCall = node.lastCall
         deliverInOrder(node, .started(begin), after: .milliseconds(1))

@@ -286,6 +286,28 @@ struct ConfigurationFilesTests {
         #expect(FileManager.default.contents(atPath: layout.baseConfigFile) == odd)
     }
 
+    @Test(arguments: ["pg1", "pg 1", "it's"])
+    func `the files show that this member's standby was promoted`(name: String) async throws {
+        let root = NSTemporaryDirectory() + "promoted-\(UUID().uuidString)"
+        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: root) }
+        func files(_ name: String) -> PostgresConfigurationFiles {
+            let layout = PostgresLayout(
+                dataDirectory: root, stateDirectory: root, clusterName: "demo", memberName: name)
+            return PostgresConfigurationFiles(layout: layout, catalog: nil)
+        }
+        #expect(!files(name).showsPromotion())
+        _ = try await files(name).prepareStart(
+            as: .standby(StandbySettings(upstream: ServerEndpoint(host: "db", port: 5432))))
+        #expect(!files(name).showsPromotion())
+        try FileManager.default.removeItem(atPath: root + "/standby.signal")
+        #expect(files(name).showsPromotion())
+        // A snapshot of that server, on another member.
+        #expect(!files("pg").showsPromotion() && !files(name + "0").showsPromotion())
+        _ = try await files(name).prepareStart(as: .primary)
+        #expect(!files(name).showsPromotion())
+    }
+
     @Test func valuesAreComparedAsTheServerReadsThem() {
         #expect(SettingText.same("on", "TRUE") && SettingText.same("0x10", "0X10") && SettingText.same("1", "1.0"))
         #expect(!SettingText.same("replica", "logical") && !SettingText.same("on", "off"))

@@ -87,7 +87,9 @@ struct SimulationTests {
     }
 
     @Test func `all seeds keep every promise`() {
-        for seed in 1...Self.seeds {
+        // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
+        // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.
+        for seed in Array(1...Self.seeds) + [1313, 1902] {
             let outcome = SimulationRun(.make(seed: seed), mode: .liveness).run()
             #expect(
                 outcome.violations.isEmpty,

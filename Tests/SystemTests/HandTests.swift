@@ -117,6 +117,27 @@ import Testing
         }
     }
 
+    @Test(
+        "A standby promoted by hand while its agent is dead does not stream another timeline with the same number",
+        .timeLimit(.minutes(5)))
+    func promoteUnseen() async throws {
+        try await TestCluster.with(.embedded) { cluster in
+            let leader = try cluster.leader()
+            let others = cluster.members.filter { $0 !== leader }
+            let (standby, next) = (others[0], others[1])
+            try cluster.killAgent(standby)
+            _ = try? cluster.query(standby, "select pg_promote(true)")
+            try waitUntil("the guard stops \(standby.name)", within: 20) { standby.postmasterPid == nil }
+            let moved = try cluster.matriarch(["failover", "--candidate", next.name, "--force"])
+            try check(moved.status == 0, moved.output)
+            try waitUntil("\(next.name) leads", within: 30) { (try? cluster.isWritable(next)) == true }
+            try cluster.start(standby)
+            try cluster.waitUntilHealthy()
+            let log = readText(standby.log) ?? ""
+            try check(log.contains("another promotion also created our timeline 2"), "the data was not copied again")
+        }
+    }
+
     private static func matriarch(_ cluster: TestCluster, _ command: String) throws {
         let result = try cluster.matriarch([command, "--wait"])
         try check(result.status == 0, "matriarch \(command): \(result.output)")

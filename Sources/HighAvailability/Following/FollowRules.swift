@@ -40,6 +40,7 @@ enum FollowRules {
         if world.isTwin(on: timeline) {
             return clone(world, "another promotion also created our timeline \(timeline)", facts)
         }
+        if world.mayBeTwin { return waitForRecord(leader, facts) }
         let wasPrimary: Bool
         switch control.state {
         case .shutDown, .shuttingDown, .inCrashRecovery, .inProduction, .startingUp, .unrecognized: wasPrimary = true
@@ -103,7 +104,7 @@ enum FollowRules {
             // A standby that lacks WAL which it had replayed before answers only once it has received that from the
             // leader.
             if !world.isPaused, !world.server.mayAcknowledge, world.server.receiving.upstream != nil,
-                let wanted = world.wantedUpstream,
+                !world.mayBeTwin, let wanted = world.wantedUpstream,
                 !isSame(world.server.receiving.upstream, wanted), world.now >= world.jobs.nextAt
             {
                 return Verdict(
@@ -129,6 +130,7 @@ enum FollowRules {
             Fact("timeline", sample.timeline), Fact("position", sample.position),
         ]
         if !world.isPaused, let verdict = diverged(world, sample, leader, facts) { return verdict }
+        if !world.isPaused, world.mayBeTwin { return waitForRecord(leader, facts) }
         if let verdict = upstream(world, sample, facts) { return verdict }
         if let verdict = RestartRules.raised(world) ?? LogicalSlotRules.copy(world) { return verdict }
         // From another member it may still get an old timeline.
@@ -139,6 +141,12 @@ enum FollowRules {
                 [Fact("leader", leader.name)])
         }
         return notStreaming(world, sample, leader.name, prefix)
+    }
+
+    private static func waitForRecord(_ leader: ClusterView.Leader, _ facts: [Fact]) -> Verdict {
+        .wait(
+            "rejoin.wait", "waiting for the timeline of \(leader.name), because another program has created ours", facts
+        )
     }
 
     /// This standby has something that the leader does not have.

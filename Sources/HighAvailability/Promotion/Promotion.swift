@@ -47,6 +47,8 @@ package struct Promotion: Hashable, Sendable {
     package private(set) var marker: PromotionMarker?
     /// Whether the promotion of the marker may have been signalled, by this instance or an earlier one.
     private(set) var isMarkerUsed = true
+    /// Whether the server may have been promoted by hand while no agent ran.
+    private(set) var isUnexplained = false
     /// The number in the marker, by term, where it is not the term's own. See ``name(in:)``.
     private var names: [Fence: Fence] = [:]
     /// Whether the checkpoint after the promotion is still to be done: members can rewind to this one only after it.
@@ -68,6 +70,10 @@ package struct Promotion: Hashable, Sendable {
     mutating func mark(_ marker: PromotionMarker?, isUsed: Bool) {
         self.marker = marker
         isMarkerUsed = isUsed
+    }
+
+    mutating func note(isUnexplained: Bool) {
+        self.isUnexplained = isUnexplained
     }
 
     /// The marker names another timeline than the one that PostgreSQL created.

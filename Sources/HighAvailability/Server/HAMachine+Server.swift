@@ -102,22 +102,6 @@ extension HAMachine {
     /// `pg_ctl restart` would fail.
     private static let patienceWithHands: Duration = .seconds(1)
 
-    /// A standby has become a primary, and not by this agent. Another member may create a timeline with the same number:
-    /// the marker tells them apart.
-    private mutating func notePromotionByHand(to timeline: Timeline) {
-        guard !world.server.isPromoteSignalled, world.promotion.phase == .none,
-            (world.promotion.marker?.timeline ?? Timeline(0)) < timeline
-        else { return }
-        let marker = PromotionMarker(timeline: timeline, fence: .none)
-        world.promotion.mark(marker, isUsed: true)
-        emit(.persistMarker(newID(), marker))
-        record(
-            "postgres.promotedByHand", .warning, "another program has promoted PostgreSQL",
-            [Fact("timeline", timeline)])
-        // The leader goes on with other standbys, and this member's higher timeline would pass for newer data.
-        if world.isLedByOther, world.syncInForce.quorum > 0 { noteIncomplete(true) }
-    }
-
     mutating func stopServer(_ mode: StopMode) {
         // Sent once: the end of the server is the answer. The guard enforces its deadline in any case.
         if world.server.stop(mode, at: world.now) {
@@ -217,19 +201,6 @@ extension HAMachine {
         }
     }
 
-    /// A standby that streams a timeline gets the marker of its promotion, like the member that created it. A second
-    /// timeline with the same number is then told apart.
-    private mutating func noteLineage(_ sample: PostgresSample) {
-        guard sample.receiver?.status == "streaming", let view = world.view, let leader = view.leader,
-            leader.name != world.me, world.leaderTimeline == sample.timeline, !world.isStandbyCluster,
-            let record = view.promotions.records[sample.timeline], record.fence <= leader.fence,
-            (world.promotion.marker?.timeline ?? Timeline(0)) < sample.timeline, world.promotion.phase == .none
-        else { return }
-        let marker = PromotionMarker(timeline: sample.timeline, fence: record.fence)
-        world.promotion.mark(marker, isUsed: true)
-        emit(.persistMarker(newID(), marker))
-    }
-
     /// Samples PostgreSQL once in each `loop_wait`, and more often while its state is in question.
     mutating func keepSampling() {
         if let since = world.server.downSince, world.isPaused, world.term != nil {
@@ -288,7 +259,7 @@ extension ControlData {
     var isShutDown: Bool { state == .shutDown || state == .shutDownInRecovery }
 
     /// Whether the server was a primary when it wrote this.
-    fileprivate var isPrimary: Bool {
+    var isPrimary: Bool {
         switch state {
         case .inProduction, .shuttingDown, .shutDown: true
         case .startingUp, .inCrashRecovery, .shutDownInRecovery, .inArchiveRecovery, .unrecognized: false

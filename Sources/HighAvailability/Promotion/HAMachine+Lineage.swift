@@ -1,0 +1,57 @@
+import ClusterModel
+
+/// The marker of a timeline that this agent has not created.
+extension HAMachine {
+    /// A standby that streams a timeline gets the marker of its promotion, like the member that created it. A second
+    /// timeline with the same number is then told apart.
+    mutating func noteLineage(_ sample: PostgresSample) {
+        guard sample.receiver?.status == "streaming", let view = world.view, let leader = view.leader,
+            leader.name != world.me, world.leaderTimeline == sample.timeline, !world.isStandbyCluster,
+            let record = view.promotions.records[sample.timeline], record.fence <= leader.fence,
+            (world.promotion.marker?.timeline ?? Timeline(0)) < sample.timeline, world.promotion.phase == .none
+        else { return }
+        let marker = PromotionMarker(timeline: sample.timeline, fence: record.fence)
+        world.promotion.mark(marker, isUsed: true)
+        emit(.persistMarker(newID(), marker))
+    }
+
+    /// A standby has become a primary, and not by this agent. Another member may create a timeline with the same number:
+    /// the marker tells them apart.
+    mutating func notePromotionByHand(to timeline: Timeline) {
+        guard !world.server.isPromoteSignalled, world.promotion.phase == .none,
+            (world.promotion.marker?.timeline ?? Timeline(0)) < timeline
+        else { return }
+        let marker = PromotionMarker(timeline: timeline, fence: .none)
+        world.promotion.mark(marker, isUsed: true)
+        emit(.persistMarker(newID(), marker))
+        record(
+            "postgres.promotedByHand", .warning, "another program has promoted PostgreSQL",
+            [Fact("timeline", timeline)])
+        // The leader goes on with other standbys, and this member's higher timeline would pass for newer data.
+        if world.isLedByOther, world.syncInForce.quorum > 0 { noteIncomplete(true) }
+    }
+
+    /// The server was configured as a standby, and was none when the agent started. Only the store tells whether that
+    /// promotion was an agent's, because a marker may be lost with `state_dir`.
+    mutating func keepLineage() {
+        guard world.promotion.isUnexplained, let view = world.view, world.sample != nil || !world.isServerUp else {
+            return
+        }
+        world.promotion.note(isUnexplained: false)
+        guard world.isRunningPrimary || world.control?.isPrimary == true, let timeline = world.dataTimeline,
+            view.promotions.records[timeline]?.leader != world.me
+        else { return }
+        notePromotionByHand(to: timeline)
+    }
+}
+
+extension World {
+    /// Whether our timeline was created by hand, and the leader may be creating one with the same number. The leader
+    /// cannot leave that number out, because the store has no record of it.
+    var mayBeTwin: Bool {
+        guard let marker = promotion.marker, marker.fence == .none, let view, dataTimeline == marker.timeline,
+            view.promotions.records[marker.timeline] == nil, now - memory.leaderSince < FollowRules.historyPatience
+        else { return false }
+        return leaderTimeline ?? marker.timeline == marker.timeline
+    }
+}
