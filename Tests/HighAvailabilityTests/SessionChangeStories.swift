@@ -226,7 +226,7 @@ struct RenamedMemberStories {
         effects = tell(.store(0, .committed(created.0, .committed(StoreRevision(number: 21)))))
         effects = tell(.store(0, .view(try #require(read(effects)), view("old", ["new", "old"]))))
         let renamed = try #require(commits(effects).first { $0.1.writes.contains(.moveLeader) }, "\(effects)")
-        #expect(renamed.1.writes == [.moveLeader, .removeMember("old")])
+        #expect(renamed.1.writes == [.putEra(1), .moveLeader, .removeMember("old")])
         #expect(renamed.1.conditions.contains(.leaderOwner(SessionID("s1"))))
         effects = tell(.store(0, .committed(renamed.0, .committed(StoreRevision(number: 22)))))
         _ = tell(.store(0, .view(try #require(read(effects)), view("new", ["new"]))))

@@ -14,8 +14,8 @@ extension HAMachine {
         var conditions: [ClusterCondition] = []
         var writes: [ClusterWrite] = []
         if let leader {
-            conditions += [.leaderOwner(facts.id), .leaderVersion(leader.version)]
-            writes.append(.moveLeader)
+            conditions += [.leaderOwner(facts.id), .leaderVersion(leader.version), .eraVersion(view.eraVersion)]
+            writes += [.putEra(eraForMove(view)), .moveLeader]
         }
         for member in former {
             conditions.append(.memberVersion(member.name, view.memberVersions[member.name]))

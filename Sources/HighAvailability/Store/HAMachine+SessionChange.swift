@@ -106,6 +106,8 @@ extension HAMachine {
             world.store.editChange { $0.changed(facts) }
             guard let old = change.facts, facts.granted < old.granted else { break }
             if !change.isMoving { return cancelSessionChange("the store has shortened the new session") }
+            let now = world.now
+            world.store.editChange { $0.shorten(to: facts.granted, at: now) }
             shortenLease(to: facts.granted)
         default: break
         }
@@ -141,10 +143,7 @@ extension HAMachine {
             return cancelSessionChange("the guard has a later deadline than the new session allows")
         }
         guard SessionRules.isQuiet(world) else { return wake(at: world.now + .milliseconds(20)) }
-        // Some stores give the leader key another number. In a later era it is above the present one in all of them, and
-        // the guard knows that the term goes on.
-        let era = Fence.era(after: max(view.era ?? 0, world.memory.newestFence.era, world.rollback.triedEra))
-        world.rollback.tries(era)
+        let era = eraForMove(view)
         let member = world.describedMember
         let id = newID()
         emit(
@@ -157,6 +156,14 @@ extension HAMachine {
                         [.putEra(era), .moveLeader, .moveMember(member, from: former.id)]))))
         world.store.editChange { $0.enter(.moving(id)) }
         world.publication.write(member, nextPositionAt: world.now + world.settings.loopWait)
+    }
+
+    /// Some stores give a leader key that is moved another number. In a later era it is above the present one in all of
+    /// them, and the guard knows that the term goes on.
+    mutating func eraForMove(_ view: ClusterView) -> UInt32 {
+        let era = Fence.era(after: max(view.era ?? 0, world.memory.newestFence.era, world.rollback.triedEra))
+        world.rollback.tries(era)
+        return era
     }
 
     // MARK: - Its end

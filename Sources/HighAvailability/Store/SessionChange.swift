@@ -121,6 +121,11 @@ package struct SessionChange: Hashable, Sendable {
         self.facts = facts
     }
 
+    /// The store has shortened the new session since its last renewal.
+    mutating func shorten(to lifetime: Duration, at now: Instant) {
+        deadlines = deadlines?.shortened(to: lifetime, at: now)
+    }
+
     mutating func ended() {
         facts = nil
     }
