@@ -104,7 +104,7 @@ enum FollowRules {
             // A standby that lacks WAL which it had replayed before answers only once it has received that from the
             // leader.
             if !world.isPaused, !world.server.mayAcknowledge, world.server.receiving.upstream != nil,
-                !world.mayBeTwin, let wanted = world.wantedUpstream,
+                !world.mayBeTwin, world.dataTimeline.map(world.isTwin(on:)) != true, let wanted = world.wantedUpstream,
                 !isSame(world.server.receiving.upstream, wanted), world.now >= world.jobs.nextAt
             {
                 return Verdict(

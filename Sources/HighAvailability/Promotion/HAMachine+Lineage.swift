@@ -10,9 +10,7 @@ extension HAMachine {
             let record = view.promotions.records[sample.timeline], record.fence <= leader.fence,
             (world.promotion.marker?.timeline ?? Timeline(0)) < sample.timeline, world.promotion.phase == .none
         else { return }
-        let marker = PromotionMarker(timeline: sample.timeline, fence: record.fence)
-        world.promotion.mark(marker, isUsed: true)
-        emit(.persistMarker(newID(), marker))
+        mark(PromotionMarker(timeline: sample.timeline, fence: record.fence))
     }
 
     /// A standby has become a primary, and not by this agent. Another member may create a timeline with the same number:
@@ -21,19 +19,40 @@ extension HAMachine {
         guard !world.server.isPromoteSignalled, world.promotion.phase == .none,
             (world.promotion.marker?.timeline ?? Timeline(0)) < timeline
         else { return }
-        let marker = PromotionMarker(timeline: timeline, fence: .none)
-        world.promotion.mark(marker, isUsed: true)
-        emit(.persistMarker(newID(), marker))
+        mark(PromotionMarker(timeline: timeline, fence: .none))
         record(
             "postgres.promotedByHand", .warning, "another program has promoted PostgreSQL",
             [Fact("timeline", timeline)])
-        // The leader goes on with other standbys, and this member's higher timeline would pass for newer data.
-        if world.isLedByOther, world.syncInForce.quorum > 0 { noteIncomplete(true) }
+    }
+
+    mutating func keepLineage() {
+        explainPromotion()
+        numberPromotion()
+        // The leader may have gone on with other standbys, and this member's higher timeline would pass for newer data.
+        if world.isOnStrayTimeline, !world.rejoin.isIncomplete, world.term == nil, world.syncInForce.quorum > 0,
+            world.isLedByOther || !world.isRunningPrimary
+        {
+            noteIncomplete(true)
+        }
+    }
+
+    /// This member has led on the timeline that it got by hand, and has given that promotion a number.
+    private mutating func numberPromotion() {
+        guard let marker = world.promotion.marker, marker.fence == .none,
+            let record = world.view?.promotions.records[marker.timeline], record.leader == world.me, record.isMade,
+            record.fence != .none
+        else { return }
+        mark(PromotionMarker(timeline: marker.timeline, fence: record.fence))
+    }
+
+    private mutating func mark(_ marker: PromotionMarker) {
+        world.promotion.mark(marker, isUsed: true)
+        emit(.persistMarker(newID(), marker))
     }
 
     /// The server was configured as a standby, and was none when the agent started. Only the store tells whether that
     /// promotion was an agent's, because a marker may be lost with `state_dir`.
-    mutating func keepLineage() {
+    private mutating func explainPromotion() {
         guard world.promotion.isUnexplained, let view = world.view, world.sample != nil || !world.isServerUp else {
             return
         }
@@ -46,11 +65,17 @@ extension HAMachine {
 }
 
 extension World {
+    /// Whether our timeline was created by hand, and the cluster has not gone on with it.
+    fileprivate var isOnStrayTimeline: Bool {
+        guard let marker = promotion.marker, marker.fence == .none, let view else { return false }
+        return dataTimeline == marker.timeline && view.promotions.records[marker.timeline]?.fence != marker.fence
+    }
+
     /// Whether our timeline was created by hand, and the leader may be creating one with the same number. The leader
     /// cannot leave that number out, because the store has no record of it.
     var mayBeTwin: Bool {
-        guard let marker = promotion.marker, marker.fence == .none, let view, dataTimeline == marker.timeline,
-            view.promotions.records[marker.timeline] == nil, now - memory.leaderSince < FollowRules.historyPatience
+        guard isOnStrayTimeline, let marker = promotion.marker, view?.promotions.records[marker.timeline] == nil,
+            now - memory.leaderSince < FollowRules.historyPatience
         else { return false }
         return leaderTimeline ?? marker.timeline == marker.timeline
     }

@@ -35,7 +35,11 @@ extension LeaderRecord {
         // look like twins.
         let marked = world.promotion.marker.flatMap { $0.timeline == timeline ? $0.fence : nil }
         promotions.takeBack(world.promotion.marker, leader: world.me)
-        let maker = promotions.records[timeline] ?? .init(leader: world.me, fence: marked ?? now.term.fence)
+        var maker = promotions.records[timeline] ?? .init(leader: world.me, fence: marked ?? now.term.fence)
+        // A promotion by hand has no number, and another member may have one like it. It gets the number of this term.
+        if marked == Fence.none, promotions.records[timeline]?.isMade != true {
+            maker = .init(leader: world.me, fence: now.term.fence)
+        }
         promotions.records[timeline] = .init(leader: maker.leader, fence: maker.fence, isMade: true)
         if rows == now.view.history?.rows ?? [], promotions == now.view.promotions, !areFalse { return .upToDate }
         return write(TimelineHistory(rows: rows), promotions, world, now)
