@@ -213,7 +213,8 @@ extension SimulatedCluster {
 
     /// The history in the store matches the primary's timelines.
     func judgeHistory() {
-        guard let primary, let member = member(primary) else { return }
+        // In failsafe mode it may still wait for the end of a key that came back with an older store.
+        guard let primary, let member = member(primary), member.machine?.world.failsafe.isActive != true else { return }
         let wanted = member.postgres.past.map { ($0.branch.timeline, $0.end) }
         let rows = store.history?.value.rows ?? []
         let limit = member.settings.maxTimelinesHistory

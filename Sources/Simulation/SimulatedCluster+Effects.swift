@@ -174,7 +174,7 @@ extension SimulatedCluster {
         case .commit(let id, let change): commit(node, id, change, place, sender, fault)
         case .exchange(let id, let change): commit(node, id, change, place, sender, fault, tellsVersions: true)
         case .release(let id):
-            if node.canAcknowledge, !node.isServerUnheard {
+            if node.canAcknowledge, !node.isServerUnheard, !node.isPromotionUnheard, !isOperators(node) {
                 complain("\(node.name): releases the leader key while it can acknowledge writes")
             }
             commit(

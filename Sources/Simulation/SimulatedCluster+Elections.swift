@@ -25,10 +25,13 @@ extension SimulatedCluster {
         guard ClusterMode(configuration: store.configuration?.value).isSynchronous, !node.isOrdered,
             let old = sync.leader.flatMap(member), old !== node
         else { return }
-        if node.postgres.run?.isPrimary == true, node.byHand == nil {
+        // The `/sync` of a restored store names a leader from before.
+        let hasReplaced = store.terms.dropLast().last { $0.name == old.name || $0.name == node.name }?.name == old.name
+        if node.postgres.run?.isPrimary == true, node.byHand == nil, hasReplaced {
             complain("\(node.name) leads again as the primary that it was, although \(old.name) has replaced it")
         }
         guard sync.standbys.contains(node.name), old.postgres.run?.isPrimary == true, old.byHand == nil,
+            node.byHand == nil || store.configuration?.value["pause"]?.bool != true,
             old.postgres.run?.hasShutDown != true
         else { return }
         func isAttached(_ name: String) -> Bool { member(name)?.postgres.run?.upstream == old.name }

@@ -147,7 +147,7 @@ extension SimulatedCluster {
     private func judgeRefusal(_ node: SimulatedMember, _ verdict: mg_verdict) {
         guard verdict == MG_REFUSED_CHANGE, node.guardian.deadlines != nil, node.guardian.posture != .stopping,
             let world = node.machine?.world, let fence = world.term?.fence, fence != node.guardian.term,
-            world.moves.movedTo != nil || node.linkSession > 0
+            world.moves.movedTo != nil || node.linkSession > 0, !world.isPaused
         else { return }
         complain("\(node.name): the guard does not know that the term continues as \(fence) in another store")
     }

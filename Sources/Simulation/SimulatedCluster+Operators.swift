@@ -168,14 +168,18 @@ extension SimulatedCluster {
 
     // MARK: - A new name
 
+    /// Whether a cluster without a leader rightly waits for an operator, because `/failsafe` lacks a member's new name.
+    func lacksNewName(of living: [SimulatedMember]) -> Bool {
+        store.leader == nil && living.contains { $0.wasRenamed && said($0.name, "failsafe.notListed") }
+    }
+
     /// The agent ends without its PostgreSQL, gets another name in its file, and starts again.
     private func rename(_ node: SimulatedMember, resume: Bool) {
         // `/sync` and `/failsafe` go by names. A renamed member is a new one there: without another that they know, it
         // has to wait for an operator.
-        // With `failsafe_majority` it takes most of the listed ones.
-        let known = all.count { $0 !== node && store.failsafe?.value[$0.name] != nil }
-        let needed = store.failsafeList.map { $0.majorityLeader == nil ? 1 : $0.members.count / 2 + 1 } ?? 0
-        guard node.machine != nil, store.sync == nil, known >= needed else { return }
+        let isListed = all.contains { $0 !== node && store.failsafe?.value[$0.name] != nil }
+        guard node.machine != nil, store.sync == nil, isListed || store.failsafe == nil else { return }
+        node.wasRenamed = true
         killAgent(node)
         let old = node.name
         node.name = old.hasSuffix("b") ? String(old.dropLast()) : old + "b"

@@ -284,7 +284,7 @@ extension SimulatedCluster {
         guard let holder = leader.session, answers(node, number), fault == nil else {
             return deliver(node, expired(.notSent("no server answers")), after: .milliseconds(100))
         }
-        let instance = node.instance
+        let (instance, begun) = (node.instance, now)
         after(storeDelay / 2) { [unowned self, unowned node] in
             guard let session = self.stores[number].sessions[holder] else {
                 return self.deliver(node, expired(.refused("the session is gone")), after: self.storeDelay / 2)
@@ -293,7 +293,8 @@ extension SimulatedCluster {
             let lasts = session.granted
             self.after(self.storeDelay / 2 + node.answersLate + lasts + lasts / 100) {
                 [unowned self, unowned node] in
-                guard node.instance == instance, self.answers(node, number) else {
+                // The question is a key, and is lost with the store's data.
+                guard node.instance == instance, self.answers(node, number), begun >= self.requestsCountFrom else {
                     return self.deliver(node, expired(.notSent("no server answers")))
                 }
                 if self.stores[number].expire(at: self.now) { self.expired(number) }

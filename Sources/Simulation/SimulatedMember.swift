@@ -52,6 +52,7 @@ package final class SimulatedMember {
     var slotNames: [String] = []
     /// The record on its disk of a timeline that is not the remote cluster's.
     var twin: Timeline?
+    var wasRenamed = false
     /// The record on its disk that its data was replaced.
     var isIncomplete = false
     /// It reports that its copies of logical slots are not ready, even if its machine says otherwise.
@@ -162,6 +163,11 @@ package final class SimulatedMember {
     /// Whether the agent is being told of such a server.
     var isBeingTold = false
     var isServerUnheard: Bool { hasUnseenServer || isBeingTold }
+
+    /// Whether an operator has promoted PostgreSQL, and its agent has not seen that yet.
+    var isPromotionUnheard: Bool {
+        byHand != nil && byHand?.started == postgres.run?.started && machine?.world.isRunningStandby == true
+    }
 
     /// Whether its agent cannot know yet that an operator has started PostgreSQL.
     var hasUnseenServer: Bool { postgres.run.map { $0.isForeign && !$0.isAdopted } ?? false }

@@ -214,6 +214,7 @@ package struct SimulationRun {
                         within: end - cluster.now) != nil && cluster.isHealthy(living)
             }
             if !isHealthy, cluster.violations.isEmpty {
+                if cluster.lacksNewName(of: living) { return false }
                 cluster.complain("\(what): not healthy within \(bound.milliseconds) ms of virtual time")
             }
             return cluster.violations.isEmpty

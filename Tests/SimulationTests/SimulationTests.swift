@@ -89,7 +89,13 @@ struct SimulationTests {
     @Test func `all seeds keep every promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.
-        for seed in Array(1...Self.seeds) + [1313, 1902] {
+        // 6768: the store shortens a leader's new session after it was confirmed.
+        // 8482: two standbys are promoted by hand in a pause, and one of them leads.
+        // 9851: the leader is renamed, and its key gets another number.
+        // 38581: a standby with an outdated view is promoted by hand, and its timeline passes for newer data.
+        // 41779: a standby on a second timeline with the same number follows before it has answered.
+        // 44119: a renamed primary takes its own answer for another primary's.
+        for seed in Array(1...Self.seeds) + [1313, 1902, 6768, 8482, 9851, 38581, 41779, 44119] {
             let outcome = SimulationRun(.make(seed: seed), mode: .liveness).run()
             #expect(
                 outcome.violations.isEmpty,
