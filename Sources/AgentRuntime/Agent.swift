@@ -307,8 +307,8 @@ public actor Agent {
         start.completeSlots = state.completeSlots()
         start.twin = state.lines(of: .twin).first.flatMap { Timeline(text: $0) }
         start.isIncomplete = !state.lines(of: .incomplete).isEmpty
-        let files = PostgresConfigurationFiles(layout: await inForce.layout, catalog: nil)
-        start.wasStandby = await blocking { files.showsPromotion() }
+        let stamp = StandbyStamp(await inForce.layout)
+        start.wasStandby = await blocking { stamp.showsPromotion }
         start.isDemoted = state.demoting() != nil
         start.isHalfRewound = state.isHalfRewound(DataDirectory(setup.settings.postgresql.dataDirectory))
         start.hasOldData = !state.oldData(.replaced).isEmpty

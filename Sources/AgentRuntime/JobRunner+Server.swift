@@ -214,7 +214,10 @@ extension JobRunner {
         guard let process else { return .failed("PostgreSQL is not running") }
         async let _: Void = watchRecovery(process.processID)
         // It may have much WAL to replay. The machine decides how long that may take.
-        if try await server.waitForPromotion(process, within: .seconds(86_400)) { return .done }
+        if try await server.waitForPromotion(process, within: .seconds(86_400)) {
+            await blocking { [stamp = StandbyStamp(layout)] in stamp.remove() }
+            return .done
+        }
         return .failed(
             process.isRunning ? "PostgreSQL is still in recovery" : "PostgreSQL exited during the promotion")
     }

@@ -97,6 +97,7 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
     /// Removes the signal files before single-user recovery, which cannot run as a standby.
     public func unmarkStandby() async throws(PostgresError) {
         try await Blocking.run { () throws(PostgresError) in
+            StandbyStamp(layout).remove()
             try Files.remove(layout.dataDirectory + "/standby.signal")
             try Files.remove(layout.dataDirectory + "/recovery.signal")
         }
@@ -126,18 +127,6 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
                 restored.append(path)
             }
             return restored
-        }
-    }
-
-    /// Whether the agent has configured this member to stream, and the data is no standby's. A promotion leaves that
-    /// behind. A copy of another member's files has that member's name. Blocks.
-    public func showsPromotion() -> Bool {
-        guard !Files.exists(layout.dataDirectory + "/standby.signal"),
-            let text = try? Files.readText(layout.mainConfigFile), text.hasPrefix(Self.header)
-        else { return false }
-        let name = Quoting.configuration(" application_name=\(Quoting.connectionValue(layout.memberName)) ")
-        return text.split(separator: "\n").contains {
-            $0.hasPrefix("primary_conninfo = ") && $0.contains(name.dropFirst().dropLast())
         }
     }
 
@@ -256,7 +245,12 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
         }
         // PostgreSQL reads that file last, so an upstream in it would override the agent's.
         var isStripped = false
-        if case .standby = role { isStripped = try stripAutomaticSettings() }
+        if case .standby = role {
+            isStripped = try stripAutomaticSettings()
+            StandbyStamp(layout).write(mode: mode)
+        } else {
+            StandbyStamp(layout).remove()
+        }
         if synchronousStandbyNames != nil, try stripAutomaticSettings(["synchronous_standby_names"]) {
             isStripped = true
         }

@@ -63,6 +63,9 @@ package struct ModelPostgres {
     /// The latest run that has ended. Its files still say whom it followed.
     private(set) var lastRun: Run?
     package var isStreaming = false
+    /// The last branch that an operator has created here.
+    var branchByHand: Branch?
+    var isPromotedByHand: Bool { branchByHand == branch }
     /// Whether `post_bootstrap` has succeeded on this cluster.
     package var isPrepared = false
 

@@ -46,7 +46,7 @@ extension SimulatedCluster {
             migration: record(of: node), slotNames: node.slotNames)
         begin.twin = node.twin
         begin.wasStandby =
-            (node.postgres.run ?? node.postgres.lastRun).map { $0.isPrimary && $0.upstream != nil } == true
+            node.postgres.isPromotedByHand
         begin.isIncomplete = node.isIncomplete
         begin.lastCall = node.lastCall
         deliverInOrder(node, .started(begin), after: .milliseconds(1))

@@ -105,6 +105,7 @@ extension SimulatedCluster {
             guard node.postgres.run?.started == run.started, node.postgres.run?.isPrimary == false else { return }
             if node.isServerFrozen || node.isHostPaused { return self.promoteByHand(node) }
             node.postgres.promote(branchNumber: self.newBranch())
+            node.postgres.branchByHand = node.postgres.branch
             self.tally["standbys promoted by hand", default: 0] += 1
             self.onLine?(
                 "\(node.name): an operator has promoted PostgreSQL to timeline \(node.postgres.branch.timeline)")
@@ -170,7 +171,11 @@ extension SimulatedCluster {
 
     /// Whether a cluster without a leader rightly waits for an operator, because `/failsafe` lacks a member's new name.
     func lacksNewName(of living: [SimulatedMember]) -> Bool {
-        store.leader == nil && living.contains { $0.wasRenamed && said($0.name, "failsafe.notListed") }
+        guard store.leader == nil else { return false }
+        return living.contains { node in
+            guard node.wasRenamed, let said = decisions(node.name, "failsafe.notListed").last else { return false }
+            return node.machine?.standing?.text == said.text
+        }
     }
 
     /// The agent ends without its PostgreSQL, gets another name in its file, and starts again.

@@ -286,26 +286,31 @@ struct ConfigurationFilesTests {
         #expect(FileManager.default.contents(atPath: layout.baseConfigFile) == odd)
     }
 
-    @Test(arguments: ["pg1", "pg 1", "it's"])
-    func `the files show that this member's standby was promoted`(name: String) async throws {
+    @Test func `the stamp shows that this member's standby was promoted by hand`() async throws {
         let root = NSTemporaryDirectory() + "promoted-\(UUID().uuidString)"
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: root) }
-        func files(_ name: String) -> PostgresConfigurationFiles {
-            let layout = PostgresLayout(
-                dataDirectory: root, stateDirectory: root, clusterName: "demo", memberName: name)
-            return PostgresConfigurationFiles(layout: layout, catalog: nil)
+        var layout = PostgresLayout(dataDirectory: root, stateDirectory: root, clusterName: "demo", memberName: "pg1")
+        let (files, stamp) = (PostgresConfigurationFiles(layout: layout, catalog: nil), StandbyStamp(layout))
+        func promote() async throws {
+            _ = try await files.prepareStart(as: .standby(StandbySettings(upstream: nil)))
+            #expect(!stamp.showsPromotion)
+            try FileManager.default.removeItem(atPath: root + "/standby.signal")
+            #expect(stamp.showsPromotion)
         }
-        #expect(!files(name).showsPromotion())
-        _ = try await files(name).prepareStart(
-            as: .standby(StandbySettings(upstream: ServerEndpoint(host: "db", port: 5432))))
-        #expect(!files(name).showsPromotion())
-        try FileManager.default.removeItem(atPath: root + "/standby.signal")
-        #expect(files(name).showsPromotion())
+        try await promote()
         // A snapshot of that server, on another member.
-        #expect(!files("pg").showsPromotion() && !files(name + "0").showsPromotion())
-        _ = try await files(name).prepareStart(as: .primary)
-        #expect(!files(name).showsPromotion())
+        layout.memberName = "pg2"
+        #expect(!StandbyStamp(layout).showsPromotion)
+        _ = try await files.prepareStart(as: .primary)
+        #expect(!stamp.showsPromotion)
+        try await promote()
+        try await files.unmarkStandby()
+        #expect(!stamp.showsPromotion)
+        try await promote()
+        // A backup of this standby.
+        try Data().write(to: URL(fileURLWithPath: root + "/backup_label"))
+        #expect(!stamp.showsPromotion)
     }
 
     @Test func valuesAreComparedAsTheServerReadsThem() {

@@ -92,10 +92,12 @@ struct SimulationTests {
         // 6768: the store shortens a leader's new session after it was confirmed.
         // 8482: two standbys are promoted by hand in a pause, and one of them leads.
         // 9851: the leader is renamed, and its key gets another number.
+        // 16529: the store is emptied while a leader changes its session.
+        // 19556: a member loses the record of its grants, and `ttl` is shorter than the leader's lease.
         // 38581: a standby with an outdated view is promoted by hand, and its timeline passes for newer data.
         // 41779: a standby on a second timeline with the same number follows before it has answered.
         // 44119: a renamed primary takes its own answer for another primary's.
-        for seed in Array(1...Self.seeds) + [1313, 1902, 6768, 8482, 9851, 38581, 41779, 44119] {
+        for seed in Array(1...Self.seeds) + [1313, 1902, 6768, 8482, 9851, 16529, 19556, 38581, 41779, 44119] {
             let outcome = SimulationRun(.make(seed: seed), mode: .liveness).run()
             #expect(
                 outcome.violations.isEmpty,

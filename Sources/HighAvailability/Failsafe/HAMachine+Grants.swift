@@ -3,7 +3,7 @@ import ClusterModel
 /// Failsafe mode on the other members: what this one grants, and what others report.
 extension HAMachine {
     /// The longest grant in one round. No leader keeps the cluster from a failover for longer.
-    private static let longestGrant: Duration = .seconds(600)
+    static let longestGrant: Duration = .seconds(600)
     private static let askInterval: Duration = .seconds(2)
 
     private var limit: Duration { max(Self.longestGrant, world.settings.ttl) }

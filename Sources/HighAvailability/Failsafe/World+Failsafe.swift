@@ -95,8 +95,13 @@ extension World {
     /// Until when this member does not compete because the record of its grants is lost: it may have granted just
     /// before.
     package var sitsOutLostGrants: Instant? {
-        guard let since = grants.lostSince, isFailsafeOn, now < since + settings.ttl else { return nil }
-        return since + settings.ttl
+        guard let since = grants.lostSince, isFailsafeOn else { return nil }
+        // A leader asks for the length of its own lease. The store may have made that longer than `ttl`, and a leader
+        // without the store keeps it when `ttl` changes.
+        let led = memory.lastLedView
+        let leases = [led?.leader.flatMap { led?.member($0.name)?.lease }, store.facts?.granted].compactMap(\.self)
+        let until = since + max(settings.ttl, min(leases.max() ?? .zero, HAMachine.longestGrant))
+        return now < until ? until : nil
     }
 
     /// The deadlines of a term. Once the lease in the store is known to be over, only the grants count.

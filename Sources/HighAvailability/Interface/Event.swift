@@ -149,7 +149,7 @@ public struct InstanceStart: Hashable, Sendable {
     public var isDemoted = false
     /// The timeline of our data that is not the remote cluster's with the same number.
     public var twin: Timeline?
-    /// Whether the configuration is that of this member as a standby, although the data has no `standby.signal`.
+    /// Whether an agent has last seen this data as this member's standby, although it has no `standby.signal`.
     public var wasStandby = false
     /// Whether pg_rewind was interrupted: the data is a mixture of two servers'.
     public var isHalfRewound = false

@@ -8,6 +8,7 @@ extension HAMachine {
         guard sample.receiver?.status == "streaming", let view = world.view, let leader = view.leader,
             leader.name != world.me, world.leaderTimeline == sample.timeline, !world.isStandbyCluster,
             let record = view.promotions.records[sample.timeline], record.fence <= leader.fence,
+            record.isMade || record.leader == leader.name,
             (world.promotion.marker?.timeline ?? Timeline(0)) < sample.timeline, world.promotion.phase == .none
         else { return }
         mark(PromotionMarker(timeline: sample.timeline, fence: record.fence))
@@ -17,7 +18,7 @@ extension HAMachine {
     /// the marker tells them apart.
     mutating func notePromotionByHand(to timeline: Timeline) {
         guard !world.server.isPromoteSignalled, world.promotion.phase == .none,
-            (world.promotion.marker?.timeline ?? Timeline(0)) < timeline
+            (world.promotion.marker?.timeline ?? Timeline(1)) < timeline
         else { return }
         mark(PromotionMarker(timeline: timeline, fence: .none))
         record(
@@ -28,6 +29,13 @@ extension HAMachine {
     mutating func keepLineage() {
         explainPromotion()
         numberPromotion()
+        // The leader has this timeline too, and no record of it: Patroni writes none.
+        if world.isOnStrayTimeline, !world.mayBeTwin, world.sample?.receiver?.status == "streaming",
+            let timeline = world.dataTimeline, world.leaderTimeline == timeline,
+            world.view?.promotions.records[timeline] == nil
+        {
+            clearMarker()
+        }
         // The leader may have gone on with other standbys, and this member's higher timeline would pass for newer data.
         if world.isOnStrayTimeline, !world.rejoin.isIncomplete, world.term == nil, world.syncInForce.quorum > 0,
             world.isLedByOther || !world.isRunningPrimary
@@ -50,7 +58,7 @@ extension HAMachine {
         emit(.persistMarker(newID(), marker))
     }
 
-    /// The server was configured as a standby, and was none when the agent started. Only the store tells whether that
+    /// The server was a standby, and was none when the agent started. Only the store tells whether that
     /// promotion was an agent's, because a marker may be lost with `state_dir`.
     private mutating func explainPromotion() {
         guard world.promotion.isUnexplained, let view = world.view, world.sample != nil || !world.isServerUp else {
@@ -67,7 +75,7 @@ extension HAMachine {
 extension World {
     /// Whether our timeline was created by hand, and the cluster has not gone on with it.
     fileprivate var isOnStrayTimeline: Bool {
-        guard let marker = promotion.marker, marker.fence == .none, let view else { return false }
+        guard let marker = promotion.marker, marker.fence == .none, let view, !isStandbyCluster else { return false }
         return dataTimeline == marker.timeline && view.promotions.records[marker.timeline]?.fence != marker.fence
     }
 

@@ -7,6 +7,10 @@ extension HAMachine {
     mutating func keepSessionChange() {
         guard let change = world.store.change else { return beginSessionChange() }
         guard let term = world.term, !term.isFrozen else { return abandonSessionChange("the term has ended") }
+        // No read is needed to tell that neither has the keys.
+        if change.isMoving, change.facts == nil, change.formerLost != nil {
+            return cancelSessionChange("both sessions are gone")
+        }
         if !change.isMoving {
             if let refusal = change.refusal {
                 return cancelSessionChange("the guard does not take an earlier deadline: \(refusal)")
