@@ -213,6 +213,20 @@ struct CandidacyStories {
         #expect(cluster[old].machine?.status.handover == nil)
     }
 
+    @Test(arguments: [true, false])
+    func `the others wait for a slow candidate that the leader has chosen`(isLeaving: Bool) throws {
+        let (cluster, old, _) = try cluster()
+        if isLeaving { cluster.deliver(cluster[old], .stopAsked) } else { _ = switchOver(cluster, old, to: nil) }
+        try runUntilStop(cluster, old)
+        let candidate = try #require(cluster.names.first { cluster.said($0, "switchover.prepare") })
+        cluster.fault = { node, effect in
+            guard case .store(_, .exchange) = effect, node.name == candidate else { return nil }
+            return .late(.milliseconds(200))
+        }
+        try #require(cluster.run(until: { $0.primary.map { $0 != old } ?? false }, within: .seconds(2)) != nil)
+        #expect(cluster.primary == candidate && cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `a transaction that arrives after another member's whole term is refused`() throws {
         let (cluster, old, candidate) = try cluster()
         var isLate = true

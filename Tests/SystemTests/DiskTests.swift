@@ -29,8 +29,10 @@ struct DiskTests {
     func filling() async throws {
         try await Self.cluster { cluster in
             let old = try cluster.leader()
+            let began = wallNow()
             try SmallDisk.fill("\(old.volume)/ballast", leaving: 150 << 20)
             let new = try cluster.waitForLeader(otherThan: old, within: 30)
+            try cluster.requireExplained(new, ["switchover.prepare"], since: began)
             try waitUntil("it says why", within: 10) {
                 (readText(old.log) ?? "").contains("are free on the disk of")
             }

@@ -9,6 +9,20 @@ enum CandidacyRules {
     /// How long the leader's word about its release is acted on.
     static let wordLimit: Duration = .seconds(1)
 
+    /// How long the others wait for a candidate that the leader has chosen.
+    static let headStart: Duration = .milliseconds(500)
+
+    /// The store may tell the others of the free key before the leader tells its candidate. They have not prepared, and may lack
+    /// the last WAL.
+    static func headStart(_ world: World, _ free: Instant) -> Verdict? {
+        guard world.now - free < headStart, let holder = world.memory.lastHolder,
+            let notice = world.peers[holder.name]?.handover, notice.term == holder.fence, notice.candidate != world.me,
+            !world.peers.isUnreachable(notice.candidate)
+        else { return nil }
+        return .wait(
+            "race.holdBack", "leaving the leader key to \(notice.candidate)", [Fact("candidate", notice.candidate)])
+    }
+
     /// The leader says that it has released its key. The transaction compares all that the view could be wrong about.
     static func released(_ world: World) -> Verdict? {
         guard let call = world.candidacy.call, let release = call.notice.release, let at = call.releasedAt,

@@ -51,7 +51,7 @@ enum RaceRules {
 
         if let request = view.failover, let verdict = requested(world, request, sample, free) { return verdict }
         if let verdict = behindPublished(world, sample, view) { return verdict }
-        return compete(world, race, free, sample, view)
+        return CandidacyRules.headStart(world, free) ?? compete(world, race, free, sample, view)
     }
 
     /// What keeps this member out of every race.
@@ -423,7 +423,7 @@ enum RaceRules {
     static func moments(of race: Race, _ free: Instant) -> [Instant] {
         [
             race.since + guardedWait, race.since + answerWait, race.since + unfencedWait, askedAgainAt(race),
-            free + candidateWait,
+            free + candidateWait, free + CandidacyRules.headStart,
             free + holderWait + .milliseconds(1), (race.yieldingSince ?? free) + yieldLimit,
         ]
     }
