@@ -33,6 +33,8 @@ package final class Network: Sendable {
 
     /// Makes the bridge; the calling thread is outside from now on, until it leaves.
     package init() throws {
+        // The first port reserves this process's block. Other processes would not see that in another namespace.
+        _ = try LocalPorts.take()
         let own = ch_network_namespace()
         guard own >= 0 else { throw SystemFailure("cannot tell the thread's network") }
         before = Host(name: "before", address: Host.loopback.address, namespace: own)
