@@ -12,9 +12,10 @@ extension TestCluster {
             guard leaders.count == 1, streaming == members.count - 1, let leader = try? leader() else {
                 throw SystemFailure(rows.map { $0.summary }.joined(separator: ", "))
             }
-            // An agent that has only just been started is not seen in the list: its server replicated without it.
+            // The list may be older than the start of an agent, so each one is asked whether it has seen its server run.
             for member in members where member.agentPid != nil {
-                _ = try LocalHTTP.call("GET", host: member.host, port: member.restPort, "/liveness", within: 2)
+                let answer = try LocalHTTP.call("GET", host: member.host, port: member.restPort, "/health", within: 2)
+                try check(answer.status == 200, "/health of \(member.name) answers \(answer.status)")
             }
             return try isWritable(leader)
         }
