@@ -89,6 +89,8 @@ package final class SimulatedCluster {
     package internal(set) var doublesByHand = 0
     /// Counts for the report: how often things happened.
     package var tally: [String: Int] = [:]
+    /// How often a check let something pass, by reason.
+    package internal(set) var excuses: [Excuse: Int] = [:]
     /// Sums up what the run shows from outside. Nil if it is not wanted.
     var digest: StoryDigest?
     /// Called for every fault, decision and promotion as it happens.
