@@ -117,13 +117,23 @@ package struct StateDirectory: Sendable {
             complain("\(path)/promotion: \(value.excerpt) is ignored because its term or timeline is impossible")
             return nil
         }
+        if fence == .none, let name = value["origin"]?.string, let origin = Self.originsWithoutTerm[name] {
+            return PromotionMarker(timeline: timeline, origin: origin)
+        }
         return PromotionMarker(timeline: timeline, fence: fence)
     }
 
+    /// The values of `origin`, which says what the number 0.0 stands for. Earlier releases neither write nor read it.
+    private static let originsWithoutTerm: [String: TimelineOrigin] = ["hand": .byHand, "remote": .remote]
+
     func save(_ marker: PromotionMarker) throws(AgentError) {
-        let value: JSONValue = .object([
+        var fields: JSONObject = [
             "timeline": .integer(Int64(marker.timeline.number)), "fence": .string(marker.fence.description),
-        ])
+        ]
+        if let name = Self.originsWithoutTerm.first(where: { $0.value == marker.origin })?.key {
+            fields["origin"] = .string(name)
+        }
+        let value = JSONValue.object(fields)
         try write("promotion", Array(value.serialized().utf8))
     }
 

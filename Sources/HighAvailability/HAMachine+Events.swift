@@ -113,8 +113,7 @@ extension HAMachine {
 
     /// What the agent found when it started.
     private mutating func begin(_ start: InstanceStart) {
-        world.promotion.mark(start.marker.flatMap { $0.timeline.number > 0 ? $0 : nil }, isUsed: true)
-        world.promotion.note(isUnexplained: start.wasStandby)
+        world.lineage = Lineage(stored: start.marker, wasStandby: start.wasStandby)
         world.memory.remember(start.cachedConfiguration)
         world.store.rememberSession(start.hasSavedSession)
         world.bootstrap.resume(start.bootstrapVersion)
@@ -126,7 +125,7 @@ extension HAMachine {
         if start.isIncomplete { world.rejoin.noteIncomplete(true) }
         if start.isHalfRewound { world.rejoin.damaged("pg_rewind was interrupted") }
         resumeGrants(start.grants)
-        if let marker = world.promotion.marker { world.memory.heard(of: marker.fence) }
+        if let marker = world.lineage.marker { world.memory.heard(of: marker.fence) }
         handle(start.server)
         if start.isDemoted, !world.isServerUp { world.server.demoted() }
         if let last = start.lastCall { world.callbacks.resume(last, isServerUp: world.isServerUp) }
@@ -144,6 +143,6 @@ extension HAMachine {
         guard case .preparing(let fence, let timeline, marker: id, let intent) = world.promotion.phase else { return }
         guard succeeded else { return failPromotion("the promotion marker could not be written") }
         enterPromotion(.preparing(fence, timeline, marker: nil, intent: intent))
-        world.promotion.mark(PromotionMarker(timeline: timeline, fence: world.promotion.name(in: fence)), isUsed: false)
+        world.lineage.mark(PromotionMarker(timeline: timeline, fence: world.lineage.name(in: fence)), isUsed: false)
     }
 }

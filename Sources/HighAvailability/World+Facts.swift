@@ -77,7 +77,7 @@ extension World {
         case .inProduction, .shuttingDown, .inCrashRecovery:
             // A promotion by another program has no marker.
             let timeline = max(control.timeline, control.minimumRecoveryTimeline)
-            guard let marker = promotion.marker, marker.timeline > timeline else { return timeline }
+            guard let marker = lineage.marker, marker.timeline > timeline else { return timeline }
             return marker.timeline
         case .shutDownInRecovery, .inArchiveRecovery:
             return max(control.timeline, control.minimumRecoveryTimeline)
@@ -165,33 +165,6 @@ extension World {
         return own.rows.contains { row in
             history.rows.contains { $0.timeline == row.timeline && $0.switchLSN != row.switchLSN }
         }
-    }
-
-    /// Whether another promotion created a timeline with the same number as ours. Then our data looks right, but is
-    /// not.
-    ///
-    /// An announced promotion is not yet one: it counts once the history names its member, or while that member
-    /// leads.
-    package func isTwin(on timeline: Timeline) -> Bool {
-        guard let view, let marker = promotion.marker, marker.timeline <= timeline else { return false }
-        if let theirs = leaderTimeline {
-            // Each timeline of the leader's line was created in a later term than the one before it.
-            let isBeside = view.promotions.records.contains { number, record in
-                number > marker.timeline && number <= theirs && record.fence < marker.fence && record != .remote
-            }
-            if isBeside { return true }
-        }
-        guard let record = view.promotions.records[marker.timeline], record.fence != marker.fence else { return false }
-        if record == .remote || marker.fence == .remote {
-            // The change of sites may be taken back before any data was copied. Then the first leader's data counts.
-            return isStandbyCluster || isLedByOther
-        }
-        if record.fence == view.leader?.fence { return true }
-        // After a handover the record has the number of the term before.
-        let isNewest = marker.timeline == view.promotions.records.keys.max()
-        if isNewest, !record.isMade, record.leader == view.leader?.name { return true }
-        guard let row = view.history?.rows.last(where: { $0.timeline < marker.timeline }) else { return true }
-        return row.newLeader == record.leader
     }
 
     /// The newest dynamic configuration that is known; before there is a cluster, the one with which it would begin.

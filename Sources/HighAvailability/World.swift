@@ -30,6 +30,7 @@ package struct World: Sendable {
     @Shared package internal(set) var guardian = GuardState()
     @Shared package internal(set) var server = LocalServer()
     @Shared package internal(set) var promotion = Promotion()
+    @Shared package internal(set) var lineage = Lineage()
     @Shared package internal(set) var jobs = ServerJobs()
     @Shared package internal(set) var rejoin = Rejoin()
     @Shared package internal(set) var bootstrap = BootstrapState()

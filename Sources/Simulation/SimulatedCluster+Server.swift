@@ -350,7 +350,7 @@ extension SimulatedCluster {
                 self.complain("\(node.name): a primary is promoted")
             }
             // After a handover, the promotion has the number of the term before.
-            let name = node.machine?.world.promotion.name(in: fence) ?? fence
+            let name = node.machine?.world.lineage.name(in: fence) ?? fence
             if node.marker != PromotionMarker(timeline: timeline, fence: name) || name > fence {
                 self.complain("\(node.name): promoted without a marker")
             }

@@ -42,7 +42,7 @@ extension SimulatedCluster {
                 return
                     "\(member.name): \(world.map { "\($0.lease)" } ?? "no agent") "
                     + "\(String(describing: member.postgres.run)) \(member.postgres.branch) \(member.postgres.lsn) past \(member.postgres.past) "
-                    + "marker \(world?.promotion.marker as Any) job \(world?.job?.job.name as Any) "
+                    + "marker \(world?.lineage.marker as Any) job \(world?.job?.job.name as Any) "
                     + "session \(world?.store.facts?.id.text ?? "none") sees \(world?.view?.leader as Any)"
             }
     }

@@ -43,7 +43,7 @@ struct FailoverStories {
         func prepared() -> SimulatedMember? {
             others.lazy.map { cluster[$0] }.first { node in
                 guard case .preparing = node.machine?.world.promotion.phase else { return false }
-                return node.machine?.world.promotion.marker != nil
+                return node.machine?.world.lineage.marker != nil
             }
         }
         try #require(cluster.run(until: { _ in prepared() != nil }, within: .seconds(10)) != nil, "\(cluster.story())")

@@ -105,7 +105,7 @@ struct HandStories {
         let isKnown = cluster.run(until: { $0.said(node.name, "postgres.promotedByHand") }, within: .seconds(5))
         #expect(isKnown != nil, "\(cluster.story())")
         cluster.run(for: .milliseconds(50))
-        #expect(node.marker == PromotionMarker(timeline: Timeline(2), fence: .none))
+        #expect(node.marker == PromotionMarker(timeline: Timeline(2), origin: .byHand))
         #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(30)) != nil, "\(cluster.story())")
         #expect(cluster.primary == leader)
         #expect(cluster.said(node.name, "rejoin.rewind"), "\(cluster.story())")

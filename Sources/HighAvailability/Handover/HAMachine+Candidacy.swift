@@ -72,10 +72,10 @@ extension HAMachine {
         if let marker {
             attempt.change.writes.append(
                 .putPromotions(world.promotions(announcing: marker.timeline, as: marker.fence)))
-            attempt.formerMarker = world.promotion.marker
+            attempt.formerMarker = world.lineage.marker
             let writing = newID()
             attempt.writing = writing
-            world.promotion.mark(marker, isUsed: false)
+            world.lineage.mark(marker, isUsed: false)
             emit(.persistMarker(writing, marker))
         }
         world.candidacy.begin(attempt)
@@ -113,7 +113,7 @@ extension HAMachine {
         // Otherwise the promotion is prepared as after any race.
         guard let marker = attempt.marker, attempt.writing != nil || attempt.isWritten else { return true }
         world.candidacy.endAttempt()
-        world.promotion.name(marker.fence, in: fence)
+        world.lineage.name(marker.fence, in: fence)
         enterPromotion(.preparing(fence, marker.timeline, marker: attempt.writing, intent: nil))
         return true
     }
@@ -121,9 +121,8 @@ extension HAMachine {
     /// The marker says again which promotion has created our timeline.
     private mutating func giveUp(_ attempt: Candidacy.Attempt) {
         world.candidacy.endAttempt()
-        guard let marker = attempt.marker, world.promotion.marker == marker else { return }
+        guard let marker = attempt.marker, world.lineage.marker == marker else { return }
         guard let former = attempt.formerMarker else { return clearMarker() }
-        world.promotion.mark(former, isUsed: true)
-        emit(.persistMarker(newID(), former))
+        mark(former)
     }
 }

@@ -105,11 +105,23 @@ public enum ServerFacts: Hashable, Sendable {
 /// number apart.
 public struct PromotionMarker: Hashable, Sendable {
     public var timeline: Timeline
-    public var fence: Fence
+    /// What created it; nil if only the number 0.0 is known, as in the markers of earlier releases.
+    package private(set) var origin: TimelineOrigin?
+
+    /// The number of the promotion; 0.0 if no agent of this cluster made it.
+    public var fence: Fence {
+        get { origin?.fence ?? .none }
+        set { self = Self(timeline: timeline, fence: newValue) }
+    }
 
     public init(timeline: Timeline, fence: Fence) {
         self.timeline = timeline
-        self.fence = fence
+        self.origin = fence == .none ? nil : .term(fence)
+    }
+
+    package init(timeline: Timeline, origin: TimelineOrigin) {
+        self.timeline = timeline
+        self.origin = origin
     }
 }
 

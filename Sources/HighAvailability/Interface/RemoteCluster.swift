@@ -37,24 +37,6 @@ public struct RemoteCluster: Hashable, Sendable {
     }
 }
 
-extension PromotionRecords.Record {
-    /// The cluster is on the remote cluster's timeline with this number, not on one that a member created.
-    static let remote = Self(leader: RemoteCluster.name, fence: .remote, isMade: true)
-}
-
-extension PromotionRecords {
-    /// Undoes ``Record/remote``, because the cluster continues from its own timeline after all.
-    mutating func takeBack(_ marker: PromotionMarker?, leader: String) {
-        guard let marker, marker.fence != .remote, records[marker.timeline] == .remote else { return }
-        records[marker.timeline] = Record(leader: leader, fence: marker.fence, isMade: true)
-    }
-}
-
-extension Fence {
-    /// Stands for a promotion in the remote cluster, which has no term here.
-    static let remote = Self(era: 0, number: 0)
-}
-
 /// What a server says that a standby is to stream from.
 public struct UpstreamFacts: Hashable, Sendable {
     public var systemIdentifier: String

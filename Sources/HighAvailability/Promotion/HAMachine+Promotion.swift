@@ -10,7 +10,7 @@ extension HAMachine {
     mutating func prepare(_ fence: Fence, _ timeline: Timeline) {
         let marker = newID()
         let records = world.promotions(announcing: timeline, as: fence)
-        world.promotion.name(fence, in: fence)
+        world.lineage.name(fence, in: fence)
         emit(.persistMarker(marker, PromotionMarker(timeline: timeline, fence: fence)))
         // An intent of an earlier term with the same session may arrive late. It must not replace this one.
         var conditions = world.leaderIsOurs(fence)
@@ -45,7 +45,7 @@ extension HAMachine {
     mutating func promote(_ fence: Fence) {
         guard case .preparing(_, let timeline, _, _) = world.promotion.phase else { return }
         enterPromotion(.promoting(fence, timeline))
-        world.promotion.signalled()
+        world.lineage.signalled()
         world.server.signalledPromotion()
         world.publication.become(.promoted)
         doomUnprovenSlots()
@@ -57,10 +57,10 @@ extension HAMachine {
     mutating func guardReady(isAdopting: Bool, isPaused: Bool, armed term: Fence?, isPromoting: Bool) {
         world.guardian.connect(isAdopting: isAdopting, isPaused: isPaused, armed: term, at: world.now)
         if isPromoting, world.promotion.phase == .none, world.job == nil, !world.isRunningPrimary,
-            let marker = world.promotion.marker
+            let marker = world.lineage.marker
         {
             enterPromotion(.promoting(marker.fence, marker.timeline))
-            world.promotion.signalled()
+            world.lineage.signalled()
             world.server.signalledPromotion()
             world.server.allowWrites(true)
         }
@@ -86,36 +86,6 @@ extension HAMachine {
     mutating func dropPromotion(of fence: Fence) {
         enterPromotion(.none)
         dropUnusedMarker(fence)
-    }
-
-    // MARK: - Marker
-
-    /// A marker whose promotion was never signalled says nothing about our data. It must not pass for a twin later.
-    mutating func dropUnusedMarker(_ fence: Fence) {
-        guard world.promotion.marker?.fence == world.promotion.name(in: fence), !world.promotion.isMarkerUsed else {
-            return
-        }
-        clearMarker()
-    }
-
-    /// A promotion that was signalled but did not happen has created no timeline.
-    mutating func dropMarker(ifUnusedIn control: ControlData) {
-        guard let marker = world.promotion.marker,
-            max(control.timeline, control.minimumRecoveryTimeline) < marker.timeline
-        else { return }
-        // A marker that is being written replaces this one. It must not be cleared instead.
-        if case .preparing(_, _, marker: .some, _) = world.promotion.phase { return }
-        switch control.state {
-        case .shutDownInRecovery, .inArchiveRecovery: clearMarker()
-        case .startingUp, .shutDown, .shuttingDown, .inCrashRecovery, .inProduction, .unrecognized: break
-        }
-    }
-
-    /// On disk, timeline 0 stands for no marker.
-    mutating func clearMarker() {
-        guard let marker = world.promotion.marker else { return }
-        world.promotion.correct(nil)
-        emit(.persistMarker(newID(), PromotionMarker(timeline: Timeline(0), fence: marker.fence)))
     }
 
     // MARK: - Checkpoint
@@ -148,8 +118,7 @@ extension World {
     func promotions(announcing timeline: Timeline, as name: Fence) -> PromotionRecords {
         var records = view?.promotions ?? PromotionRecords()
         records.records[timeline] = PromotionRecords.Record(leader: me, fence: name)
-        records.takeBack(promotion.marker, leader: me)
-        return records
+        return lineage.takingBack(records, leader: me, in: name)
     }
 
     /// Whether `/sync` must name this member alone before its promotion, because no standby has what it is going to acknowledge.

@@ -43,14 +43,6 @@ package struct Promotion: Hashable, Sendable {
     private(set) var since: Instant = .distantPast
     /// The term for which `pre_promote` has succeeded. It is asked once.
     private(set) var agreedTerm: Fence?
-    /// Which promotion created the timeline of our data. It tells two timelines with the same number apart.
-    package private(set) var marker: PromotionMarker?
-    /// Whether the promotion of the marker may have been signalled, by this instance or an earlier one.
-    private(set) var isMarkerUsed = true
-    /// Whether the server may have been promoted by hand while no agent ran.
-    private(set) var isUnexplained = false
-    /// The number in the marker, by term, where it is not the term's own. See ``name(in:)``.
-    private var names: [Fence: Fence] = [:]
     /// Whether the checkpoint after the promotion is still to be done: members can rewind to this one only after it.
     package private(set) var needsCheckpoint = false
     private(set) var checkpoint: EffectID?
@@ -67,34 +59,8 @@ package struct Promotion: Hashable, Sendable {
         illegalMove = nil
     }
 
-    mutating func mark(_ marker: PromotionMarker?, isUsed: Bool) {
-        self.marker = marker
-        isMarkerUsed = isUsed
-    }
-
-    mutating func note(isUnexplained: Bool) {
-        self.isUnexplained = isUnexplained
-    }
-
-    /// The marker names another timeline than the one that PostgreSQL created.
-    mutating func correct(_ marker: PromotionMarker?) {
-        self.marker = marker
-    }
-
-    /// The number by which marker and record know the promotion of a term. After a handover it is that of the term before,
-    /// because both are written before the store has numbered the new one. A term is handed over once, so it is as unique.
-    package func name(in term: Fence) -> Fence { names[term] ?? term }
-
-    mutating func name(_ name: Fence, in term: Fence) {
-        names = [term: name]
-    }
-
     mutating func agreed(to fence: Fence) {
         agreedTerm = fence
-    }
-
-    mutating func signalled() {
-        isMarkerUsed = true
     }
 
     mutating func done() {

@@ -70,7 +70,7 @@ enum PromotionRules {
             return .wait("promote.hook", "running pre_promote", facts)
         case .preparing(let fence, let next, nil, nil) where fence == term.fence:
             // PostgreSQL has ended in the meantime, and with it what was prepared.
-            guard world.promotion.marker == PromotionMarker(timeline: next, fence: world.promotion.name(in: fence))
+            guard world.lineage.marker == PromotionMarker(timeline: next, fence: world.lineage.name(in: fence))
             else {
                 return prepare(world, term, timeline, left, needed, facts)
             }

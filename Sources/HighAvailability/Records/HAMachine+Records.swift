@@ -61,15 +61,4 @@ extension HAMachine {
         world.server.timelineFile.forget()
         readTimelineFile()
     }
-
-    /// PostgreSQL may have given the new timeline another number than expected.
-    private mutating func correctMarker(_ term: Term, _ sample: PostgresSample) {
-        guard world.server.timelineFile.history?.currentTimeline == sample.timeline, sample.timeline.number > 1,
-            let marker = world.promotion.marker, marker.fence == world.promotion.name(in: term.fence),
-            marker.timeline != sample.timeline
-        else { return }
-        let corrected = PromotionMarker(timeline: sample.timeline, fence: marker.fence)
-        world.promotion.correct(corrected)
-        emit(.persistMarker(newID(), corrected))
-    }
 }

@@ -33,11 +33,11 @@ extension LeaderRecord {
         // What the promotion was expected to be called may not be what it is called. If the store has lost the record,
         // it gets the number of that very promotion: with another one, all members that streamed the timeline would
         // look like twins.
-        let marked = world.promotion.marker.flatMap { $0.timeline == timeline ? $0.fence : nil }
-        promotions.takeBack(world.promotion.marker, leader: world.me)
-        var maker = promotions.records[timeline] ?? .init(leader: world.me, fence: marked ?? now.term.fence)
+        let origin = world.lineage.origin(of: timeline)
+        promotions = world.lineage.takingBack(promotions, leader: world.me, in: now.term.fence)
+        var maker = promotions.records[timeline] ?? .init(leader: world.me, fence: origin?.fence ?? now.term.fence)
         // A promotion by hand has no number, and another member may have one like it. It gets the number of this term.
-        if marked == Fence.none, promotions.records[timeline]?.isMade != true {
+        if origin == .byHand, promotions.records[timeline]?.isMade != true {
             maker = .init(leader: world.me, fence: now.term.fence)
         }
         promotions.records[timeline] = .init(leader: maker.leader, fence: maker.fence, isMade: true)
@@ -54,10 +54,10 @@ extension LeaderRecord {
         if let last = rows.indices.last {
             // The same number at the same position may stand for another promotion.
             let isOurs =
-                world.promotion.marker.map { marker in
+                world.lineage.marker.map { marker in
                     let record = now.view.promotions.records[marker.timeline]
                     return marker.timeline == now.sample.timeline && record?.leader == world.me
-                        && record?.fence == marker.fence
+                        && record?.origin == marker.origin
                 } ?? false
             if rows[last].newLeader == nil || isOurs && rows[last].newLeader != world.me {
                 rows[last].timestamp = world.wall.iso8601()

@@ -188,13 +188,7 @@ extension HAMachine {
             } else {
                 world.bootstrap.reset()
             }
-            clearMarker()
-            if world.view?.promotions.records[world.timeline(of: control)] == .remote {
-                // This distinguishes a member that still has the other timeline with this number.
-                let marker = PromotionMarker(timeline: world.timeline(of: control), fence: .remote)
-                world.promotion.mark(marker, isUsed: true)
-                emit(.persistMarker(newID(), marker))
-            }
+            noteLineage(ofCopy: control)
             world.logicalSlots.forget()
             world.server.forgetCrash()
             world.server.replaceData(.initialized(control))

@@ -186,13 +186,7 @@ extension HAMachine {
     private mutating func noteStandby(_ sample: PostgresSample, before: PostgresSample?) {
         // A server on its way to be a primary may be one in the next moment.
         if !world.isBecomingPrimary, !world.server.isPromoteSignalled { world.server.allowWrites(false) }
-        if let marker = world.promotion.marker, sample.timeline < marker.timeline, !world.server.isPromoteSignalled,
-            sample.receiver?.status == "streaming", world.promotion.phase == .none, world.candidacy.attempt == nil
-        {
-            // It streams an earlier timeline, so the promotion of the marker has not happened.
-            clearMarker()
-        }
-        noteLineage(sample)
+        noteLineage(ofStandby: sample)
         if before?.receiver?.status == "streaming", sample.receiver == nil, world.race == nil,
             let leader = world.view?.leader, world.term == nil, world.peers[leader.name]?.handover == nil,
             world.server.receiving.upstream.flatMap({ $0?.name }) == leader.name

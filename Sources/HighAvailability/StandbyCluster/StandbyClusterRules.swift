@@ -138,7 +138,7 @@ enum StandbyClusterRules {
     /// Whether to ask the remote cluster before following it. One of our members created this timeline, so the remote
     /// cluster may have created a different one with the same number.
     static func isAskedFirst(_ world: World, _ target: UpstreamTarget, _ timeline: Timeline) -> Bool {
-        world.isMadeHere(timeline) && target.remote?.servers.isEmpty == false
+        world.lineage.isMadeHere(timeline) && target.remote?.servers.isEmpty == false
     }
 
     /// How our data relates to the remote cluster's, by its last answer; nil if that is not known.
@@ -148,7 +148,7 @@ enum StandbyClusterRules {
             theirs.systemIdentifier == world.systemIdentifier
         else { return nil }
         let own = world.server.timelineFile.history.flatMap { $0.currentTimeline == asked.timeline ? $0 : nil }
-        let isMadeHere = world.isRunningPrimary || world.isMadeHere(asked.timeline)
+        let isMadeHere = world.isRunningPrimary || world.lineage.isMadeHere(asked.timeline)
         return DataRelation(
             timeline: asked.timeline, isMadeHere: isMadeHere, position: asked.position, history: own, to: theirs)
     }
@@ -225,14 +225,9 @@ enum StandbyClusterRules {
 }
 
 extension World {
-    /// Whether a member of this cluster made this timeline. Where data of the remote cluster is copied, its marker goes.
-    func isMadeHere(_ timeline: Timeline) -> Bool {
-        promotion.marker.map { $0.timeline == timeline && $0.fence != .remote } ?? false
-    }
-
     /// Whether a standby that does not stream may read the remote cluster's archive. Both must mean the same timeline.
     package var trustsRemoteArchive: Bool {
-        settings.tags.isNoStream || !(dataTimeline.map(isMadeHere) ?? false)
+        settings.tags.isNoStream || !(dataTimeline.map(lineage.isMadeHere) ?? false)
     }
 
     /// Whether the whole cluster follows another one: by the newest configuration that is known, or by the settings in

@@ -1,0 +1,120 @@
+import ClusterModel
+
+/// Keeps the marker true, in memory and on disk. Only a promotion writes it elsewhere, because it waits for the disk.
+extension HAMachine {
+    mutating func mark(_ marker: PromotionMarker) {
+        world.lineage.mark(marker, isUsed: true)
+        emit(.persistMarker(newID(), marker))
+    }
+
+    /// On disk, timeline 0 stands for no marker.
+    mutating func clearMarker() {
+        guard var marker = world.lineage.marker else { return }
+        world.lineage.mark(nil, isUsed: true)
+        marker.timeline = Timeline(0)
+        emit(.persistMarker(newID(), marker))
+    }
+
+    // MARK: - Our own promotion
+
+    /// A marker whose promotion was never signalled says nothing about our data. It must not pass for a twin later.
+    mutating func dropUnusedMarker(_ fence: Fence) {
+        if world.lineage.isUnusedPromotion(in: fence) { clearMarker() }
+    }
+
+    /// A promotion that was signalled but did not happen has created no timeline.
+    mutating func dropMarker(ifUnusedIn control: ControlData) {
+        guard let marker = world.lineage.marker,
+            max(control.timeline, control.minimumRecoveryTimeline) < marker.timeline
+        else { return }
+        // A marker that is being written replaces this one. It must not be cleared instead.
+        if case .preparing(_, _, marker: .some, _) = world.promotion.phase { return }
+        switch control.state {
+        case .shutDownInRecovery, .inArchiveRecovery: clearMarker()
+        case .startingUp, .shutDown, .shuttingDown, .inCrashRecovery, .inProduction, .unrecognized: break
+        }
+    }
+
+    /// PostgreSQL may have given the new timeline another number than expected.
+    mutating func correctMarker(_ term: Term, _ sample: PostgresSample) {
+        guard world.server.timelineFile.history?.currentTimeline == sample.timeline, sample.timeline.number > 1,
+            world.lineage.isPromotion(in: term.fence), let marker = world.lineage.marker,
+            marker.timeline != sample.timeline
+        else { return }
+        mark(PromotionMarker(timeline: sample.timeline, fence: marker.fence))
+    }
+
+    // MARK: - Timelines that this agent has not created
+
+    /// A standby that streams a timeline gets the marker of its promotion, like the member that created it. A second
+    /// timeline with the same number is then told apart.
+    mutating func noteLineage(ofStandby sample: PostgresSample) {
+        guard sample.receiver?.status == "streaming", world.promotion.phase == .none else { return }
+        if let marker = world.lineage.marker, sample.timeline < marker.timeline, !world.server.isPromoteSignalled,
+            world.candidacy.attempt == nil
+        {
+            // It streams an earlier timeline, so the promotion of the marker has not happened.
+            clearMarker()
+        }
+        guard let view = world.view, let leader = view.leader, leader.name != world.me,
+            world.leaderTimeline == sample.timeline, !world.isStandbyCluster,
+            let record = view.promotions.records[sample.timeline], record.fence <= leader.fence,
+            record.isMade || record.leader == leader.name,
+            (world.lineage.marker?.timeline ?? Timeline(0)) < sample.timeline
+        else { return }
+        mark(PromotionMarker(timeline: sample.timeline, origin: record.origin))
+    }
+
+    /// The data was copied or rewound, so the marker is not about it any more.
+    mutating func noteLineage(ofCopy control: ControlData) {
+        clearMarker()
+        let timeline = world.timeline(of: control)
+        // This distinguishes it from a member that still has the other timeline with this number.
+        if world.view?.promotions.records[timeline]?.origin == .remote {
+            mark(PromotionMarker(timeline: timeline, origin: .remote))
+        }
+    }
+
+    /// A standby has become a primary, and not by this agent. Another member may create a timeline with the same number:
+    /// the marker tells them apart.
+    mutating func notePromotionByHand(to timeline: Timeline) {
+        guard !world.server.isPromoteSignalled, world.promotion.phase == .none,
+            (world.lineage.marker?.timeline ?? Timeline(1)) < timeline
+        else { return }
+        mark(PromotionMarker(timeline: timeline, origin: .byHand))
+        record(
+            "postgres.promotedByHand", .warning, "another program has promoted PostgreSQL",
+            [Fact("timeline", timeline)])
+    }
+
+    /// What follows for the marker from the store, and from the leader.
+    mutating func keepLineage() {
+        guard world.lineage.marker != nil || world.lineage.isUnexplained, let view = world.view else { return }
+        explainPromotion(view)
+        if let marker = world.lineage.revised(by: view.promotions, me: world.me) { mark(marker) }
+        guard world.isOnStrayTimeline, let timeline = world.dataTimeline else { return }
+        // The leader has this timeline too, and no record of it: Patroni writes none.
+        if !world.mayBeTwin, world.sample?.receiver?.status == "streaming", world.leaderTimeline == timeline,
+            view.promotions.records[timeline] == nil
+        {
+            return clearMarker()
+        }
+        // The leader may have gone on with other standbys, and this member's higher timeline would pass for newer data.
+        if !world.rejoin.isIncomplete, world.term == nil, world.syncInForce.quorum > 0,
+            world.isLedByOther || !world.isRunningPrimary
+        {
+            noteIncomplete(true)
+        }
+    }
+
+    /// The server was a standby, and was none when the agent started. Only the store tells whether that
+    /// promotion was an agent's, because a marker may be lost with `state_dir`.
+    private mutating func explainPromotion(_ view: ClusterView) {
+        guard world.lineage.isUnexplained, world.sample != nil || !world.isServerUp else { return }
+        world.lineage.explained()
+        guard world.isRunningPrimary || world.control?.isPrimary == true, let timeline = world.dataTimeline,
+            view.promotions.records[timeline]?.leader != world.me
+        else { return }
+        notePromotionByHand(to: timeline)
+    }
+}
