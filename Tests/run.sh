@@ -13,7 +13,8 @@
 #   system   real clusters of three members on each store, with faults
 #   faults   real faults on real clusters on a ZooKeeper ensemble of three, judged by their clients, with a report and a
 #            picture for each (Tests/FaultCampaign/README.md): a short list of some three minutes
-#   simulate twenty thousand seeds of the simulator, in a release build; other options are those of matriarch-simulate
+#   simulate twenty thousand seeds of the simulator, in a release build; other options are those of matriarch-simulate,
+#            such as --lasting for runs in which one fault is never repaired
 #   upgrade  a living cluster of the previous release becomes one of this release, member by member, and goes back. REF is
 #            that release in git (the last tagged one); it is built into .build-previous, which takes as long as a first
 #            build here. So this is not part of `all`.
@@ -190,7 +191,7 @@ end_part() {
 # Many seeds of the simulated world: a release build of four small modules, and a program of its own.
 run_simulation() {
     local arguments=("$@") status
-    ((${#arguments[@]})) || arguments=(--count 20000)
+    [[ " ${arguments[*]-} " == *' --count'* || ${1:--} != -* ]] || arguments+=(--count 20000)
     quiet_heartbeat 'building the simulator' "${SWIFT_BUILD[@]}" -c release --product matriarch-simulate ||
         fail_setup 'the simulator could not be built (see above)' 'Repair what the compiler complains about.'
     heartbeat 'simulating' "$ROOT/.build/release/matriarch-simulate" "${arguments[@]}"
@@ -387,7 +388,7 @@ follow_lanes() {
             cat "$log"
             case $name in
             faults) account_faults "$status" ;;
-            simulation | format | building-plugins) if ((status == 0)); then passed=$((passed + 1)); else failed=$((failed + 1)); fi ;;
+            simulation | lasting | format | building-plugins) if ((status == 0)); then passed=$((passed + 1)); else failed=$((failed + 1)); fi ;;
             *) account "$status" "$name" ;;
             esac
             parts+=("$(printf '%5d s  %s' "$seconds" "$name")")
@@ -413,8 +414,10 @@ simulation() {
     # Where the rules are optimized anyway, another build would take longer than the seeds.
     if [[ -n ${MATRIARCH_OPTIMIZED_RULES:-} ]]; then
         part simulation "$(dirname "$program")/matriarch-simulate" --count 800
+        part lasting "$(dirname "$program")/matriarch-simulate" --lasting --count 400
     else
         part simulation run_simulation --count 2000
+        part lasting run_simulation --lasting --count 1000
     fi
 }
 format() {

@@ -261,7 +261,7 @@ extension Agent {
     }
 
     /// Waits for the records that were to be written before this.
-    private func recordsAreWritten() async {
+    func recordsAreWritten() async {
         let queue = stateQueue
         await withCheckedContinuation { waiter in queue.async { waiter.resume() } }
     }

@@ -218,7 +218,11 @@ extension Agent {
             $0.session = nil
         }
         guard let session = connection.session else { return }
-        if !abandon || !isCurrent { state.remove(sessionFile(connection.id)) }
+        if !abandon || !isCurrent {
+            // Not on the machine's thread: the disk may hang.
+            let (state, file) = (self.state, sessionFile(connection.id))
+            stateQueue.async { state.remove(file) }
+        }
         close(session, abandon: abandon, after: isCurrent ? nil : connection.lastCommit)
     }
 

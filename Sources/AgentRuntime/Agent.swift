@@ -248,6 +248,7 @@ public actor Agent {
         }
         await finish("connections to other members", within: .seconds(2)) { [peers] in await peers.shutdown() }
         await finish("the file of decisions", within: .seconds(1)) { [journal] in await journal.flush() }
+        await finish("the records in state_dir", within: .seconds(1)) { await self.recordsAreWritten() }
         link.close()
         if let closing { await finish("the session's end", within: .seconds(2)) { await closing.value } }
         // Leave an open session to expire: PostgreSQL may keep running under it.

@@ -6,7 +6,11 @@ package enum Excuse: String, CaseIterable, Sendable {
 
     // MARK: Lasting faults
 
-    case noFitMember = "a lasting fault left no member that may lead"
+    case strictWithoutStandby = "commits wait in a strict mode, because no suitable standby is left"
+    case onlyHolderOfCommitsIsGone = "a failover needs an order, because only unavailable members may have all commits"
+    case behindPublishedPosition = "a failover needs an order, because the members are behind the published position"
+    case notInFailsafeList = "a failover needs an order, because the failsafe list lacks the remaining members"
+    case noMajority = "a failover needs an order, because too few members answer for failsafe_majority"
 }
 
 extension SimulatedCluster {

@@ -27,6 +27,9 @@ package enum FaultKind: String, CaseIterable, Sendable {
     case changeTTL, changeSessionLimit
     // Operators turn the synchronous mode off and on. Drawn only for runs about takeovers.
     case changeSynchrony
+    // What happens to a host besides. Added to a share of the runs, see `Scenario.addHostFaults`.
+    case stateDirFull, stateDirHangs, restoreData, rollBackHost, failingPromotion, lowDiskSpace, brokenWatchdog
+    case restartAgent, pausedUpgrade, mistakenTTL
     // Residual risks: tried only on request, and counted separately.
     case freezeGuardAndServer, pauseHost
 
@@ -45,6 +48,15 @@ package enum FaultKind: String, CaseIterable, Sendable {
     /// Faults for a cluster in failsafe mode, because the dangerous combinations are rare without them.
     package var isOfFailsafe: Bool { self == .grantorForgets || self == .unlistedReturns }
 
+    /// The kinds that `Scenario.addHostFaults` draws.
+    package static let ofHosts: [FaultKind] = [
+        .stateDirFull, .stateDirHangs, .restoreData, .rollBackHost, .failingPromotion, .lowDiskSpace, .brokenWatchdog,
+        .restartAgent, .pausedUpgrade, .mistakenTTL,
+    ]
+
+    /// Whether it can remove or bypass the records that show that a member's data has gone back in time.
+    var hidesRestore: Bool { isStoreLoss || isOfMigrations || Self.acts.contains(self) }
+
     /// What operators do past the agent. Added to the others, see `Scenario`.
     package static let acts: [FaultKind] = [
         .stopByHand, .startByHand, .restartByHand, .killByHand, .promoteByHand, .renameMember, .setClock,
@@ -53,7 +65,7 @@ package enum FaultKind: String, CaseIterable, Sendable {
     /// The kinds that most runs draw from. Some add faults of the other kinds.
     package static let usual = allCases.filter {
         !$0.isResidual && !$0.isStoreLoss && !$0.isOfMigrations && !$0.isOfFailsafe && !acts.contains($0)
-            && !$0.isOfSessions && $0 != .changeSynchrony
+            && !$0.isOfSessions && $0 != .changeSynchrony && !ofHosts.contains($0)
     }
 }
 

@@ -1,7 +1,8 @@
 import ClusterModel
 import HighAvailability
 
-/// A fixed sequence of faults: around the takeover of a silent leader, or a leader that goes on by majority.
+/// A fixed sequence of faults: around the takeover of a silent leader, a leader that goes on by majority, or a
+/// host whose disks fail.
 ///
 /// `ttl` is 30 s, and in a synchronous mode a second of silence is enough. Each placing moves the steps against each other. Clients write all the time,
 /// and every promise is checked at every step. In the end everything is repaired, and the cluster must be whole again.
@@ -45,7 +46,7 @@ package struct FaultSchedule: Sendable {
         }
     }
 
-    package static let all = takeovers + majorities
+    package static let all = takeovers + majorities + hosts
 
     package var name: String
     var members = 3

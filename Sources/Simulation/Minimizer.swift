@@ -65,6 +65,11 @@ package struct Minimizer {
             $0.noise.notSent = 0
         },
         { $0.noise.late = 0 },
+        { $0.noise.failingWrite = 0 },
+        { $0.noise.slowWrite = 0 },
+        { $0.tuning = Tuning() },
+        { $0.tuning.tags = [] },
+        { $0.lasting?.trigger = nil },
         { $0.clocksDrift = false },
         { $0.viaFollower = 0 },
         { $0.staysBroken = nil },

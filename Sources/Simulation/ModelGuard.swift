@@ -4,6 +4,10 @@ package import HighAvailability
 
 /// The guard of a simulated member: the rules of the real one (`GuardRules.h`), and the page that it shares with the agent.
 package struct ModelGuard {
+    /// Whether the guard writes its log itself, and so blocks when the disk of `state_dir` hangs. The real guard does not.
+    /// A planted fault changes this, to show that the simulator would notice.
+    static var waitsForItsLog: Bool { false }
+
     package var isUp = true
     private var rules = mg_rules()
     /// What the agent has written, and whether the guard has read it.

@@ -47,6 +47,16 @@ package struct ModelPostgres {
         }
     }
 
+    /// How every promotion on a host fails.
+    enum PromotionFailure {
+        /// The promote signal cannot be given, or `pre_promote` fails if there is one.
+        case beforeSignal
+        /// PostgreSQL gets the signal, and crashes before it has created the timeline.
+        case crash
+
+        init(choice: UInt64) { self = (choice >> 8) % 2 == 0 ? .beforeSignal : .crash }
+    }
+
     /// PostgreSQL's own `wal_retrieve_retry_interval`.
     package static let retryInterval: Duration = .seconds(5)
 
@@ -74,6 +84,7 @@ package struct ModelPostgres {
     package var stopTakes: Duration = .milliseconds(50)
     package var promoteTakes: Duration = .milliseconds(80)
     package var startFailures = 0
+    var promotionFailure: PromotionFailure?
     package var scriptFailures = 0
     package var scriptTakes: Duration = .milliseconds(100)
     package var isReplicationHeld = false

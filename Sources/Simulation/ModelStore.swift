@@ -276,7 +276,10 @@ package struct ModelStore {
             guard let session, sessions[session] != nil else { return "no session" }
             return members[member.name]?.value.session == former ? nil : "member belongs to another session"
         case .beginInitialize: return initialize == nil ? nil : "initialize exists"
-        default: return nil
+        case .releaseLeader, .removeMember, .putInitialize, .removeInitialize, .putConfiguration, .putFailover,
+            .putStatus, .putSync,
+            .putHistory, .putPromotions, .putFailsafe, .putEra, .removeSync, .removeCopy, .putMigration:
+            return nil
         }
     }
 

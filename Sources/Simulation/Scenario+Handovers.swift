@@ -31,6 +31,7 @@ extension Scenario {
         scenario.writeEvery = .milliseconds(random.pick([20, 50]) ?? 20)
         scenario.lingers = .milliseconds(random.pick([1, 25, 25, 1000]) ?? 25)
         if random.percent(40) { scenario.noise = noise(&random) }
+        scenario.noise.rareRequestFactor = 10
         var at = random.duration(upTo: .seconds(1))
         for _ in 0..<(1 + random.below(3)) {
             func add(_ kind: FaultKind?, at: Duration, choice: UInt64, hitsLeader: Bool) {

@@ -1,25 +1,6 @@
 import ClusterModel
 package import HighAvailability
 
-/// The background noise of a run: how often single effects and messages fail, in thousandths.
-package struct Noise: Sendable {
-    package var answerLost: UInt64 = 0
-    package var lost: UInt64 = 0
-    package var notSent: UInt64 = 0
-    package var late: UInt64 = 0
-    package var lateUpTo: Duration = .milliseconds(500)
-    package var failingJob: UInt64 = 0
-    package var crashAtEffect: UInt64 = 0
-    package var wordLost: UInt64 = 0
-    package var wordTwice: UInt64 = 0
-
-    package init() {}
-
-    var isQuiet: Bool {
-        answerLost + lost + notSent + late + failingJob + crashAtEffect + wordLost + wordTwice == 0
-    }
-}
-
 /// Everything that distinguishes one run from another, drawn from a seed or set by hand.
 package struct Scenario: Sendable {
     package var seed: UInt64
@@ -56,7 +37,8 @@ package struct Scenario: Sendable {
     package var priorities: [Int64] = []
     package var noFailover: Set<Int> = []
     /// Over how many zones the members are spread: two or three in one run of five.
-    package var zones: Int { seed % 5 == 3 ? 2 + Int(seed / 5 % 2) : 0 }
+    package var zones: Int
+    var tuning = Tuning()
     package var noise = Noise()
     package var faults: [Fault] = []
     /// The members, in the order in which their events are handled if they are due at the same time. Empty: random
@@ -64,9 +46,12 @@ package struct Scenario: Sendable {
     package var order: [Int] = []
     /// A member that stays broken after the other faults have been healed.
     package var staysBroken: Int?
+    /// A fault that is never healed. Such a run has no other faults.
+    package var lasting: LastingFault?
 
     package init(seed: UInt64) {
         self.seed = seed
+        zones = seed % 5 == 3 ? 2 + Int(seed / 5 % 2) : 0
     }
 
     /// What scenarios from seeds may contain.
@@ -84,6 +69,8 @@ package struct Scenario: Sendable {
         package var failsafeTrials = true
         /// Whether in some runs operators act past the agent.
         package var acts = true
+        /// Whether some runs have the rarer settings, and some the faults of `FaultKind.ofHosts`.
+        package var hosts = true
 
         package init() {}
     }
@@ -135,6 +122,8 @@ package struct Scenario: Sendable {
         scenario.isStandbyCluster = !scenario.isSynchronous && isStandbyCluster(seed: seed)
         scenario.hasHooks = seed % 8 == 3
         scenario.hasMajority = seed % 3 == 1
+        if limits.hosts { addTuning(to: &scenario) }
+        if limits.hosts, limits.kinds == FaultKind.usual { addHostFaults(to: &scenario) }
         return scenario
     }
 

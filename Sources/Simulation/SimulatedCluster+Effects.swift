@@ -67,20 +67,18 @@ extension SimulatedCluster {
             node.watches = Set(peers.map(\.name))
             query(node, peers.filter { fresh.contains($0.name) }, .seconds(2))
         case .persistMarker(let id, let marker):
-            let instance = node.instance
-            // One queue, so that setting a marker and removing it never overtake each other.
             // Sometimes the disk is busy with other work first.
             let wait = diskBusy > .zero && random.percent(20) ? random.duration(upTo: diskBusy) : .zero
-            let due = max(now + .milliseconds(3) + wait, node.diskFreeAt)
-            node.diskFreeAt = due
-            at(due) { [unowned self, unowned node] in
-                guard node.instance == instance, !node.isHostDown else { return }
-                node.marker = marker
-                self.deliverInOrder(node, .persisted(id, succeeded: true))
-            }
-        case .persistTwin, .persistIncomplete, .persistBootstrap, .persistSlotNames: keep(node, effect)
-        case .persistCompleteSlots, .removeOldData, .removeKeptData, .makeBackup: break
-        case .persistGrant(let id, let record): persist(node, id, record, fault)
+            persist(node, id, fault, delay: wait) { $0.marker = marker }
+        case .persistGrant(let id, let record): persist(node, id, fault) { $0.grants = record }
+        case .persistTwin(let timeline): keep(node, fault, isRemoval: timeline == nil) { $0.twin = timeline }
+        case .persistIncomplete(let isSo): keep(node, fault, isRemoval: !isSo) { $0.isIncomplete = isSo }
+        case .persistBootstrap(let version):
+            keep(node, fault, isRemoval: version == nil) { $0.bootstrapVersion = version }
+        case .persistSlotNames(let names): keep(node, fault, isRemoval: names.isEmpty) { $0.slotNames = names }
+        // Logical slots are not modelled, but the write holds up those behind it.
+        case .persistCompleteSlots: keep(node, fault) { _ in }
+        case .removeOldData, .removeKeptData, .makeBackup: break
         case .requestGrants(let id, let peers, let request, let within):
             requestGrants(node, id, peers, request, within)
         case .askToTurnAway(let id, let peers, let request, let within): askToTurnAway(node, id, peers, request, within)
@@ -136,17 +134,6 @@ extension SimulatedCluster {
         let isAlive =
             other.map { $0.machine != nil && reachable(node, $0) } ?? aliens.keys.contains { url.contains($0) }
         deliver(node, .duplicateProbed(isAlive: isAlive), after: .milliseconds(10))
-    }
-
-    /// Writes a record on the member's disk.
-    private func keep(_ node: SimulatedMember, _ effect: Effect) {
-        switch effect {
-        case .persistTwin(let timeline): node.twin = timeline
-        case .persistIncomplete(let isIncomplete): node.isIncomplete = isIncomplete
-        case .persistBootstrap(let version): node.bootstrapVersion = version
-        case .persistSlotNames(let names): node.slotNames = names
-        default: break
-        }
     }
 
     /// Performs an operation of a store, as the runtime does.
@@ -382,7 +369,12 @@ extension Effect {
             .proveSynchronous(let id, _, _), .examineUpstream(let id, _, _),
             .changeLogicalSlots(let id, _), .lookAtSlots(let id, _, _), .askServer(let id, _, _):
             id
-        default: nil
+        case .changeSessions, .changeStores, .applyConfiguration, .arm, .succeed, .shorten, .endTerm, .posture,
+            .stopServer, .cancelJob, .answerCopy, .sample, .wakeReceiver, .queryPeers, .watchPeers, .persistBootstrap,
+            .answerGrant, .removeOldData, .removeKeptData, .useStandbyNames, .useLastSettings, .persistSlotNames,
+            .persistCompleteSlots, .persistIncomplete, .persistTwin, .callback, .makeBackup, .answer, .probeDuplicate,
+            .exit:
+            nil
         }
     }
 }

@@ -18,23 +18,6 @@ extension SimulatedCluster {
         return .record(record)
     }
 
-    func persist(_ node: SimulatedMember, _ id: EffectID, _ record: GrantRecord, _ fault: Mishap?) {
-        let instance = node.instance
-        if case .lost? = fault {
-            deliverInOrder(node, .persisted(id, succeeded: false), after: .milliseconds(3))
-            return
-        }
-        var takes: Duration = .milliseconds(3)
-        if case .late(let more)? = fault { takes = more }
-        let due = max(now + takes, node.diskFreeAt)
-        node.diskFreeAt = due
-        at(due) { [unowned self, unowned node] in
-            guard node.instance == instance, !node.isHostDown else { return }
-            node.grants = record
-            self.deliverInOrder(node, .persisted(id, succeeded: true))
-        }
-    }
-
     func requestGrants(
         _ node: SimulatedMember, _ id: EffectID, _ peers: [PeerAddress], _ request: GrantRequest, _ within: Duration
     ) {

@@ -66,6 +66,24 @@ extension SimulatedCluster {
             beginOperatorFault(fault, node, other)
         case .stopByHand, .startByHand, .restartByHand, .killByHand, .promoteByHand, .renameMember:
             beginAct(fault, node)
+        case .stateDirFull, .stateDirHangs:
+            setStateDisk(of: node, fault.kind == .stateDirFull ? .full : .hanging)
+            finally(fault, node) { self.setStateDisk(of: node, .working) }
+        case .restoreData, .rollBackHost: beginRestore(fault, node)
+        case .failingPromotion:
+            node.postgres.promotionFailure = ModelPostgres.PromotionFailure(choice: fault.choice)
+            finally(fault, node) { node.postgres.promotionFailure = nil }
+        case .lowDiskSpace, .brokenWatchdog:
+            let path = fault.kind == .lowDiskSpace ? \SimulatedMember.isShortOfSpace : \.isWatchdogBroken
+            node[keyPath: path] = true
+            reportHost(of: node)
+            finally(fault, node) {
+                node[keyPath: path] = false
+                self.reportHost(of: node)
+            }
+        case .restartAgent: beginAgentRestart(fault, node)
+        case .pausedUpgrade: beginPausedUpgrade(fault)
+        case .mistakenTTL: beginMistakenTTL(fault)
         case .setClock:
             // By up to two days, forward or back.
             node.wallOffset = .seconds(Int64(fault.choice % 345_600) - 172_800)
@@ -341,6 +359,9 @@ extension SimulatedCluster {
         endSessionActs()
         takeBackPause()
         if let broken { leaveBroken(broken) }
+        if all.contains(where: \.hasGoneBack) {
+            after(ttl * 3 + .seconds(15)) { [unowned self] in self.orderFailoverIfNoMemberMayLead() }
+        }
         for member in all where member !== broken {
             member.answersLate = .zero
             member.wallOffset = .zero
@@ -350,9 +371,13 @@ extension SimulatedCluster {
             postgres.isDiskFull = false
             postgres.isReplicationHeld = false
             postgres.startFailures = 0
+            postgres.promotionFailure = nil
             postgres.startTakes = .milliseconds(100)
             postgres.promoteTakes = .milliseconds(80)
             member.postgres = postgres
+            setStateDisk(of: member, .working)
+            (member.isShortOfSpace, member.isWatchdogBroken) = (false, false)
+            reportHost(of: member)
             if member.isHostPaused { resumeHost(member) }
             thawServer(member)
             thawGuard(member)

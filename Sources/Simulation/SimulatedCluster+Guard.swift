@@ -49,6 +49,7 @@ extension SimulatedCluster {
         if let why = ask(node, MG_EVENT_MODE, mode, term?.fence, lasting: term?.deadlines.granted ?? .seconds(30)) {
             deliverInOrder(node, .postureRefused(posture, why), after: .milliseconds(1))
         }
+        guardLogs(node)
     }
 
     /// For stories: the guard knows that the term is over, and the agent does not.
@@ -114,6 +115,13 @@ extension SimulatedCluster {
         at(node.global(next)) { [unowned self, unowned node] in
             if node.guardLooks == number, self.runsGuard(node) { self.ask(node, MG_EVENT_TIME) }
         }
+    }
+
+    /// The guard logs a line. If it waited for a disk that hangs, neither its timer nor a signal could end it.
+    func guardLogs(_ node: SimulatedMember) {
+        guard ModelGuard.waitsForItsLog, node.stateDisk.isHanging, runsGuard(node) else { return }
+        node.isGuardFrozen = true
+        whenStateDiskAnswers(node) { [unowned self, unowned node] in self.thawGuard(node) }
     }
 
     /// A guard that was stopped, or whose host was, runs again.

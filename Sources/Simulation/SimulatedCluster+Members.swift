@@ -10,7 +10,14 @@ extension SimulatedCluster {
 
     /// Starts an agent. It finds its PostgreSQL running if it is, and a living guard with its last state.
     package func start(_ node: SimulatedMember, resume: Bool = false, marker: Bool = true) {
-        guard node.machine == nil, !node.isHostDown else { return }
+        guard node.machine == nil, !node.isHostDown, !node.staysDown else { return }
+        if node.stateDisk.isHanging {
+            // It cannot lock `state_dir`.
+            return whenStateDiskAnswers(node) { [unowned self, unowned node] in
+                self.start(node, resume: resume, marker: marker)
+            }
+        }
+        let resume = resume && node.isSessionSaved
         node.instance += 1
         node.ids = []
         node.job = nil
@@ -25,7 +32,7 @@ extension SimulatedCluster {
         node.machine = HAMachine(
             identity: identity, settings: node.settings,
             at: Moment(now: node.local(now), wall: wall + node.wallOffset, random: random.next()))
-        node.guardian.isUp = true
+        node.guardian.isUp = !node.cannotStartGuard
         node.guardian.connect(at: node.local(now))
         ask(node, MG_EVENT_AGENT, lasting: .seconds(3600))
         if node.hasUnseenServer { adopt(node) }
@@ -50,7 +57,9 @@ extension SimulatedCluster {
         begin.isIncomplete = node.isIncomplete
         begin.lastCall = node.lastCall
         deliverInOrder(node, .started(begin), after: .milliseconds(1))
+        reportHost(of: node)
         let guardian = node.guardian
+        guard guardian.isUp else { return }
         let armed = node.postgres.run != nil && guardian.deadlines != nil ? guardian.term : nil
         if let ended = guardian.endedTerm { deliverInOrder(node, .guardEnded(ended), after: .milliseconds(2)) }
         deliverInOrder(
@@ -67,6 +76,7 @@ extension SimulatedCluster {
         node.machine = nil
         node.hasMachine = false
         node.instance += 1
+        guardLogs(node)
         // Clients with an open request notice that the connection ended.
         open = open.filter { $0.value.member != node.name }
         node.inbox = []
@@ -75,7 +85,7 @@ extension SimulatedCluster {
             case .bootstrap, .postBootstrap, .discardBootstrap, .clone, .rewind, .prePromote:
                 // The agent's job dies with it, and an unfinished copy is not a data directory.
                 node.job = nil
-            default: break
+            case .start, .stop, .demote, .promote, .follow, .restart, .reload, .nameStandbys: break
             }
         }
         for other in all where other.name != node.name && other.watches.contains(node.name) {
@@ -104,6 +114,7 @@ extension SimulatedCluster {
     }
 
     package func startHost(_ node: SimulatedMember) {
+        guard !node.staysDown else { return }
         node.isHostDown = false
         start(node)
     }
@@ -221,9 +232,16 @@ extension SimulatedCluster {
                 node.postgres.crash()
             }
         }
-        let instance = node.instance
+        replaceGuard(node, node.instance)
+    }
+
+    private func replaceGuard(_ node: SimulatedMember, _ instance: Int) {
         after(.milliseconds(120)) { [unowned self, unowned node] in
-            guard node.instance == instance, node.machine != nil, !node.guardian.isUp else { return }
+            guard node.instance == instance, node.machine != nil, !node.guardian.isUp, !node.cannotStartGuard else {
+                return
+            }
+            // Its socket is in `state_dir`.
+            if node.stateDisk.isHanging { return self.replaceGuard(node, instance) }
             node.guardian.isUp = true
             self.ask(node, MG_EVENT_AGENT, lasting: .seconds(3600))
             let isAdopting = node.postgres.run != nil

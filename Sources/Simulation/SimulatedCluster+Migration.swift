@@ -16,11 +16,9 @@ extension SimulatedCluster {
             tell(node, .sessionLost("it expired"), after: .milliseconds(5))
         }
         // The record reaches the disk a moment later.
-        let instance = node.instance
-        after(.milliseconds(3)) { [unowned node] in
+        after(.zero) { [unowned self, unowned node, instance = node.instance] in
             guard node.instance == instance else { return }
-            node.recordedHome = number
-            node.movedBy = id
+            self.keep(node) { ($0.recordedHome, $0.movedBy) = (number, id) }
         }
         if answers(node, number) { tell(node, .connected, after: .milliseconds(1)) }
     }
@@ -140,6 +138,8 @@ extension SimulatedCluster {
                 guard let world = member.machine?.world, !member.isFrozen, !member.isHostDown, member.home == next - 1,
                     world.migration == nil, let view = world.view, view.migration?.state != .arriving
                 else { return }
+                // The agent refuses a migration that it cannot record.
+                guard member.stateDisk.condition == .working else { return }
                 member.prepared = (next, id)
                 member.isPreparedConfigured = false
                 self.deliver(member, .prepared(id, store: "store \(next)"))

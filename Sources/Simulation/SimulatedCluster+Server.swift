@@ -65,6 +65,9 @@ extension SimulatedCluster {
 
     func cancelJob(_ node: SimulatedMember, _ id: EffectID) {
         guard let running = node.job, running.id == id, !node.clingsToJobs else { return }
+        if node.stateDisk.isHanging, running.job.stateDirectoryUse != .nothing {
+            return whenStateDiskAnswers(node) { [unowned self, unowned node] in self.cancelJob(node, id) }
+        }
         after(.milliseconds(5)) { [unowned self, unowned node] in
             guard let running = node.job, running.id == id else { return }
             if case .clone = running.job, node.postgres.lacksRoom, node.postgres.identifier == nil {
@@ -82,9 +85,11 @@ extension SimulatedCluster {
         let instance = node.instance
         // The cluster owns the scheduled actions, so they must not retain the cluster.
         let later: Later = { [unowned self, unowned node] delay, action in
-            self.after(delay) { [unowned node] in
-                guard node.instance == instance, node.job?.id == id, !node.isHostDown else { return }
-                action()
+            self.after(delay) { [unowned self, unowned node] in
+                let step = { [unowned node] in
+                    if node.instance == instance, node.job?.id == id, !node.isHostDown { action() }
+                }
+                if job.stateDirectoryUse == .nothing { step() } else { self.whenStateDiskAnswers(node, step) }
             }
         }
         if case .notSent? = fault {
@@ -92,6 +97,10 @@ extension SimulatedCluster {
             return
         }
         judgeDestruction(node, job)
+        if job.stateDirectoryUse == .record, node.stateDisk.condition == .full {
+            later(.milliseconds(20)) { [unowned self] in self.end(node, id, .failed("no space left in state_dir")) }
+            return
+        }
         if job.isDataCopy, node.postgres.run?.isForeign == true {
             // The programs refuse the data of a running server.
             later(.milliseconds(20)) { [unowned self] in
@@ -101,7 +110,13 @@ extension SimulatedCluster {
             return
         }
         switch job {
-        case .bootstrap, .postBootstrap, .discardBootstrap: runBootstrap(node, id, job, later)
+        case .bootstrap: runBootstrap(node, id, later)
+        case .postBootstrap: runPostBootstrap(node, id, later)
+        case .discardBootstrap:
+            later(.milliseconds(5)) { [unowned self] in
+                node.postgres = self.fresh(node.postgres)
+                self.end(node, id, .done)
+            }
         case .clone(let target, _): runCopy(node, id, target, .milliseconds(500), isRewind: false, later)
         case .rewind(let target): runCopy(node, id, target, .milliseconds(300), isRewind: true, later)
         case .start(let role): runStart(node, id, role, later)
@@ -126,7 +141,10 @@ extension SimulatedCluster {
                 self.cleanStop(node) { later(.milliseconds(8)) { self.end(node, id, .done) } }
             }
         case .prePromote:
-            later(.milliseconds(50)) { [unowned self] in self.end(node, id, .done) }
+            later(.milliseconds(50)) { [unowned self] in
+                let fails = node.postgres.promotionFailure == .beforeSignal
+                self.end(node, id, fails ? .failed("pre_promote exited with status 1") : .done)
+            }
         case .promote(let fence, _, let timeline): runPromote(node, id, fence, timeline, later)
         case .follow(let upstream):
             later(.milliseconds(5)) { [unowned self] in
@@ -163,7 +181,9 @@ extension SimulatedCluster {
         // The remote cluster has the data.
         case .clone(let target?, _) where target.remote != nil: return
         case .rewind(let target) where target.remote != nil: return
-        default: break
+        case .bootstrap, .postBootstrap, .discardBootstrap, .clone, .rewind, .start, .stop, .demote, .prePromote,
+            .promote, .follow, .restart, .reload, .nameStandbys:
+            break
         }
         if let leader = store.leader, leader.value.name == node.name, leader.value.session == node.session,
             node.session != nil, !isLeaderEntryPast(for: node)
@@ -191,35 +211,29 @@ extension SimulatedCluster {
         if others.isEmpty { complain("\(node.name): \(job.name) of what may be the last copy") }
     }
 
-    private func runBootstrap(_ node: SimulatedMember, _ id: EffectID, _ job: Job, _ later: @escaping Later) {
-        switch job {
-        case .postBootstrap:
-            later(node.postgres.scriptTakes) { [unowned self] in
-                guard node.canAcknowledge else { return self.end(node, id, .failed("PostgreSQL does not answer")) }
-                if node.postgres.scriptFailures > 0 {
-                    node.postgres.scriptFailures -= 1
-                    return self.end(node, id, .failed("post_bootstrap exited with status 1"))
-                }
-                node.postgres.isPrepared = true
-                self.end(node, id, .done)
+    private func runBootstrap(_ node: SimulatedMember, _ id: EffectID, _ later: @escaping Later) {
+        let make = { [unowned self, unowned node] in
+            node.postgres = self.fresh(node.postgres)
+            node.postgres.identifier = "70000000000000\(self.random.next() % 100_000)"
+        }
+        // The data exists before the job ends, so an agent that dies in between leaves it behind.
+        let isEarly = node.settings.hasPostBootstrap
+        if isEarly { later(.milliseconds(200), make) }
+        later(.milliseconds(300)) { [unowned self] in
+            if !isEarly { make() }
+            self.end(node, id, node.postgres.control.map(JobEnd.made) ?? .failed("no data"))
+        }
+    }
+
+    private func runPostBootstrap(_ node: SimulatedMember, _ id: EffectID, _ later: @escaping Later) {
+        later(node.postgres.scriptTakes) { [unowned self] in
+            guard node.canAcknowledge else { return self.end(node, id, .failed("PostgreSQL does not answer")) }
+            if node.postgres.scriptFailures > 0 {
+                node.postgres.scriptFailures -= 1
+                return self.end(node, id, .failed("post_bootstrap exited with status 1"))
             }
-        case .discardBootstrap:
-            later(.milliseconds(5)) { [unowned self] in
-                node.postgres = self.fresh(node.postgres)
-                self.end(node, id, .done)
-            }
-        default:
-            let make = { [unowned self, unowned node] in
-                node.postgres = self.fresh(node.postgres)
-                node.postgres.identifier = "70000000000000\(self.random.next() % 100_000)"
-            }
-            // The data exists before the job ends, so an agent that dies in between leaves it behind.
-            let isEarly = node.settings.hasPostBootstrap
-            if isEarly { later(.milliseconds(200), make) }
-            later(.milliseconds(300)) { [unowned self] in
-                if !isEarly { make() }
-                self.end(node, id, node.postgres.control.map(JobEnd.made) ?? .failed("no data"))
-            }
+            node.postgres.isPrepared = true
+            self.end(node, id, .done)
         }
     }
 
@@ -227,7 +241,8 @@ extension SimulatedCluster {
         _ node: SimulatedMember, _ id: EffectID, _ target: UpstreamTarget?, _ takes: Duration, isRewind: Bool,
         _ later: @escaping Later
     ) {
-        later(takes) { [unowned self] in
+        // A copy waits for the records that were queued before it.
+        later(max(takes, node.stateDisk.freeAt - now)) { [unowned self] in
             guard let target else { return self.end(node, id, .failed("there is no backup")) }
             if let planned = isRewind ? node.postgres.rewindEnd : node.postgres.cloneEnd {
                 return self.end(node, id, planned)
@@ -306,6 +321,7 @@ extension SimulatedCluster {
             if let why = self.ask(node, MG_EVENT_ASK_START, mode, fence) { return self.end(node, id, .failed(why)) }
             node.postgres.run = .init(isPrimary: fence != nil, isReady: false, started: started)
             node.postgres.state = fence == nil ? .inArchiveRecovery : .inProduction
+            if fence != nil { self.lastPrimary = node }
             self.ask(node, MG_EVENT_STARTED, mode, fence)
             if case .standby(let upstream) = role { _ = node.postgres.run?.follow(upstream) }
             node.postgres.run?.leftOut = node.machine?.world.server.recovery.leftOut ?? []
@@ -363,6 +379,9 @@ extension SimulatedCluster {
             {
                 self.complain("\(node.name): promoted without a record of it in the store")
             }
+            if node.postgres.promotionFailure == .beforeSignal {
+                return self.end(node, id, .failed("cannot create the file promote"))
+            }
             self.ask(node, MG_EVENT_PROMOTING, MG_MODE_NONE, fence)
             // From now on the promotion happens, whether or not the agent waits for it.
             let branch = ModelPostgres.Branch(timeline: timeline, number: self.newBranch())
@@ -386,6 +405,11 @@ extension SimulatedCluster {
                 return self.becomePrimary(node, id, started, branch, .milliseconds(100))
             }
             if self.waitsForCommand(node) { return self.becomePrimary(node, id, started, branch, .seconds(1)) }
+            if node.postgres.promotionFailure == .crash {
+                self.crashPostgres(node)
+                return self.becomePrimary(node, id, started, branch, .milliseconds(10))
+            }
+            self.lastPrimary = node
             self.judgePromotion(node)
             // A store that lost its data has no records of promotions. The terms tell the two timelines apart then.
             if let other = self.makers[branch.timeline], other != branch.number, self.exchangedAt == .distantPast {

@@ -114,7 +114,11 @@ extension SimulatedCluster {
             self.beat(node, place, node.instance, node.sessions[place])
             let facts = self.facts(node, place, isResumed: isResumed)
             node.facts[place] = facts
-            self.deliver(node, opened(facts), after: .milliseconds(1))
+            if isResumed || number != node.home {
+                return self.deliver(node, opened(facts), after: .milliseconds(1))
+            }
+            self.saveSession(
+                of: node, isSecond: place < 0, opened: opened(facts), failed: failed("no space left on device"))
         }
     }
 
@@ -129,6 +133,7 @@ extension SimulatedCluster {
         node.sessions[~number] = nil
         node.linkSession = link.session
         node.second = nil
+        node.isSessionSaved = true
         tally["changes of session", default: 0] += 1
         if let former {
             if store.leader?.value.session == former, node.canAcknowledge, number == ruling {
@@ -281,11 +286,19 @@ extension SimulatedCluster {
         _ node: SimulatedMember, _ number: Int, _ leader: ClusterView.Leader, _ fault: Mishap?,
         _ expired: @escaping (ChangeOutcome) -> Event
     ) {
-        guard let holder = leader.session, answers(node, number), fault == nil else {
+        let unknown = expired(.unknown("connection lost"))
+        guard let holder = leader.session, answers(node, number) else {
             return deliver(node, expired(.notSent("no server answers")), after: .milliseconds(100))
         }
+        var delay = storeDelay / 2
+        switch fault {
+        case .notSent?: return deliver(node, expired(.notSent("not connected")), after: .milliseconds(100))
+        case .lost?: return deliver(node, unknown, after: .milliseconds(500))
+        case .late(let more)?: delay = more
+        case .answerLost?, .crashBefore?, .crashAfter?, nil: break
+        }
         let (instance, begun) = (node.instance, now)
-        after(storeDelay / 2) { [unowned self, unowned node] in
+        after(delay) { [unowned self, unowned node] in
             guard let session = self.stores[number].sessions[holder] else {
                 return self.deliver(node, expired(.refused("the session is gone")), after: self.storeDelay / 2)
             }
@@ -300,6 +313,7 @@ extension SimulatedCluster {
                 if self.stores[number].expire(at: self.now) { self.expired(number) }
                 let outcome = self.stores[number].expireLeader(leader, signs: signs)
                 if case .committed = outcome { self.signalAll(number) }
+                if case .answerLost? = fault { return self.deliver(node, unknown, after: .milliseconds(500)) }
                 self.deliver(node, expired(outcome), after: self.storeDelay / 2)
             }
         }

@@ -113,6 +113,8 @@ package final class SimulatedCluster {
     var requestsCountFrom = Instant.distantPast
     /// The previous list of members in the store.
     var lastListed: FailsafeList?
+    /// The member whose PostgreSQL last became a primary.
+    weak var lastPrimary: SimulatedMember?
     /// No more faults happen.
     var isHealed = false
 
@@ -306,6 +308,7 @@ package final class SimulatedCluster {
         }
         guard member.instance == instance else { return }
         publish(member)
+        countDownToRestart(member)
     }
 
     /// An agent that triggers itself without end would stop the simulated clock, and use a whole processor in

@@ -75,8 +75,19 @@ package final class SimulatedMember {
     var turnedAwayFrom = Fence.none
     /// Its record was lost once.
     var isForgetful = false
-    /// When its disk is free for the next write. Writes happen in order.
-    var diskFreeAt = Instant.distantPast
+    var stateDisk = ModelStateDisk()
+    /// Whether `state_dir` has its current session, so that the next instance of the agent can resume it.
+    var isSessionSaved = true
+    /// Its data has been replaced with an older state at some time.
+    var hasGoneBack = false
+    /// The disk of its data has less than `minimum_free_space`.
+    var isShortOfSpace = false
+    var isWatchdogBroken = false
+    /// Nothing is started on this host any more.
+    var staysDown = false
+    var cannotStartGuard = false
+    /// After how many more events its agent is restarted.
+    var eventsUntilRestart: Int?
     /// The version of `initialize` from an unfinished bootstrap, on its disk.
     var bootstrapVersion: EntryVersion?
     /// The dynamic configuration on its disk.

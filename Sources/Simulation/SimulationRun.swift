@@ -54,8 +54,12 @@ package struct SimulationRun {
         if cluster.run(until: { $0.isHealthy($0.all) || !$0.violations.isEmpty }, within: .seconds(60)) == nil {
             cluster.complain("no healthy cluster within a minute of the first start")
         }
-        if cluster.violations.isEmpty { chaos(cluster) }
-        if cluster.violations.isEmpty, mode == .liveness { Recovery(scenario: scenario).judge(cluster) }
+        if let fault = scenario.lasting {
+            if cluster.violations.isEmpty { LastingRun(scenario, on: cluster).run(fault) }
+        } else {
+            if cluster.violations.isEmpty { chaos(cluster) }
+            if cluster.violations.isEmpty, mode == .liveness { Recovery(scenario: scenario).judge(cluster) }
+        }
         if !cluster.violations.isEmpty { for line in cluster.summary { cluster.onLine?(line) } }
         defer { cluster.end() }
         return outcome(cluster)
@@ -86,6 +90,7 @@ package struct SimulationRun {
                 settings.preferredZone = PreferredZone("z1", after: .zero)
             }
             if !tags.members.isEmpty { settings.tags = Tags(tags) }
+            scenario.tuning.apply(to: &settings, member: index)
         }
         if scenario.isSynchronous {
             for member in cluster.all {
@@ -132,9 +137,9 @@ package struct SimulationRun {
         let noise = scenario.noise
         cluster.wordsLost = noise.wordLost
         cluster.wordsTwice = noise.wordTwice
-        var random = SplitMix(seed: scenario.seed ^ 0x0150)
+        var source = MishapSource(noise, seed: scenario.seed)
         if !noise.isQuiet {
-            cluster.fault = { _, effect in Self.mishap(effect, noise, &random) }
+            cluster.fault = { _, effect in source.mishap(for: effect) }
         }
         var writes = SplitMix(seed: scenario.seed ^ 0x3217)
         func write() {
@@ -168,27 +173,6 @@ package struct SimulationRun {
             cluster.after(scenario.writeEvery, live)
         }
         live()
-    }
-
-    private static func mishap(
-        _ effect: Effect, _ noise: Noise, _ random: inout SplitMix
-    ) -> SimulatedCluster.Mishap? {
-        if random.perMille(noise.crashAtEffect) { return random.percent(50) ? .crashBefore : .crashAfter }
-        switch effect {
-        case .store(_, .commit), .store(_, .release), .store(_, .renew), .store(_, .read):
-            var draw = random.below(UInt64(1000))
-            if draw < noise.answerLost { return .answerLost }
-            draw -= min(draw, noise.answerLost)
-            if draw < noise.lost { return .lost }
-            draw -= min(draw, noise.lost)
-            if draw < noise.notSent { return .notSent }
-            draw -= min(draw, noise.notSent)
-            if draw < noise.late { return .late(random.duration(upTo: noise.lateUpTo)) }
-            return nil
-        case .startJob: return random.perMille(noise.failingJob) ? .notSent : nil
-        case .sample: return random.perMille(noise.late) ? .late(random.duration(upTo: noise.lateUpTo)) : nil
-        default: return nil
-        }
     }
 
     private func outcome(_ cluster: SimulatedCluster) -> Outcome {

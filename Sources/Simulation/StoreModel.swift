@@ -47,7 +47,9 @@ package enum StoreModel: Hashable, Sendable {
         switch write {
         case .putStatus, .putHistory, .putPromotions, .putFailsafe, .putEra: return false
         case .putMember(_, let exists): return !exists
-        default: return true
+        case .acquireLeader, .releaseLeader, .moveLeader, .moveMember, .removeMember, .beginInitialize, .putInitialize,
+            .removeInitialize, .putConfiguration, .putFailover, .putSync, .removeSync, .removeCopy, .putMigration:
+            return true
         }
     }
 

@@ -145,6 +145,7 @@ final class Campaign: Sendable {
         print("  minimised: \(outcome.violations.joined(separator: "; "))")
         print("  \(scenario.members) members, \(scenario.store.name), ttl \(scenario.ttl), seed \(scenario.seed)")
         for fault in scenario.faults { print("  \(fault)") }
+        if let fault = scenario.lasting { print("  \(fault)") }
         print("  the latest decisions:")
         for line in outcome.story.suffix(25) { print("    \(line)") }
     }

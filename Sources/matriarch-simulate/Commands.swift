@@ -9,6 +9,8 @@ extension SimulationMode: ExpressibleByArgument {}
 
 extension FaultKind: ExpressibleByArgument {}
 
+extension LastingFault.Kind: ExpressibleByArgument {}
+
 /// Runs seeds.
 struct Seeds: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -44,6 +46,10 @@ struct Seeds: ParsableCommand {
     @Flag(help: "Runs of another kind: the leader loses the store and goes on by majority, while members come and go.")
     var majorities = false
     @Flag(help: "Runs of another kind: something breaks in the middle of a switchover.") var handovers = false
+    @Flag(help: "Runs of another kind: one fault of one member lasts for ever, and writes must return in time.")
+    var lasting = false
+    @Option(parsing: .upToNextOption, help: "With --lasting: only these lasting faults.")
+    var lastingFaults = LastingFault.Kind.allCases
     @Flag(help: "Print everything that happens.") var trace = false
     @Flag(help: "Print which phases may follow each other in the machine, as diagrams, and run nothing.") var diagram =
         false
@@ -78,7 +84,9 @@ struct Seeds: ParsableCommand {
         limits.steps = steps
         let (ofTakeovers, ofMajorities, ofHandovers) = (takeovers, majorities, handovers)
         let fixed = limits
+        let lastingKinds = lasting ? lastingFaults : nil
         let make: @Sendable (Int) -> Scenario = { number in
+            if let lastingKinds { return .lasting(seed: UInt64(number), store: fixed.store, kinds: lastingKinds) }
             if ofHandovers { return .handovers(seed: UInt64(number), store: fixed.store) }
             if ofMajorities { return .majorities(seed: UInt64(number), store: fixed.store) }
             return ofTakeovers
@@ -148,11 +156,13 @@ struct Explore: ParsableCommand {
     }
 }
 
-/// Runs the schedules about takeovers and majorities.
+/// Runs the schedules about takeovers, majorities and hosts.
 struct Schedules: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "schedules",
-        abstract: "Run fixed sequences of faults around takeovers and failsafe by majority, with varied timing.")
+        abstract:
+            "Run fixed sequences of faults around takeovers, failsafe by majority and failing hosts, with varied timing."
+    )
 
     @Option(help: "Only the schedules with this text in their name.") var only: String?
     @Option(help: "Only this placing of its steps, with everything that happens.") var placing: Int?

@@ -33,21 +33,13 @@ struct RandomWalkTests {
         cluster.startAll()
         cluster.run(until: { $0.isHealthy(3) }, within: .seconds(30))
 
-        cluster.fault = { _, effect in
-            switch effect {
-            case .store(_, .commit), .store(_, .release), .store(_, .renew), .store(_, .read):
-                switch random.next() % 100 {
-                case 0..<2: return .answerLost
-                case 2..<4: return .lost
-                case 4..<5: return .notSent
-                case 5..<8: return .late(.milliseconds(Int64(random.next() % 3000)))
-                default: return nil
-                }
-            case .startJob: return chance(4) ? .notSent : nil
-            case .sample: return chance(5) ? .late(.milliseconds(Int64(random.next() % 2000))) : nil
-            default: return nil
-            }
-        }
+        var noise = Noise()
+        (noise.answerLost, noise.lost, noise.notSent, noise.late) = (20, 20, 10, 30)
+        noise.lateUpTo = .seconds(3)
+        noise.rareRequestFactor = 5
+        noise.failingJob = 40
+        var source = MishapSource(noise, seed: seed)
+        cluster.fault = { _, effect in source.mishap(for: effect) }
         for _ in 0..<rounds {
             let node = anyNode()
             switch random.next() % 14 {

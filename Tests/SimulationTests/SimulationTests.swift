@@ -65,6 +65,7 @@ struct SimulationTests {
     func `bugs with two stores stay fixed`(index: Int) {
         let (seed, why) = Self.since[index]
         var limits = Scenario.Limits()
+        limits.hosts = false
         limits.acts = false
         limits.sessionActs = false
         let outcome = SimulationRun(.make(seed: seed, limits: limits), mode: .liveness).run()
@@ -79,6 +80,7 @@ struct SimulationTests {
         let (seed, steps, why) = Self.once[index]
         var limits = Scenario.Limits()
         limits.steps = steps
+        limits.hosts = false
         limits.migrations = false
         limits.acts = false
         limits.sessionActs = false

@@ -1,0 +1,96 @@
+import ClusterModel
+import HighAvailability
+
+extension SimulatedMember {
+    /// Whether its agent runs and reaches the store.
+    fileprivate var isPresent: Bool { hasMachine && !isFrozen && !isHostPaused && storeReachable }
+
+    /// Whether nothing on its host, and none of its tags, keeps it from becoming the primary.
+    fileprivate var canLead: Bool {
+        isPresent && guardian.isUp && !isGuardFrozen && stateDisk.condition == .working
+            && postgres.promotionFailure == nil && postgres.identifier != nil && !settings.tags.isNoFailover
+    }
+
+    /// Whether it can stream from a new primary. It may have to be rewound or started first, which needs `state_dir`
+    /// and a guard.
+    fileprivate var canFollow: Bool {
+        isPresent && (postgres.isStreaming || stateDisk.condition == .working && guardian.isUp && !isGuardFrozen)
+    }
+}
+
+/// The situations in which the product promises to accept no writes. They are recognized from the models alone, never by
+/// asking an agent.
+extension SimulatedCluster {
+    /// Whether a strict mode makes commits wait because no member that can lead has a suitable standby. Counts the excuse.
+    func excusesBlockedCommits() -> Bool {
+        guard let settings = all.first?.settings.synchronous, settings.isOn, settings.isStrict || settings.isZoneStrict
+        else { return false }
+        let hasPair = all.contains { primary in
+            (primary.canLead || primary.canAcknowledge && primary.isPresent)
+                && all.contains { standby in
+                    standby !== primary && standby.canFollow && reachable(standby, primary)
+                        && !standby.settings.tags.isNoSync
+                        && (!settings.isZoneStrict || standby.settings.tags.zone != primary.settings.tags.zone)
+                }
+        }
+        return isExcused(.strictWithoutStandby, if: !hasPair)
+    }
+
+    /// If no member may lead without an order, counts the excuse, and an operator orders a failover to the member with the
+    /// most data. Returns whether that has happened.
+    @discardableResult
+    func orderFailoverIfNoMemberMayLead() -> Bool {
+        let able = all.filter(\.canLead)
+        func data(_ node: SimulatedMember) -> (Timeline, LSN) { (node.postgres.branch.timeline, node.postgres.lsn) }
+        guard store.leader == nil, let best = able.max(by: { data($0) < data($1) }) else { return false }
+        let reasons = able.compactMap(whyNeedsOrder)
+        guard reasons.count == able.count, let reason = whyNeedsOrder(best) else { return false }
+        excuse(reason)
+        onLine?("OPERATOR: failover to \(best.name), because \(reason.rawValue)")
+        ask(best.name, .failoverWithoutOthers(candidate: best.name))
+        return true
+    }
+
+    /// Why this member leads only when an operator orders it; nil if it has to lead by itself.
+    private func whyNeedsOrder(_ node: SimulatedMember) -> Excuse? {
+        let answering = all.filter { $0 === node || $0.hasMachine && !$0.isFrozen && reachable(node, $0) }
+        if let list = store.failsafeList {
+            if list.members[node.name] == nil { return .notInFailsafeList }
+            // A member turns away from the last leader only with a record on disk.
+            let bound = Set(answering.filter { $0.stateDisk.condition == .working }.map(\.name))
+            if let last = list.majorityLeader, last != node.name, !list.isBlocked(by: bound) { return .noMajority }
+        }
+        if node.settings.checkTimeline, let made = store.history?.value.rows.last?.timeline,
+            node.postgres.branch.timeline <= made
+        {
+            return .behindPublishedPosition
+        }
+        guard ClusterMode(configuration: store.configuration?.value).isSynchronous, let sync = store.sync?.value,
+            let last = sync.leader.flatMap(member)
+        else { return lagsTooMuch(node) ? .behindPublishedPosition : nil }
+        if node.hasGoneBack, lacksAcknowledgedCommits(node) { return .behindPublishedPosition }
+        if last === node { return lagsTooMuch(node) ? .behindPublishedPosition : nil }
+        let votes = answering.count { voter in
+            voter !== node && voter.isPresent && voter.postgres.run != nil && sync.standbys.contains(voter.name)
+                && !(voter.hasGoneBack && lacksAcknowledgedCommits(voter))
+        }
+        if sync.standbys.contains(node.name), votes >= sync.quorum { return nil }
+        // A member that `/sync` names alone has to undo that if it never became the primary, unless its agent cannot.
+        let mayHaveCommits = last === lastPrimary || !last.isPresent || last.hasGoneBack
+        return mayHaveCommits || last.canLead || !sync.standbys.isEmpty ? .onlyHolderOfCommitsIsGone : nil
+    }
+
+    private func lagsTooMuch(_ node: SimulatedMember) -> Bool {
+        (store.status?.value.optime ?? .zero).bytes(aheadOf: node.postgres.lsn) > node.settings.maximumLagOnFailover
+    }
+
+    private func lacksAcknowledgedCommits(_ node: SimulatedMember) -> Bool {
+        let postgres = node.postgres
+        return clients.highest.contains { branch, write in
+            let end =
+                postgres.branch.number == branch
+                ? postgres.lsn : postgres.past.last { $0.branch.number == branch }?.end ?? .zero
+            return end < write.lsn
+        }
+    }
+}
