@@ -142,6 +142,7 @@ static const char *why_stop(
         // Whatever is not known to be a standby may accept writes in a moment.
         if (passed && event->control != MG_CONTROL_STANDBY) return "the deadline has passed";
         if (in_production(rules, event, true)) return "the lease was not renewed in time";
+        if (event->control == MG_CONTROL_NO_ANSWER) return "it has no lease, and pg_control cannot be read in time";
         // Replicas are not enforced, so nothing is stopped.
         rules->mode = MG_MODE_REPLICA;
         if (rules->lease.armed) end_term(rules, orders, now, rules->lease.term);
@@ -303,6 +304,7 @@ static const char *mode_objection(const struct mg_rules *rules, const struct mg_
     case MG_MODE_REPLICA:
         if (from == MG_MODE_PROMOTING) return "the promote signal has already been sent";
         if (from == MG_MODE_BOOTSTRAP) return "a bootstrap can only end as a primary";
+        if (event->control == MG_CONTROL_NO_ANSWER) return "pg_control cannot be read in time";
         return is_no_primary(event->control) ? NULL : "PostgreSQL is a primary";
     case MG_MODE_PRIMARY:
     case MG_MODE_FAILSAFE:

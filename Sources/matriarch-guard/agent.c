@@ -213,7 +213,7 @@ void agent_read(int64_t now) {
             agent_drop("it sent an invalid request");
         } else {
             packet.text[request->text_length] = 0;
-            request_handle(request, packet.text, descriptors, count, now);
+            now = request_handle(request, packet.text, descriptors, count, now);
         }
         while (count > 0) close(descriptors[--count]);
     }

@@ -3,11 +3,8 @@
 #define _GNU_SOURCE
 #include "guard.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <sys/inotify.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define STATE_OFFSET 16
@@ -15,55 +12,46 @@
 #define IN_ARCHIVE_RECOVERY 5
 #define IN_PRODUCTION 6
 
-// PostgreSQL writes the file in place while it runs, so the guard keeps it open. If the file was replaced by hand, it
-// is opened again.
-static ssize_t read_control(unsigned char *bytes, size_t capacity) {
-    int *file = &guard.postmaster.control_file;
-    struct stat status;
-    if (*file >= 0 && (fstat(*file, &status) != 0 || status.st_nlink == 0)) control_forget();
-    if (*file < 0) *file = openat(guard.postmaster.directory, "global/pg_control", O_RDONLY | O_CLOEXEC);
-    if (*file < 0) return -1;
-    ssize_t length;
-    do {
-        length = pread(*file, bytes, capacity, 0);
-    } while (length < 0 && errno == EINTR);
-    return length;
-}
+#define CONTROL_PATIENCE (100 * MILLISECOND)
+// Longer, because a successor that is not known is stopped with the processes that the last postmaster has left.
+#define SUCCESSOR_PATIENCE (500 * MILLISECOND)
+
+static struct data_facts latest;
 
 void control_forget(void) {
-    if (guard.postmaster.control_file >= 0) close(guard.postmaster.control_file);
-    guard.postmaster.control_file = -1;
+    reader_stop();
+    memset(&latest, 0, sizeof latest);
 }
 
 // After a crash of a primary, the file says "in production" until the startup process writes to it. So while the bytes
 // are the same as before the start, they describe the previous run. (After a crash the server always passes through a
 // recovery state, and the checkpoint at the end of recovery changes its locations, so a new "in production" never has
 // the same bytes.)
-void control_remember(void) {
-    guard.postmaster.control_length = read_control(guard.postmaster.control, sizeof guard.postmaster.control);
-}
-
-enum mg_control control_read(void) {
-    unsigned char bytes[sizeof guard.postmaster.control];
-    ssize_t length = read_control(bytes, sizeof bytes);
-    if (length < STATE_OFFSET + 4) return MG_CONTROL_UNREADABLE;
+static enum mg_control state_of(const struct control_bytes *control) {
+    const struct control_bytes *before = &guard.postmaster.control;
+    if (control->length < STATE_OFFSET + 4) return MG_CONTROL_UNREADABLE;
     uint32_t state;
-    memcpy(&state, bytes + STATE_OFFSET, sizeof state);
+    memcpy(&state, control->bytes + STATE_OFFSET, sizeof state);
     if (state == SHUT_DOWN_IN_RECOVERY || state == IN_ARCHIVE_RECOVERY) return MG_CONTROL_STANDBY;
     if (state != IN_PRODUCTION) return MG_CONTROL_OTHER;
-    if (length == guard.postmaster.control_length && memcmp(bytes, guard.postmaster.control, (size_t)length) == 0)
+    if (control->length == before->length && memcmp(control->bytes, before->bytes, (size_t)control->length) == 0)
         return MG_CONTROL_STALE;
     return MG_CONTROL_PRODUCTION;
 }
 
-// MARK: Promotions by other programs
-
-// A promotion begins with the file "promote", and removes "standby.signal" just before the server accepts writes.
-void control_watch(const char *directory) {
-    static int watch = -1;
-    if (watch >= 0) inotify_rm_watch(guard.files, watch);
-    watch = inotify_add_watch(guard.files, directory, IN_CREATE | IN_MOVED_TO | IN_DELETE | IN_ONLYDIR);
+enum mg_control control_read(void) {
+    bool is_current = reader_ask(&latest, false, CONTROL_PATIENCE);
+    enum mg_control state = state_of(&latest.control);
+    // A primary does not become a standby while it runs, so this answer counts even if it came late.
+    return is_current || state == MG_CONTROL_PRODUCTION ? state : MG_CONTROL_NO_ANSWER;
 }
+
+pid_t control_successor(void) {
+    reader_ask(&latest, true, SUCCESSOR_PATIENCE);
+    return latest.successor;
+}
+
+// MARK: Promotions by other programs
 
 void control_hear(int64_t now) {
     char buffer[4096] __attribute__((aligned(__alignof__(struct inotify_event))));

@@ -1,4 +1,6 @@
 // The guard's state and its parts. One thread, one static instance, no allocation after the start.
+//
+// After its start the guard uses no file outside /proc, /sys and /dev, because a disk may hang: see helper.c.
 #ifndef GUARD_H
 #define GUARD_H
 
@@ -34,20 +36,35 @@ struct stranger {
     int64_t since;
 };
 
+struct file_identity {
+    dev_t device;
+    ino_t inode;
+};
+
+static inline bool is_same_file(struct file_identity one, struct file_identity other) {
+    return one.device == other.device && one.inode == other.inode;
+}
+
+// What all processes of one server have in common.
+struct server_identity {
+    struct file_identity executable;
+    struct file_identity directory;
+};
+
+// The beginning of pg_control.
+struct control_bytes {
+    ssize_t length;  // 0 or less: it could not be read
+    unsigned char bytes[512];
+};
+
 struct postmaster {
     pid_t pid;
     int pidfd;  // adopted only, -1 otherwise
     bool adopted;
     uint64_t start_time;
-    dev_t executable_device;
-    ino_t executable_inode;
-    dev_t directory_device;
-    ino_t directory_inode;
-    int directory;  // descriptor
+    struct server_identity identity;
     char directory_path[MG_DIRECTORY_LIMIT];
-    int control_file;            // pg_control while it is read; -1: not open
-    unsigned char control[512];  // pg_control as it was before the start
-    ssize_t control_length;
+    struct control_bytes control;  // as it was before the start
 };
 
 struct guard {
@@ -60,6 +77,7 @@ struct guard {
     int signals;
     int wake;
     int files;  // events of the data directory's files; -1: none
+    int watch;  // the data directory's number in `files`; -1: none
     timer_t own_end;
     int64_t own_end_at;  // 0: disarmed
     pid_t pid;
@@ -86,8 +104,69 @@ enum { EXIT_USAGE = 2 };
 // fails.
 int leash_run(pid_t agent, char **words);
 
+// helper.c
+struct helper {
+    pid_t pid;  // 0: none
+    int channel;
+};
+enum helper_start { HELPER_FAILED, HELPER_STARTED, HELPER_CHILD };
+// Returns twice, as fork does. Of the guard's descriptors the child has only the first three and `kept`.
+enum helper_start helper_start(struct helper *helper, const char *name, int kept);
+// Kills it, and does not wait for its end.
+void helper_dismiss(struct helper *helper);
+void helper_reap(void);
+bool helper_exists(pid_t pid);
+// Until when the guard may wait for a helper without doing anything else.
+int64_t helper_limit(int64_t patience);
+
+// What a request needs from the data directory. The helper works on a copy, and sends it back.
+struct errand {
+    const char *directory;
+    const char *executable;
+    pid_t pid;
+    uint64_t start_time;
+    int watch;
+    struct server_identity identity;
+    struct control_bytes control;
+    char objection[128];  // why the request is refused; empty: it is not
+};
+enum errand_result {
+    ERRAND_DONE,
+    ERRAND_NOT_BEGUN,
+    ERRAND_UNKNOWN,  // no answer in time: the work may have been done, or may yet be
+};
+// Runs `work` in a new helper. The guard goes on enforcing deadlines meanwhile, so `now` and the rules' state move on.
+enum errand_result errand_run(void (*work)(struct errand *), struct errand *errand, int64_t patience, int64_t *now);
+
+// What the rules need from the data directory.
+struct data_facts {
+    struct control_bytes control;
+    pid_t successor;
+};
+// Asks the helper that reads the running server's files. Returns false if it does not answer in time; `facts` then has its
+// latest answer to an earlier question, or is unchanged.
+bool reader_ask(struct data_facts *facts, bool wants_successor, int64_t patience);
+void reader_stop(void);
+
+// data.c: only for helpers
+void data_read(struct data_facts *facts, bool wants_successor);
+void data_close(void);
+void data_prepare_start(struct errand *errand);
+void data_prepare_adoption(struct errand *errand);
+void data_create_promote_file(struct errand *errand);
+void data_forbid_promote_file(struct errand *errand);
+
 // log.c
+// In the state directory while the device is on. If the guard is killed, the next one turns the device off.
+#define WATCHDOG_MARKER "watchdog.on"
+bool log_start(void);
+// Waits until everything is written, at most until then.
+void log_finish(int64_t until);
+// Writes one line to stderr (guard.log): time, process ID, text. Never waits.
 void note(const char *format, ...) __attribute__((format(printf, 1, 2)));
+// Returns the error number if the marker cannot be written. A disk that is late is no error.
+int log_mark_watchdog(const char *device);
+void log_unmark_watchdog(void);
 
 // process.c
 enum start_result { STARTED, START_FAILED };
@@ -102,15 +181,15 @@ int process_signal_postmaster(int signal);
 // Reaps ended children. Sets `exited` and `status` if the postmaster is among them. Returns whether no child is left.
 bool process_reap(bool *exited, int *status);
 // Returns a running process of this server (same executable and working directory), if there is one.
-pid_t process_find(dev_t executable_device, ino_t executable_inode, dev_t device, ino_t inode);
-bool process_identify(pid_t pid, dev_t *executable_device, ino_t *executable_inode, dev_t *device, ino_t *inode);
+pid_t process_find(const struct server_identity *identity);
+bool process_identify(pid_t pid, struct server_identity *identity);
 
 // control.c
-void control_remember(void);
 void control_forget(void);
 enum mg_control control_read(void);
-// Watches the data directory for a promotion by another program.
-void control_watch(const char *directory);
+// The postmaster that another program has started since the adopted one ended; 0: none.
+pid_t control_successor(void);
+// Reads the events of the data directory, which tell of a promotion by another program.
 void control_hear(int64_t now);
 
 // orders.c
@@ -118,6 +197,8 @@ void control_hear(int64_t now);
 struct mg_orders orders_take(struct mg_event event);
 void orders_take_page(int64_t now);
 void orders_supervise(int64_t now);
+// Reads the page, enforces the deadlines, feeds the watchdog, and shows the agent that the guard runs.
+void orders_round(int64_t now);
 void orders_set_own_end(int64_t now);
 int64_t orders_next(int64_t now);
 bool orders_create_own_end(void);
@@ -134,10 +215,13 @@ bool agent_send(const struct mg_message *message, const char *text, const int *d
 void agent_publish(int64_t now);
 
 // requests.c
-void request_handle(
+// Returns the time after it, which is later if the request has waited for a disk.
+int64_t request_handle(
     const struct mg_request *request, const char *text, const int *descriptors, int count, int64_t now);
 
 // watchdog.c
+// Reads which device the last guard has left on. Only at the start.
+void watchdog_read_marker(void);
 // An empty path means none. `longest` is the longest timeout that the device may have.
 void watchdog_configure(const char *path, int64_t longest, bool required);
 // Why the device cannot be used; empty if it can, or if there is none.

@@ -32,7 +32,8 @@ struct guard guard = {
     .agent = {.descriptor = -1, .page_descriptor = -1, .event = -1},
     .strangers = {{.descriptor = -1}, {.descriptor = -1}, {.descriptor = -1}, {.descriptor = -1}},
     .files = -1,
-    .postmaster = {.pidfd = -1, .directory = -1, .control_file = -1},
+    .watch = -1,
+    .postmaster = {.pidfd = -1},
 };
 
 static const char usage[] =
@@ -242,13 +243,9 @@ static void drain(int descriptor) {
 static void run(void) {
     for (;;) {
         int64_t now = mg_boottime();
-        guard.rounds++;
-        orders_take_page(now);
-        orders_supervise(now);
-        orders_set_own_end(now);
-        watchdog_tend(now);
+        orders_round(now);
         agent_expire(now);
-        agent_publish(now);
+        helper_reap();
         if (finished(now)) return;
 
         now = mg_boottime();
@@ -278,7 +275,8 @@ static void run(void) {
             // Deadlines before requests.
             orders_take_page(now);
             orders_supervise(now);
-            agent_read(now);
+            agent_read(mg_boottime());
+            now = mg_boottime();
         }
         for (int i = 0; i < STRANGERS; i++)
             if (watched[FIRST_STRANGER + i].revents) agent_hear(i, now);
@@ -328,7 +326,9 @@ int main(int argc, char **argv) {
     open_state_directory();
     take_lock();
     redirect(foreground);
+    watchdog_read_marker();
     open_events();
+    if (!log_start()) give_up(EXIT_FAILURE, "cannot start the process that writes the log: %s", strerror(errno));
     harden();
     note("guard %s, protocol %d, degraded %#x", MATRIARCH_VERSION, MG_PROTOCOL_VERSION, guard.degraded);
     if (ready >= 0) {
@@ -343,5 +343,6 @@ int main(int argc, char **argv) {
     unlinkat(guard.state, "guard.sock", 0);
     watchdog_tend(mg_boottime());
     note("exiting");
+    log_finish(mg_boottime() + SECOND / 2);
     return 0;
 }

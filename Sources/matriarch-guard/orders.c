@@ -84,10 +84,8 @@ static void became_silent(int64_t now) {
     guard.postmaster.pid = 0;
     guard.postmaster.adopted = false;
     if (guard.postmaster.pidfd >= 0) close(guard.postmaster.pidfd);
-    if (guard.postmaster.directory >= 0) close(guard.postmaster.directory);
     control_forget();
     guard.postmaster.pidfd = -1;
-    guard.postmaster.directory = -1;
     // An offer that was refused because PostgreSQL was running may be valid now.
     if (guard.agent.verdict == MG_REFUSED_CHANGE) guard.agent.seen = 0;
     orders_take((struct mg_event){.kind = MG_EVENT_SILENT, .now = now});
@@ -123,6 +121,15 @@ void orders_supervise(int64_t now) {
 }
 
 // MARK: Rounds
+
+void orders_round(int64_t now) {
+    guard.rounds++;
+    orders_take_page(now);
+    orders_supervise(now);
+    orders_set_own_end(now);
+    watchdog_tend(now);
+    agent_publish(now);
+}
 
 // How long the guard may sleep if no event wakes it. Urgent things are events: an offer in the page, the postmaster's
 // end, a request, the deadline. So this only limits how soon the agent can detect that the guard hangs; the agent uses

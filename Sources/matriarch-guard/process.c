@@ -14,6 +14,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -84,17 +85,18 @@ static void add_children(pid_t process) {
     each_number(path, add_children_of_task, &process);
 }
 
+// Not from /proc/PID/stat, whose reader waits while the process is in execve, and so perhaps for a disk.
 static pid_t parent_of(pid_t process) {
     char path[64], text[512];
-    snprintf(path, sizeof path, "/proc/%d/stat", (int)process);
+    snprintf(path, sizeof path, "/proc/%d/status", (int)process);
     int file = open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0) return 0;
     ssize_t length = read(file, text, sizeof text - 1);
     close(file);
     if (length <= 0) return 0;
     text[length] = 0;
-    const char *at = strrchr(text, ')');
-    return at && at[1] && at[2] ? (pid_t)atoi(at + 4) : 0;
+    const char *at = strstr(text, "\nPPid:");
+    return at ? (pid_t)atoi(at + strlen("\nPPid:")) : 0;
 }
 
 // Without /proc/.../children: search repeatedly for processes whose parent is known, until no new one is found.
@@ -125,63 +127,42 @@ void process_check_children_file(void) {
 
 // MARK: An adopted server: by executable and working directory
 
-bool process_identify(pid_t pid, dev_t *executable_device, ino_t *executable_inode, dev_t *device, ino_t *inode) {
+// The file is in use, so the kernel knows its identity. The flag keeps a network file system from asking its server anyway.
+static bool identify_link(pid_t pid, const char *link, struct file_identity *identity) {
     char path[64];
-    struct stat executable, directory;
-    snprintf(path, sizeof path, "/proc/%d/exe", (int)pid);
-    if (stat(path, &executable) != 0) return false;
-    snprintf(path, sizeof path, "/proc/%d/cwd", (int)pid);
-    if (stat(path, &directory) != 0) return false;
-    *executable_device = executable.st_dev;
-    *executable_inode = executable.st_ino;
-    *device = directory.st_dev;
-    *inode = directory.st_ino;
+    struct statx status;
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)pid, link);
+    // EINVAL: a kernel before 4.11, for which the C library stands in.
+    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &status) != 0
+        && (errno != EINVAL || statx(AT_FDCWD, path, 0, STATX_INO, &status) != 0))
+        return false;
+    *identity = (struct file_identity){makedev(status.stx_dev_major, status.stx_dev_minor), status.stx_ino};
     return true;
 }
 
-struct kin {
-    dev_t executable_device;
-    ino_t executable_inode;
-    dev_t device;
-    ino_t inode;
-};
+bool process_identify(pid_t pid, struct server_identity *identity) {
+    return identify_link(pid, "exe", &identity->executable) && identify_link(pid, "cwd", &identity->directory);
+}
 
 static void add_if_kin(pid_t pid, void *context) {
-    const struct kin *kin = context;
-    struct kin of;
-    if (pid == guard.pid) return;
-    if (!process_identify(pid, &of.executable_device, &of.executable_inode, &of.device, &of.inode)) return;
-    if (of.executable_inode == kin->executable_inode && of.executable_device == kin->executable_device
-        && of.inode == kin->inode && of.device == kin->device)
+    const struct server_identity *server = context;
+    struct server_identity own;
+    if (pid == guard.pid || !process_identify(pid, &own)) return;
+    if (is_same_file(own.executable, server->executable) && is_same_file(own.directory, server->directory))
         add_found(pid);
 }
 
-pid_t process_find(dev_t executable_device, ino_t executable_inode, dev_t device, ino_t inode) {
-    struct kin kin = {executable_device, executable_inode, device, inode};
+pid_t process_find(const struct server_identity *identity) {
+    struct server_identity server = *identity;
     found_count = 0;
-    each_number("/proc", add_if_kin, &kin);
+    each_number("/proc", add_if_kin, &server);
     return found_count > 0 ? found[0] : 0;
 }
 
-// The postmaster that another program has started since the adopted one ended; 0: none. It is not to be ended with the
-// processes that the last one has left.
-static pid_t successor(void) {
-    char text[16];
-    int file = openat(guard.postmaster.directory, "postmaster.pid", O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (file < 0) return 0;
-    ssize_t length = read(file, text, sizeof text - 1);
-    close(file);
-    if (length <= 0) return 0;
-    text[length] = 0;
-    pid_t pid = (pid_t)atoi(text);
-    return pid > 1 && mg_start_time(pid) > guard.postmaster.start_time ? pid : 0;
-}
-
 static pid_t find_adopted(void) {
-    const struct postmaster *server = &guard.postmaster;
-    process_find(
-        server->executable_device, server->executable_inode, server->directory_device, server->directory_inode);
-    pid_t next = guard.rules.life == MG_LEFTOVERS && found_count > 0 ? successor() : 0;
+    process_find(&guard.postmaster.identity);
+    // A new postmaster is not to be ended with the processes that the last one has left.
+    pid_t next = guard.rules.life == MG_LEFTOVERS && found_count > 0 ? control_successor() : 0;
     if (next > 0) {
         size_t count = found_count;
         found_count = 0;
@@ -201,7 +182,7 @@ int process_signal_postmaster(int signal) {
 }
 
 static void send_to(pid_t pid, int signal) {
-    if (pid > 1 && pid != guard.pid && pid != guard.postmaster.pid) kill(pid, signal);
+    if (pid > 1 && pid != guard.pid && pid != guard.postmaster.pid && !helper_exists(pid)) kill(pid, signal);
 }
 
 void process_signal_all(int signal) {
@@ -310,17 +291,18 @@ __attribute__((noreturn)) static void become_postgres(
     if (!(guard.degraded & MG_DEGRADED_PRIORITY)) setpriority(PRIO_PROCESS, 0, guard.nice_before);
     prctl(PR_SET_TIMERSLACK, 50000);
     umask(077);
-    int input = open("/dev/null", O_RDONLY);
+    // Close all but the first three and the channel, which closes itself on exec. First, because the next calls may wait for a
+    // disk, and must not keep the guard's lock or the watchdog open meanwhile.
+    if (channel > 3) syscall(SYS_close_range, 3u, (unsigned)channel - 1, 0u);
+    syscall(SYS_close_range, (unsigned)channel + 1, ~0u, 0u);
+    int input = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (input < 0 || dup2(input, STDIN_FILENO) < 0) fail(channel, "open /dev/null");
     if (log && log[0]) {
-        int output = open(log, O_WRONLY | O_CREAT | O_APPEND, 0600);
+        int output = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
         if (output < 0) fail(channel, "open the log");
         if (dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0) fail(channel, "dup2");
     }
     if (directory && directory[0] && chdir(directory) != 0) fail(channel, "chdir");
-    // Close all but the first three and the channel, which closes itself on exec.
-    if (channel > 3) syscall(SYS_close_range, 3u, (unsigned)channel - 1, 0u);
-    syscall(SYS_close_range, (unsigned)channel + 1, ~0u, 0u);
     execve(executable, arguments, environment);
     fail(channel, "execve");
     _exit(127);
@@ -355,8 +337,9 @@ enum start_result process_start(
     if (length == (ssize_t)sizeof failure) {
         failure.step[sizeof failure.step - 1] = 0;
         snprintf(reason, capacity, "%s %s: %s", failure.step, executable, strerror(failure.code));
-        int status;
-        while (waitpid(child, &status, 0) < 0 && errno == EINTR) {}
+        // If it does not end in time, it is reaped with the next server's processes.
+        while (waitpid(child, NULL, WNOHANG) == 0 && mg_boottime() < until)
+            nanosleep(&(struct timespec){.tv_nsec = MILLISECOND}, NULL);
         return START_FAILED;
     }
     guard.postmaster.pid = child;

@@ -3,15 +3,16 @@
 #include "guard.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define ARGUMENTS 1024
 #define ENVIRONMENT 4096
+// How long a request waits for the data directory: as long as the agent waits for the answer.
+#define START_PATIENCE (5 * SECOND)
+#define PATIENCE (2 * SECOND)
 
 static char blob[MG_BLOB_LIMIT];
 static char *arguments[ARGUMENTS + 1];
@@ -31,22 +32,23 @@ static const char *ask(enum mg_event_kind kind, const struct mg_request *request
         .refusal;
 }
 
-// Opens the data directory and remembers its identity. Returns NULL or the error.
-static const char *take_directory(const char *path) {
-    struct stat status;
-    if (path[0] != '/') return "the data directory is not an absolute path";
-    int directory = mg_open_directory(path);
-    if (directory < 0 || fstat(directory, &status) != 0) {
-        if (directory >= 0) close(directory);
-        return "cannot open the data directory";
-    }
-    if (guard.postmaster.directory >= 0) close(guard.postmaster.directory);
-    control_forget();
-    guard.postmaster.directory = directory;
-    guard.postmaster.directory_device = status.st_dev;
-    guard.postmaster.directory_inode = status.st_ino;
-    snprintf(guard.postmaster.directory_path, sizeof guard.postmaster.directory_path, "%s", path);
-    control_watch(path);
+// Why a request is refused after its errand, or NULL.
+static const char *objection(enum errand_result result, const struct errand *errand) {
+    if (result == ERRAND_NOT_BEGUN) return "an earlier request still waits for the data directory, or fork failed";
+    if (result == ERRAND_UNKNOWN) return "the file system of the data directory does not answer";
+    return errand->objection[0] ? errand->objection : NULL;
+}
+
+// Examines the data directory of the next server, and remembers it. Returns NULL or the error.
+static const char *take_directory(
+    void (*work)(struct errand *), struct errand *errand, int64_t patience, int64_t *now) {
+    errand->watch = guard.watch;
+    const char *wrong = objection(errand_run(work, errand, patience, now), errand);
+    guard.watch = errand->watch;
+    if (wrong) return wrong;
+    guard.postmaster.identity = errand->identity;
+    guard.postmaster.control = errand->control;
+    snprintf(guard.postmaster.directory_path, sizeof guard.postmaster.directory_path, "%s", errand->directory);
     return NULL;
 }
 
@@ -95,34 +97,27 @@ static const char *watchdog_wrong(int64_t now, char *text, size_t capacity) {
     return text;
 }
 
-static void handle_start(const struct mg_request *request, const int *descriptors, int count, int64_t now) {
+static void handle_start(const struct mg_request *request, const int *descriptors, int count, int64_t *now) {
     char *paths[4];
     char text[384];
-    const char *wrong = ask(MG_EVENT_ASK_START, request, now);
-    if (!wrong && (request->mode == MG_MODE_PRIMARY || request->mode == MG_MODE_FAILSAFE))
-        wrong = watchdog_wrong(now, text, sizeof text);
+    struct errand errand = {0};
+    const char *wrong = ask(MG_EVENT_ASK_START, request, *now);
     if (!wrong) wrong = read_blob(request, descriptors, count, paths);
     if (!wrong && paths[0][0] != '/') wrong = "the executable is not an absolute path";
-    if (!wrong) wrong = take_directory(paths[3]);
     if (!wrong) {
-        // A server that someone else started, or that a killed guard left: never start a second one.
-        struct stat executable;
-        if (stat(paths[0], &executable) == 0) {
-            pid_t other = process_find(
-                executable.st_dev, executable.st_ino, guard.postmaster.directory_device,
-                guard.postmaster.directory_inode);
-            if (other > 0) {
-                snprintf(text, sizeof text, "process %d of another postmaster uses the data directory", (int)other);
-                wrong = text;
-            }
-        }
+        errand.executable = paths[0];
+        errand.directory = paths[3];
+        wrong = take_directory(data_prepare_start, &errand, START_PATIENCE, now);
     }
+    // The term may have ended meanwhile.
+    if (!wrong) wrong = ask(MG_EVENT_ASK_START, request, *now);
+    if (!wrong && (request->mode == MG_MODE_PRIMARY || request->mode == MG_MODE_FAILSAFE))
+        wrong = watchdog_wrong(*now, text, sizeof text);
     if (wrong) {
         agent_reply(&request->header, true, 0, wrong);
         return;
     }
-    control_remember();
-    int64_t until = now + 500 * MILLISECOND;
+    int64_t until = *now + 500 * MILLISECOND;
     if (guard.rules.lease.armed && guard.rules.lease.quit < until) until = guard.rules.lease.quit;
     const char *log = paths[2][0] ? paths[2] : guard.postgres_log;
     if (process_start(paths[0], paths[1], log, arguments, environment, until, text, sizeof text) != STARTED) {
@@ -137,32 +132,33 @@ static void handle_start(const struct mg_request *request, const int *descriptor
 
 // MARK: promote
 
-static void handle_promote(const struct mg_request *request, const char *path, int64_t now) {
-    struct stat status;
+static void handle_promote(const struct mg_request *request, const char *path, int64_t *now) {
     char text[384];
-    const char *wrong = ask(MG_EVENT_ASK_PROMOTION, request, now);
-    if (!wrong
-        && (stat(path, &status) != 0 || status.st_dev != guard.postmaster.directory_device
-            || status.st_ino != guard.postmaster.directory_inode))
-        wrong = "this is not the postmaster's data directory";
-    if (!wrong) wrong = watchdog_wrong(now, text, sizeof text);
+    const char *wrong = ask(MG_EVENT_ASK_PROMOTION, request, *now);
+    if (!wrong) wrong = watchdog_wrong(*now, text, sizeof text);
     if (wrong) {
         agent_reply(&request->header, true, 0, wrong);
         return;
     }
     // Enforce the deadline before the file exists, because PostgreSQL may become writable at any moment after that.
-    ask(MG_EVENT_PROMOTING, request, now);
-    int file = openat(
-        guard.postmaster.directory, "promote", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (file < 0 || process_signal_postmaster(SIGUSR1) != 0) {
-        snprintf(text, sizeof text, "cannot send the promote signal: %s", strerror(errno));
-        if (file >= 0) close(file);
-        unlinkat(guard.postmaster.directory, "promote", 0);
-        ask(MG_EVENT_NOT_PROMOTED, request, now);
-        agent_reply(&request->header, true, 0, text);
+    ask(MG_EVENT_PROMOTING, request, *now);
+    struct errand errand = {.directory = path};
+    enum errand_result result = errand_run(data_create_promote_file, &errand, PATIENCE, now);
+    wrong = objection(result, &errand);
+    if (wrong && result != ERRAND_UNKNOWN) {
+        if (guard.rules.mode == MG_MODE_PROMOTING) ask(MG_EVENT_NOT_PROMOTED, request, *now);
+        agent_reply(&request->header, true, 0, wrong);
         return;
     }
-    close(file);
+    // A term that has ended meanwhile has begun a stop.
+    if (!wrong && (guard.rules.stopping || *now >= guard.rules.lease.quit)) wrong = "the term has ended";
+    if (!wrong && process_signal_postmaster(SIGUSR1) != 0) wrong = "the postmaster has ended";
+    if (wrong) {
+        // The file may exist, so the deadline stays enforced. A refusal would tell the agent that nothing has happened;
+        // without an answer it knows that the outcome is open.
+        note("did not send the promote signal: %s", wrong);
+        return;
+    }
     note("sent the promote signal in term %u.%llu", request->term.era, (unsigned long long)request->term.number);
     agent_reply(&request->header, false, guard.postmaster.pid, "");
 }
@@ -179,36 +175,22 @@ static void handle_mode(const struct mg_request *request, int64_t now) {
 
 // MARK: adopt
 
-static void handle_adopt(const struct mg_request *request, const char *path, int64_t now) {
+static void handle_adopt(const struct mg_request *request, const char *path, int64_t *now) {
     char text[128];
     int pidfd = -1;
-    const char *wrong = ask(MG_EVENT_ASK_ADOPTION, request, now);
+    // The server is already running, so no bytes of its control file describe an earlier run.
+    struct errand errand = {.directory = path, .pid = request->pid, .start_time = request->start_time};
+    const char *wrong = ask(MG_EVENT_ASK_ADOPTION, request, *now);
     if (!wrong && (request->pid <= 1 || request->pid == guard.pid)) wrong = "this is not a valid process ID";
-    if (!wrong) wrong = take_directory(path);
-    if (!wrong) {
-        // Open the pidfd first, so that all further checks are about the same process.
-        pidfd = mg_pidfd_open(request->pid);
-        uint64_t start = mg_start_time(request->pid);
-        dev_t executable_device, device;
-        ino_t executable_inode, inode;
-        if (pidfd < 0 || start == 0) {
-            snprintf(text, sizeof text, "process %d: %s", request->pid, strerror(pidfd < 0 ? errno : ESRCH));
-            wrong = text;
-        } else if (request->start_time != 0 && request->start_time != start) {
-            wrong = "the process has another start time";
-        } else if (!process_identify(request->pid, &executable_device, &executable_inode, &device, &inode)) {
-            wrong = "the process belongs to another user";
-        } else if (device != guard.postmaster.directory_device || inode != guard.postmaster.directory_inode) {
-            wrong = "the process does not use this data directory";
-        } else if (mg_pidfd_signal(pidfd, 0) != 0) {
-            wrong = "cannot send signals to the process";
-        } else {
-            fcntl(pidfd, F_SETFD, FD_CLOEXEC);
-            guard.postmaster.executable_device = executable_device;
-            guard.postmaster.executable_inode = executable_inode;
-            guard.postmaster.start_time = start;
-        }
+    // Open the pidfd first, so that all further checks are about the same process.
+    if (!wrong && (pidfd = mg_pidfd_open(request->pid)) < 0) {
+        snprintf(text, sizeof text, "process %d: %s", request->pid, strerror(errno));
+        wrong = text;
     }
+    if (!wrong) wrong = take_directory(data_prepare_adoption, &errand, PATIENCE, now);
+    if (!wrong && mg_pidfd_signal(pidfd, 0) != 0) wrong = "cannot send signals to the process";
+    // The term may have ended meanwhile.
+    if (!wrong) wrong = ask(MG_EVENT_ASK_ADOPTION, request, *now);
     if (wrong) {
         if (pidfd >= 0) close(pidfd);
         agent_reply(&request->header, true, 0, wrong);
@@ -217,16 +199,16 @@ static void handle_adopt(const struct mg_request *request, const char *path, int
     guard.postmaster.pid = request->pid;
     guard.postmaster.pidfd = pidfd;
     guard.postmaster.adopted = true;
-    // The server is already running, so its control file describes this run.
-    guard.postmaster.control_length = -1;
-    ask(MG_EVENT_ADOPTED, request, now);
+    guard.postmaster.start_time = errand.start_time;
+    ask(MG_EVENT_ADOPTED, request, *now);
     note("adopted postmaster %d as %s in %s", request->pid, mode_name(guard.rules.mode), path);
     agent_reply(&request->header, false, request->pid, "");
 }
 
 // MARK: The others
 
-static void handle_signal(const struct mg_request *request) {
+static void handle_signal(const struct mg_request *request, int64_t *now) {
+    struct errand errand = {.directory = guard.postmaster.directory_path};
     const char *wrong = NULL;
     switch (request->signal) {
     case SIGINT:
@@ -239,10 +221,10 @@ static void handle_signal(const struct mg_request *request) {
     default:
         wrong = "this signal is not supported";
     }
-    if (!wrong && guard.rules.life != MG_RUNNING) wrong = "no postmaster is running";
     // If the promote file exists, SIGUSR1 promotes, without the armed deadline that a promotion needs.
-    if (!wrong && request->signal == SIGUSR1 && faccessat(guard.postmaster.directory, "promote", F_OK, 0) == 0)
-        wrong = "the signal would promote PostgreSQL";
+    if (!wrong && request->signal == SIGUSR1 && guard.rules.life == MG_RUNNING)
+        wrong = objection(errand_run(data_forbid_promote_file, &errand, PATIENCE, now), &errand);
+    if (!wrong && guard.rules.life != MG_RUNNING) wrong = "no postmaster is running";
     if (!wrong && process_signal_postmaster(request->signal) != 0) wrong = strerror(errno);
     if (!wrong) note("sent signal %d to postmaster %d", request->signal, (int)guard.postmaster.pid);
     agent_reply(&request->header, wrong != NULL, guard.postmaster.pid, wrong ? wrong : "");
@@ -271,20 +253,21 @@ static void handle_leave(const struct mg_request *request) {
     agent_reply(&request->header, false, 0, "");
 }
 
-void request_handle(
+int64_t request_handle(
     const struct mg_request *request, const char *text, const int *descriptors, int count, int64_t now) {
     // Use an offer that the agent wrote to the page before it sent the request.
     orders_take_page(now);
     switch (request->header.type) {
-    case MG_START: handle_start(request, descriptors, count, now); break;
-    case MG_SIGNAL: handle_signal(request); break;
-    case MG_PROMOTE: handle_promote(request, text, now); break;
+    case MG_START: handle_start(request, descriptors, count, &now); break;
+    case MG_SIGNAL: handle_signal(request, &now); break;
+    case MG_PROMOTE: handle_promote(request, text, &now); break;
     case MG_SET_MODE: handle_mode(request, now); break;
-    case MG_ADOPT: handle_adopt(request, text, now); break;
+    case MG_ADOPT: handle_adopt(request, text, &now); break;
     case MG_QUERY: agent_reply(&request->header, false, guard.postmaster.pid, ""); break;
     case MG_LEAVE: handle_leave(request); break;
     case MG_STOP: handle_stop(request, now); break;
     case MG_WATCHDOG: handle_watchdog(request, text, now); break;
     default: agent_reply(&request->header, true, 0, "unknown request");
     }
+    return now;
 }

@@ -20,8 +20,6 @@
 #define SHORTEST (2 * SECOND)
 // How often to try a device that cannot be used.
 #define TRY_INTERVAL (5 * SECOND)
-// In the state directory while the device is on. If the guard is killed, the next one turns the device off.
-#define MARKER "watchdog.on"
 
 static struct {
     char path[MG_DIRECTORY_LIMIT];  // empty: none
@@ -35,6 +33,7 @@ static struct {
     bool kept;          // it cannot be turned off, so it is fed as long as the guard runs
     int64_t try_at;
     char failure[256];  // why it cannot be used; empty: it can
+    char left_on[MG_DIRECTORY_LIMIT];  // the device that the last guard has left on; empty: none
 } watchdog = {.device = -1};
 
 static bool fail(const char *reason) {
@@ -77,15 +76,13 @@ static bool can_be_turned_off(void) {
 
 static bool open_device(const char *path) {
     struct stat status;
-    int marker = openat(guard.state, MARKER, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    bool marked = marker >= 0 && write(marker, path, strlen(path)) == (ssize_t)strlen(path);
-    if (marker >= 0) close(marker);
-    if (!marked) return fail_with_error("cannot record its use in the state directory");
+    errno = log_mark_watchdog(path);
+    if (errno != 0) return fail_with_error("cannot record its use in the state directory");
     // A pipe without a reader must not block the guard.
     watchdog.device = open(path, O_WRONLY | O_CLOEXEC | O_NONBLOCK);
     if (watchdog.device < 0) {
         fail_with_error("cannot open it");
-        unlinkat(guard.state, MARKER, 0);
+        log_unmark_watchdog();
         return false;
     }
     watchdog.is_character_device = fstat(watchdog.device, &status) == 0 && S_ISCHR(status.st_mode);
@@ -112,7 +109,7 @@ static void turn_off(void) {
     (void)ignored;
     close(watchdog.device);
     watchdog.device = -1;
-    unlinkat(guard.state, MARKER, 0);
+    log_unmark_watchdog();
 }
 
 // Chooses a timeout that fits a lease with so much time left, with room for late renewals. Returns false if the device has
@@ -172,17 +169,20 @@ static void try_out(int64_t now) {
     if (!watchdog.failure[0]) watchdog.try_at = NEVER;
 }
 
+void watchdog_read_marker(void) {
+    int marker = openat(guard.state, WATCHDOG_MARKER, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (marker < 0) return;
+    ssize_t ignored = read(marker, watchdog.left_on, sizeof watchdog.left_on - 1);
+    (void)ignored;
+    close(marker);
+}
+
 // The device that a killed guard left on. Its server's processes have ended, because the agent has made sure of that.
 static void inherit(void) {
-    char path[MG_DIRECTORY_LIMIT];
-    int marker = openat(guard.state, MARKER, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (marker < 0) return;
-    ssize_t length = read(marker, path, sizeof path - 1);
-    close(marker);
-    if (length <= 0) return;
-    path[length] = 0;
+    if (!watchdog.left_on[0]) return;
     note("turning off the watchdog that the last guard left on");
-    if (open_device(path)) turn_off();
+    if (open_device(watchdog.left_on)) turn_off();
+    watchdog.left_on[0] = 0;
 }
 
 void watchdog_configure(const char *path, int64_t longest, bool required) {

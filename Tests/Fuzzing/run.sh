@@ -59,10 +59,10 @@ if ((build)); then
     rm -f "$work"/*.yaml "$work"/debug/description.json
     heartbeat 'building' "${SWIFT_BUILD[@]}" --sanitize=address -Xswiftc -sanitize=fuzzer,address -Xswiftc -use-ld=lld \
         --product fuzz || fail_setup 'the build failed (see above)' 'Repair what the compiler complains about.'
-    # The guard is C. Its processes are not started here, so process.c and main.c stay out.
+    # The guard is C. Its processes are not started here, so main.c, process.c, helper.c and log.c stay out.
     compiler=$(dirname "$(readlink -f "$(command -v swift)")")/clang
     sources=("$HERE/Guard/fuzz_guard.c" "$ROOT"/Sources/CLeaseGuard/*.c)
-    for name in agent requests orders control watchdog; do sources+=("$ROOT/Sources/matriarch-guard/$name.c"); done
+    for name in agent requests orders control data watchdog; do sources+=("$ROOT/Sources/matriarch-guard/$name.c"); done
     "$compiler" -g -O1 -std=gnu17 -Wall -Wextra -fuse-ld=lld -fsanitize=fuzzer,address,undefined \
         -fno-sanitize-recover=all -Wl,--wrap=mg_open_directory -I "$ROOT/Sources/CLeaseGuard/include" \
         -I "$ROOT/Sources/matriarch-guard" "${sources[@]}" -o "$guard" ||

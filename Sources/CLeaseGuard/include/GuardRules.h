@@ -18,6 +18,7 @@ enum mg_control {
     MG_CONTROL_OTHER,    // it accepts no writes now, and may soon: a primary in crash recovery, for example
     MG_CONTROL_STANDBY,
     MG_CONTROL_PRODUCTION,
+    MG_CONTROL_NO_ANSWER,  // its file system has not answered in time
 };
 
 struct mg_rules {

@@ -1,8 +1,8 @@
 // The guard fed with whatever an agent, a stranger on its socket or a faulty hand in the page may send.
 //
-// All of the guard's code but main.c and process.c: no process is started or signalled, time is the harness's, and every
-// data directory is one of the harness's own. An input is a row of steps, each a letter and what it needs; letters that
-// are none are skipped, so that seeds can be written by hand.
+// All of the guard's code but main.c, process.c, helper.c and log.c: no process is started or signalled, time is the
+// harness's, and every data directory is one of the harness's own. An input is a row of steps, each a letter and what it
+// needs; letters that are none are skipped, so that seeds can be written by hand.
 #define _GNU_SOURCE
 #include "guard.h"
 
@@ -34,6 +34,7 @@ static int agent = -1;    // the agent's end of its connection
 static struct mg_page *page;
 static bool exits;        // the postmaster's end is still to be reaped
 static bool quit_sent, kill_sent;
+static bool disk_hangs;
 
 // MARK: What the harness stands in for
 
@@ -45,6 +46,29 @@ void note(const char *format, ...) {
     vsnprintf(line, sizeof line, format, arguments);
     va_end(arguments);
 }
+
+int log_mark_watchdog(const char *device) {
+    (void)device;
+    return EROFS;
+}
+
+void log_unmark_watchdog(void) {}
+
+enum errand_result errand_run(void (*work)(struct errand *), struct errand *errand, int64_t patience, int64_t *now) {
+    (void)patience, (void)now;
+    if (disk_hangs) return ERRAND_UNKNOWN;
+    work(errand);
+    data_close();
+    return ERRAND_DONE;
+}
+
+bool reader_ask(struct data_facts *facts, bool wants_successor, int64_t patience) {
+    (void)patience;
+    if (!disk_hangs) data_read(facts, wants_successor);
+    return !disk_hangs;
+}
+
+void reader_stop(void) { data_close(); }
 
 int __wrap_mg_open_directory(const char *path) {
     if (strcmp(path, scratch) != 0) {
@@ -88,20 +112,18 @@ bool process_reap(bool *exited, int *status) {
     return none;
 }
 
-pid_t process_find(dev_t executable_device, ino_t executable_inode, dev_t device, ino_t inode) {
-    (void)executable_device, (void)executable_inode, (void)device, (void)inode;
+pid_t process_find(const struct server_identity *identity) {
+    (void)identity;
     return 0;
 }
 
-bool process_identify(pid_t pid, dev_t *executable_device, ino_t *executable_inode, dev_t *device, ino_t *inode) {
+bool process_identify(pid_t pid, struct server_identity *identity) {
     (void)pid;
     struct stat status;
     if (stat(scratch, &status) != 0) return false;
-    *executable_device = *device = status.st_dev;
-    *executable_inode = *inode = status.st_ino;
+    identity->executable = identity->directory = (struct file_identity){status.st_dev, status.st_ino};
     return true;
 }
-
 
 // MARK: The input
 
@@ -324,11 +346,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         .files = -1,
         .agent = {.descriptor = -1, .page_descriptor = -1, .event = -1},
         .strangers = {{.descriptor = -1}, {.descriptor = -1}, {.descriptor = -1}, {.descriptor = -1}},
-        .postmaster = {.pidfd = -1, .directory = -1, .control_file = -1},
+        .watch = -1,
+        .postmaster = {.pidfd = -1},
         .pid = getpid(),
         .degraded = MG_DEGRADED_TIMER,
     };
-    exits = kill_sent = false;
+    exits = kill_sent = disk_hangs = false;
     int64_t now = 1000 * SECOND;
     for (int steps = 0; input.left > 0 && steps < 64; steps++) {
         struct mg_lease before = guard.rules.lease;
@@ -381,6 +404,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
             supervise(now);
             break;
         case 'C': write_control(byte(&input) % 8); break;
+        case 'F': disk_hangs = !disk_hangs; break;
         case 'E': exits = true; break;
         case 'X': orders_take((struct mg_event){.kind = MG_EVENT_LEAVING, .now = now}); break;
         case 'D':
@@ -398,7 +422,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     for (int i = 0; i < STRANGERS; i++)
         if (guard.strangers[i].descriptor >= 0) close(guard.strangers[i].descriptor);
     if (guard.postmaster.pidfd >= 0) close(guard.postmaster.pidfd);
-    if (guard.postmaster.directory >= 0) close(guard.postmaster.directory);
     control_forget();
     int left = descriptor_count();
     CHECK(left <= descriptors, "%d descriptors are left open", left - descriptors);
