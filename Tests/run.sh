@@ -16,8 +16,9 @@
 #   simulate twenty thousand seeds of the simulator, in a release build; other options are those of matriarch-simulate,
 #            such as --lasting for runs in which one fault is never repaired
 #   upgrade  a living cluster of the previous release becomes one of this release, member by member, and goes back. REF is
-#            that release in git (the last tagged one); it is built into .build-previous, which takes as long as a first
-#            build here. So this is not part of `all`.
+#            that release in git (the last tagged one, else 3e9a207; 5e4165d is the first). It is built into
+#            .build-previous, which takes as long as a first build here. So this is not part of `all`.
+#            MATRIARCH_PREVIOUS_BIN names a directory with its programs instead.
 #   all      all of them but upgrade (the default), side by side, with fewer seeds, and with the system tests whose course
 #            does not depend on the store on ZooKeeper alone; and examples/custom-plugins/check.sh
 #
@@ -51,7 +52,7 @@ source "$ROOT/Tests/setup.sh"
 STORES=(StoreTests PluginTests PostgresControlTests LeaseGuardTests AgentRuntimeTests)
 SYSTEM=(SystemTests)
 # What `upgrade` begins with while no release is tagged.
-FIRST_RELEASE=5e4165d
+LAST_RELEASE=3e9a207
 # Every other target with tests needs no server. Those that only compute keep every thread of Swift's for a minute, and
 # have a process of their own: the rest have clocks and connections, and would be late through no fault of theirs. For
 # the same reason those run one at a time.
@@ -228,7 +229,7 @@ if [[ $selection == system || $selection == faults || $selection == upgrade || $
 fi
 # The previous release, from git's history, built once.
 build_previous() {
-    local ref=${previous:-$(git describe --tags --abbrev=0 HEAD^ 2>/dev/null || echo "$FIRST_RELEASE")} commit place product
+    local ref=${previous:-$(git describe --tags --abbrev=0 HEAD^ 2>/dev/null || echo "$LAST_RELEASE")} commit place product
     commit=$(git rev-parse --verify --quiet "$ref^{commit}") ||
         fail_setup "git does not know $ref" 'Name the previous release: Tests/run.sh upgrade REF. A shallow clone lacks it.'
     place=$ROOT/.build-previous/$commit
@@ -248,7 +249,12 @@ build_previous() {
     stage_programs "$("${SWIFT_BUILD[@]}" --package-path "$place" --show-bin-path)" "$stage/previous"
     export MATRIARCH_PREVIOUS_BIN=$stage/previous
 }
-if [[ $selection == upgrade ]]; then build_previous; fi
+if [[ $selection == upgrade && -z ${previous:-} && -n ${MATRIARCH_PREVIOUS_BIN:-} ]]; then
+    stage_programs "$MATRIARCH_PREVIOUS_BIN" "$stage/previous"
+    export MATRIARCH_PREVIOUS_BIN=$stage/previous
+elif [[ $selection == upgrade ]]; then
+    build_previous
+fi
 # A stock Patroni, to be a member beside ours, and its patronictl.
 if [[ $selection == system || $selection == all ]]; then
     if ensure_patroni "$stage"; then

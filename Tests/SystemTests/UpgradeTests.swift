@@ -19,20 +19,26 @@ import Testing
                 let result = try cluster.matriarch(["switchover", "--candidate", new.name, "--force"])
                 try check(result.status == 0, "matriarch switchover from \(old.name): \(result.output)")
             }
+            // The first release keeps no replication slots.
+            let hasSlots =
+                try cluster.query(try cluster.leader(), "select count(*) from pg_replication_slots") != "0"
             try change.replaceAll("this release") { try cluster.start($0) }
-
-            // The previous release would leave the slots behind, and they would keep WAL for ever.
-            let answer = try LocalHTTP.call(
-                "PATCH", port: cluster.members[0].restPort, "/config", body: ["postgresql": ["use_slots": false]],
-                within: 10)
-            try check(answer.status == 200, "PATCH /config: \(answer.status) \(answer.body)")
-            for member in cluster.members {
-                try waitUntil("\(member.name) has no slots", within: 30, every: 0.3) {
-                    try cluster.query(member, "select count(*) from pg_replication_slots") == "0"
-                }
-            }
-            try change.replaceAll("the previous release", slots: false) { try cluster.start($0, of: previous) }
+            if !hasSlots { try dropSlots(cluster) }
+            try change.replaceAll("the previous release", slots: hasSlots) { try cluster.start($0, of: previous) }
             try change.finish()
+        }
+    }
+
+    /// A release without replication slots would leave them behind, and they would keep WAL for ever.
+    private func dropSlots(_ cluster: TestCluster) throws {
+        let answer = try LocalHTTP.call(
+            "PATCH", port: cluster.members[0].restPort, "/config", body: ["postgresql": ["use_slots": false]],
+            within: 10)
+        try check(answer.status == 200, "PATCH /config: \(answer.status) \(answer.body)")
+        for member in cluster.members {
+            try waitUntil("\(member.name) has no slots", within: 30, every: 0.3) {
+                try cluster.query(member, "select count(*) from pg_replication_slots") == "0"
+            }
         }
     }
 }
