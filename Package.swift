@@ -188,7 +188,8 @@ let package = Package(
         tests("HighAvailabilityTests", ["HighAvailability", "ClusterModel", "Simulation"]),
         tests("SimulationTests", ["Simulation", "HighAvailability", "ClusterModel"]),
         tests(
-            "AgentConfigurationTests", ["AgentConfiguration", "ConfigurationTree", "ClusterModel", "HighAvailability"]),
+            "AgentConfigurationTests",
+            ["AgentConfiguration", "ConfigurationTree", "ClusterModel", "HighAvailability", "Simulation"]),
         tests("ClusterStoreTests", ["ClusterStore", "ClusterModel", "PluginInterfaces"]),
         tests("ChildProcessesTests", ["ChildProcesses", "PluginInterfaces", "TestServers", logging]),
         tests("LeaseGuardTests", ["LeaseGuard", "ClusterModel", "CLeaseGuard", "TestServers", logging]),

@@ -1,5 +1,6 @@
 public import ClusterModel
 import ConfigurationTree
+import HighAvailability
 
 /// A change of the dynamic configuration, judged before it is stored.
 ///
@@ -17,7 +18,7 @@ public struct ConfigurationChange: Sendable {
 
     /// Wrong values.
     public let wrong: [Finding]
-    /// Times that are possible, but not together. They are stored, and members adjust them as Patroni does.
+    /// Times that are possible, but not together, or longer than any lease. They are stored, and members adjust them.
     public let unfit: [Finding]
     /// Names that mean nothing here. They are stored all the same, because scripts keep their own settings there.
     public let warnings: [Finding]
@@ -84,7 +85,14 @@ private struct Judgement {
             }
         }
         let isPossible = !wrong.contains { ["ttl", "loop_wait", "retry_timeout"].contains($0.key) }
-        if isPossible, loopWait + 2 * retryTimeout > ttl {
+        let longest = LeaseDeadlines.longestLifetime.components.seconds
+        if isPossible, ttl > longest {
+            unfit.append(
+                .init(
+                    key: "ttl",
+                    message: "\(ttl) seconds is above \(longest), the longest lease that is possible, so members use "
+                        + "\(longest); the unit of ttl is seconds"))
+        } else if isPossible, loopWait + 2 * retryTimeout > ttl {
             let third = max(1, ttl / 3)
             unfit.append(
                 .init(

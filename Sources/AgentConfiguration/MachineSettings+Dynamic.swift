@@ -8,7 +8,8 @@ extension MachineSettings {
             maximumLagOnFailover: UInt64(max(0, dynamic.maximumLagOnFailover)), checkTimeline: dynamic.checksTimeline,
             maxTimelinesHistory: dynamic.maximumTimelinesHistory, primaryStartTimeout: dynamic.primaryStartTimeout)
         primaryRaceBackoff = dynamic.primaryRaceBackoff
-        takeoverAfter = dynamic.takeoverAfter
+        // The leader is asked twice in this time. With less, the standbys would do nothing else.
+        takeoverAfter = dynamic.takeoverAfter.map { $0 > .zero ? max($0, .milliseconds(50)) : $0 }
         slots = SlotSettings(
             isOn: dynamic.usesSlots, memberTTL: dynamic.memberSlotsTTL, permanent: Set(dynamic.slots),
             ignored: dynamic.ignoreSlots)

@@ -1,6 +1,7 @@
 public import ConfigurationTree
+import HighAvailability
 
-/// `ttl`, `loop_wait` and `retry_timeout` in effect: at least their minimums, and loop_wait + 2 retry_timeout <= ttl.
+/// `ttl`, `loop_wait` and `retry_timeout` in effect: within their limits, and loop_wait + 2 retry_timeout <= ttl.
 public struct Timing: Sendable, Equatable {
     public var ttl: Duration
     public var loopWait: Duration
@@ -18,7 +19,7 @@ public struct Timing: Sendable, Equatable {
             "ttl \(timing.ttl.components.seconds), loop_wait \(timing.loopWait.components.seconds), retry_timeout "
                 + "\(timing.retryTimeout.components.seconds)"
         }
-        let patronis = asked.timing(allPeersOurs: false).timing
+        let patronis = asked.timing(allPeersOurs: false, longest: .max).timing
         return "in effect: \(shown(self))" + (patronis == self ? "" : " (Patroni would use \(shown(patronis)))")
     }
 }
@@ -27,8 +28,15 @@ extension DynamicSettings {
     /// The values in effect, with a warning for each that differs from the configured one.
     ///
     /// Patroni's minimums (20, 1, 3) apply while a member runs Patroni, because it silently raises lower values. With
-    /// only Matriarch members they are 2, 1 and 1. The stored document is not changed.
+    /// only Matriarch members they are 2, 1 and 1. A `ttl` above the longest lease that the guard enforces is lowered to it.
+    /// The stored document is not changed.
     public func timing(allPeersOurs: Bool) -> (timing: Timing, complaints: [ConfigurationComplaint]) {
+        timing(allPeersOurs: allPeersOurs, longest: Int(LeaseDeadlines.longestLifetime.components.seconds))
+    }
+
+    fileprivate func timing(
+        allPeersOurs: Bool, longest: Int
+    ) -> (timing: Timing, complaints: [ConfigurationComplaint]) {
         var complaints: [ConfigurationComplaint] = []
         func warn(_ key: String, _ message: String) {
             complaints.append(
@@ -45,6 +53,10 @@ extension DynamicSettings {
             return floor
         }
         var ttl = raised("ttl", self.ttl, to: allPeersOurs ? 2 : 20)
+        if ttl > longest {
+            warn("ttl", "\(ttl) seconds is above \(longest), the longest lease that is possible; using \(longest)")
+            ttl = longest
+        }
         var loopWait = raised("loop_wait", self.loopWait, to: 1)
         var retryTimeout = raised("retry_timeout", self.retryTimeout, to: allPeersOurs ? 1 : 3)
         let asked = (ttl, loopWait, retryTimeout)

@@ -16,7 +16,8 @@ struct WatchdogOrder: Hashable, Sendable {
         isRequired = settings.mode == .required
         let half = ttl / 2
         timeout = settings.safetyMargin < 0 ? half : min(half, ttl - .seconds(settings.safetyMargin))
-        timeout = max(.seconds(1), timeout)
+        // The guard uses no device with less than 2 s. A margin that leaves less must not cost the watchdog of a long lease.
+        timeout = max(ttl >= .seconds(10) ? .seconds(2) : .seconds(1), timeout)
     }
 
     /// Most hosts have no watchdog, and by default that is no fault.

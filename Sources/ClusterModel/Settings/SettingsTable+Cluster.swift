@@ -4,7 +4,8 @@ extension SettingsTable {
         // Time.
         SettingRow(
             "ttl", .seconds, default: 30, least: 2, most: year,
-            "The lease: after the loss of the leader's host, another member can lead once this time is over."),
+            "The lease: after the loss of the leader's host, another member can lead once this time is over. More than 3600 counts as 3600."
+        ),
         SettingRow(
             "loop_wait", .seconds, default: 10, least: 1, most: year,
             "The longest time between two looks at the cluster while nothing happens."),
@@ -50,7 +51,8 @@ extension SettingsTable {
         SettingRow(
             "takeover_after", .duration, least: 0, most: 3600, ours: true, substitute: 0,
             "With synchronous_mode: after how much silence of the leader the standbys replace it, whatever ttl says; 0: never. "
-                + "Without a value they only note when they would have done so after 1s."),
+                + "Without a value they only note when they would have done so after 1s. Less than 50ms counts as 50ms."
+        ),
         SettingRow("preferred_zone", .text, ours: true, "The zone (tags.zone) in which the leader should be."),
         SettingRow(
             "preferred_zone_after", .duration, default: 300, least: 0, most: year, ours: true, substitute: 0,

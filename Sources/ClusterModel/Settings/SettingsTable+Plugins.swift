@@ -138,7 +138,7 @@ extension SettingsTable {
             "embedded.path", .text, effect: .agentRestart, ours: true,
             "The absolute path of the file that all members share, on a local disk. Required."),
         SettingRow(
-            "embedded.poll_interval", .seconds, default: 1, most: 60, effect: .agentRestart, ours: true,
+            "embedded.poll_interval", .seconds, default: 1, least: 1, most: 60, effect: .agentRestart, ours: true,
             "How often the agent looks for changes that it was not told of. Fractions from 0.1 work too."),
     ]
 

@@ -51,11 +51,11 @@ enum DemotionRules {
         return world.guardian.armedTerm == term.fence
     }
 
-    /// How long a lease is kept that no guard enforces.
+    /// How long a lease is kept that no guard enforces. No member can lead meanwhile, so a long lease does not prolong it.
     static func patienceWithoutGuard(_ world: World, _ term: Term) -> Duration {
         if world.guardian.hasEnded(term.fence) { return .zero }
-        return world.guardian.isReady
-            ? max(term.deadlines.granted / 2, .seconds(1)) : max(term.deadlines.granted, .seconds(5))
+        let lease = min(term.deadlines.granted, .seconds(30))
+        return world.guardian.isReady ? max(lease / 2, .seconds(1)) : max(lease, .seconds(5))
     }
 
     /// PostgreSQL never accepts writes under a lease that no guard enforces, so another member should lead.

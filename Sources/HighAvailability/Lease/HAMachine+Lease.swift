@@ -8,6 +8,7 @@ extension HAMachine {
     mutating func keepLease() {
         keepPosture()
         keepGuarded()
+        world.lease.limitSittingOut(ttl: world.settings.ttl, at: world.now)
         if let verdict = DemotionRules.expired(world) { return carryOut(verdict) }
         if let term = world.term, !term.isFrozen { wake(at: world.deadlines(of: term).finish) }
         if let verdict = DemotionRules.unproven(world) { carryOut(verdict) }

@@ -189,6 +189,12 @@ package struct Lease: Hashable, Sendable {
         sitOutUntil = instant
     }
 
+    /// The other members need no more than two minutes to take the leader key, and this one may be the only one that can.
+    /// A `ttl` that was lowered counts at once.
+    mutating func limitSittingOut(ttl: Duration, at now: Instant) {
+        sitOutUntil = min(sitOutUntil, now + min(ttl * 2, .seconds(120)))
+    }
+
     /// A new leader or a new race: earlier refusals no longer matter.
     mutating func resetPauses() {
         retry.reset()

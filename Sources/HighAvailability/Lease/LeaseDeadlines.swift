@@ -17,6 +17,9 @@ public struct LeaseDeadlines: Hashable, Sendable {
     /// T: the lifetime granted.
     public var granted: Duration
 
+    /// The longest lease that the guard of any release enforces. No longer one is requested, whatever `ttl` says.
+    public static let longestLifetime: Duration = .seconds(3600)
+
     public init(notExpiredBefore: Instant, granted: Duration) {
         let end = notExpiredBefore - (.milliseconds(5) + granted / 100)
         self.end = end

@@ -69,8 +69,8 @@ extension HAMachine {
         keepFormerName()
         // The lifetime is fixed when a session is opened. After a change of `ttl`, a member that holds nothing opens
         // another. A leader moves its keys, see `keepSessionChange`.
-        if world.store.flaw(ttl: world.settings.ttl, name: world.me) != nil, world.lease.isNone, world.race == nil,
-            !world.isLeaderKeyOurs, world.formerLeader == nil, !world.isPaused, world.view?.leader != nil
+        if world.store.flaw(ttl: world.settings.ttl, name: world.me) != nil, world.lease.isNone,
+            !world.isLeaderKeyOurs, !world.isPaused, maySessionBeReplaced
         {
             guard world.now >= world.store.nextChangeAt else { return wake(at: world.store.nextChangeAt) }
             send(.closeSession(abandon: false))
@@ -86,6 +86,13 @@ extension HAMachine {
         let resumes = world.store.hasSavedSession
         world.store.open(id, lifetime: world.settings.ttl, at: world.now)
         send(.openSession(id, lifetime: world.settings.ttl, resume: resumes))
+    }
+
+    /// An election goes first, unless the session is of no use for it: the guard would refuse its lease. An earlier release
+    /// may have left such a session.
+    private var maySessionBeReplaced: Bool {
+        if let facts = world.store.facts, facts.granted > LeaseDeadlines.longestLifetime { return true }
+        return world.race == nil && world.formerLeader == nil && world.view?.leader != nil
     }
 
     private mutating func opened(_ facts: SessionFacts) {
