@@ -71,8 +71,12 @@ extension World {
 
 extension HAMachine {
     /// A member whose state contradicts itself gives up the lease in order, and says why.
-    mutating func refuseContradictions() {
-        guard let why = world.contradiction else { return }
+    ///
+    /// - Parameter isSettled: whether the rules had nothing more to do for this event.
+    mutating func refuseContradictions(isSettled: Bool) {
+        let unsettled =
+            isSettled ? nil : "the rules do not settle, the last was \(lastVerdict?.rule.description ?? "none")"
+        guard let why = world.contradiction ?? unsettled else { return }
         world.forgetIllegalMoves()
         reaction.contradiction = why
         if toldContradiction?.why != why || world.now - (toldContradiction?.at ?? world.now) >= .seconds(60) {

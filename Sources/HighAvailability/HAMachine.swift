@@ -23,6 +23,9 @@ public struct HAMachine: Sendable {
     /// How many decisions are kept.
     public static let rememberedDecisions = 300
 
+    /// How often the rules are asked for one event. Rules that still act then undo each other's work.
+    private static let mostRounds = 8
+
     public init(identity: MemberIdentity, settings: MachineSettings, at moment: Moment) {
         self.world = World(identity: identity, settings: settings, at: moment)
     }
@@ -83,14 +86,15 @@ public struct HAMachine: Sendable {
         keepLineage()
         if let version = world.bootstrap.takeRecord() { emit(.persistBootstrap(version)) }
         // What one answer brings about may allow the next one at once: a term begins, a phase ends.
-        for _ in 0..<8 {
+        var isSettled = false
+        for _ in 0..<Self.mostRounds where !isSettled {
             keepSession()
             keepCandidacy()
             keepLease()
             keepFailsafe()
             keepSilence()
             keepZones()
-            guard decide() else { break }
+            isSettled = !decide()
         }
         noteObstacles()
         keepMigration()
@@ -110,7 +114,7 @@ public struct HAMachine: Sendable {
         keepRecords()
         keepRequests()
         keepCallbacks()
-        refuseContradictions()
+        refuseContradictions(isSettled: isSettled)
         let latest = world.now + world.settings.loopWait
         reaction.wakeAt = min(latest, wakes.filter { $0 > world.now }.min() ?? latest)
         return reaction
