@@ -89,11 +89,13 @@ struct MigrationStories {
 
     @Test func `the old store fails right after the cut-over: the others find the new one`() throws {
         let (cluster, leader, _) = try calmCluster(ttl: .seconds(5))
+        let started = try #require(cluster[leader].postgres.run?.started)
         cluster.migrate()
         try #require(cluster.run(until: { $0.ruling == 1 }, within: .seconds(10)) != nil)
         cluster.stopOne(0)
         #expect(cluster.run(until: moved, within: .seconds(30)) != nil, "\(cluster.story())")
-        #expect(cluster.leader == leader || cluster.leader != nil)
+        #expect(cluster.leader == leader, "\(cluster.story())")
+        #expect(cluster[leader].postgres.run?.started == started, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 

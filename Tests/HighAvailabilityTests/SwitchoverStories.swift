@@ -9,8 +9,12 @@ struct SwitchoverStories {
         cluster.write()
         let id = cluster.ask(others[1], .switchover(leader: old, candidate: others[1], scheduledAt: nil))
         try #require(cluster.run(until: { _ in !cluster[old].postgres.isWritable }, within: .seconds(5)) != nil)
-        let gap = try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(5)), "\(cluster.story())")
-        #expect(gap < .milliseconds(250))
+        let stopped = cluster.now
+        try #require(cluster.run(until: { $0.leader != old }, within: .seconds(5)) != nil, "\(cluster.story())")
+        // The release publishes the position of the shutdown checkpoint.
+        #expect(cluster.store.status?.value.optime == cluster[old].postgres.checkpoint)
+        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(5)) != nil, "\(cluster.story())")
+        #expect(cluster.now - stopped < .milliseconds(250))
         #expect(cluster.primary == others[1])
         #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(10)) != nil, "\(cluster.story())")
         #expect(cluster.answer(id) == OperatorAnswer(.done, "Successfully switched over to \"\(others[1])\""))
@@ -19,9 +23,6 @@ struct SwitchoverStories {
         #expect(cluster.said(old, "rejoin.clean"))
         #expect(!cluster.said(old, "rejoin.rewind"))
         #expect(cluster.storeCopy.failover?.value == nil)
-        #expect(
-            cluster.store.status?.value.optime == cluster[old].postgres.control?.checkpoint
-                || cluster.store.status != nil)
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
