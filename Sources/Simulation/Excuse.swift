@@ -2,7 +2,44 @@
 ///
 /// Every use is counted, and `matriarch-simulate` prints the counts, so that an excuse cannot grow unnoticed.
 package enum Excuse: String, CaseIterable, Sendable {
+    // MARK: Writers
+
     case residualRisk = "a residual risk was tried on the host"
+    case paused = "a pause had suspended the guard"
+    case serverByHand = "an operator had started or promoted the server, and it could not be stopped yet"
+    case serverUnheard = "the agent had not been told yet of a server that an operator had started or promoted"
+    case promotedInPause = "an operator had promoted a standby during a pause"
+    case overruled = "an operator had chosen another leader beside a primary from a pause"
+    case unreachableSincePause = "a primary from a pause was unreachable when another leader was elected"
+    case replacedLeader = "the standbys had ended the leader's term, and its lease had not expired yet"
+    case replacedPromotion = "a promotion completed after the standbys had ended its term"
+    case storeStopped = "the store was stopped, so it showed no leader"
+    case leaderKeyDeleted = "an operator had deleted the leader key"
+
+    // MARK: Commits
+
+    case orderedFailover = "an operator had named the new leader, whatever it lacked"
+    case lagInPause = "a member that lagged took the leader key during a pause"
+    case lagOfSynchronousStandby = "a synchronous standby lagged behind WAL that was not acknowledged"
+    case lagOfPrimary = "a running primary took the leader key below the published position"
+    case synchronyTurnedOff = "an operator turned synchronous_mode off, and so withdrew its promise"
+    case synchronyTurnedOn = "synchronous_mode had been turned on, and commits did not wait yet"
+
+    // MARK: A store that lost data
+
+    case outdatedLeaderKey = "the leader key came from an older state of the store"
+    case outdatedSync = "/sync came from an older state of the store"
+    case unknownTerm = "the store had lost a term of which the next leader had never been told"
+    case lostPromotionRecord = "the store had lost the record of a promotion"
+    case forgottenCluster = "no agent knew the cluster that the store had lost, so an operator ordered a failover"
+
+    // MARK: Recovery
+
+    case stopDelayed = "an agent that was asked to stop waited for a job, a cut-over or a frozen process"
+    case unlistedName = "a renamed member was not listed, so an operator turned failsafe mode off"
+    case leaderChangedLate = "the leader key changed after the faults had ended, so the records were judged later"
+    case neededMember = "the member that was to stay broken was repaired, because the others may need its data"
+    case noHeir = "the primary was not killed at the end, because no other member may lead"
 
     // MARK: Lasting faults
 
@@ -21,5 +58,10 @@ extension SimulatedCluster {
     func isExcused(_ excuse: Excuse, if applies: Bool) -> Bool {
         if applies { self.excuse(excuse) }
         return applies
+    }
+
+    /// Whether no guard has to enforce a deadline on this member. Counts the reason.
+    func isExcusedFromLease(_ member: SimulatedMember) -> Bool {
+        isExcused(.residualRisk, if: member.isExcused) || isExcused(.paused, if: member.isUnfenced)
     }
 }

@@ -8,62 +8,73 @@ struct Recovery {
     /// Limits in virtual time for what must happen after the faults have ended.
     private var bound: Duration { scenario.ttl * 8 + .seconds(60) }
 
+    /// How often the leader key may change after the faults have ended: because of effects that arrive late, a scheduled
+    /// switchover, or the return to the preferred zone.
+    private static let mostLateChanges = 4
+
     /// Heals the cluster except for one member. Then there must be a primary, followers, answers and a complete
     /// history.
     func judge(_ cluster: SimulatedCluster) {
-        let broken = scenario.staysBroken.map { cluster.all[$0] }.flatMap { mayStayBroken($0, cluster) ? $0 : nil }
+        let broken = scenario.staysBroken.map { cluster.all[$0] }.flatMap {
+            cluster.isExcused(.neededMember, if: !mayStayBroken($0, cluster)) ? nil : $0
+        }
         cluster.onLine?("HEAL except \(broken?.name ?? "no member")")
         cluster.heal(except: broken)
         let living = cluster.all.filter { $0 !== broken }
         cluster.after(bound / 3) { [unowned cluster] in cluster.orderFailoverIfForgotten(living) }
-        func wait(_ what: String, _ living: [SimulatedMember]) -> Bool {
-            let end = cluster.now + bound
-            var isHealthy = false
-            while !isHealthy, cluster.violations.isEmpty, cluster.now < end {
-                // A request for a pause may arrive after the faults were healed, and there is no failover during a
-                // pause.
-                cluster.takeBackPause()
-                isHealthy =
-                    cluster.run(
-                        until: { $0.isHealthy(living) || !$0.violations.isEmpty || $0.isPauseWanted },
-                        within: end - cluster.now) != nil && cluster.isHealthy(living)
-            }
-            if !isHealthy, cluster.violations.isEmpty {
-                if cluster.lacksNewName(of: living) { return false }
-                cluster.complain("\(what): not healthy within \(bound.milliseconds) ms of virtual time")
-            }
-            return cluster.violations.isEmpty
-        }
-        guard wait("after the heal", living) else { return }
+        guard awaitHealth("after the heal", cluster, living) else { return }
         // Every request has a timeout, so all must be answered by then.
         cluster.run(until: { $0.open.isEmpty || !$0.violations.isEmpty }, within: .seconds(70))
         cluster.judgeAnswers()
-        cluster.takeBackPause()
-        if scenario.isStandbyCluster {
-            cluster.run(for: scenario.loopWait * 2 + .seconds(2) + scenario.noise.lateUpTo)
-            _ = wait("when quiet", living)
+        guard judgeWhenQuiet(cluster, living), !scenario.isStandbyCluster else { return }
+        // One run in four, because this takes as long as the rest of the run.
+        guard scenario.seed % 4 == 0, !cluster.isExcused(.noHeir, if: living.count <= 2 && broken != nil) else {
             return
         }
-        let leading = cluster.primary
-        let position = leading.map { cluster[$0].postgres.lsn }
-        let entry = cluster.store.leader?.version
-        // Effects that were delayed before the end of the faults still arrive late.
-        cluster.run(for: scenario.loopWait * 2 + .seconds(2) + scenario.noise.lateUpTo)
-        // Because of these, the leader may have lost the leader key, and Consul's lock delay must pass.
-        if let position, cluster.primary == leading, let entry, cluster.store.leader?.version == entry {
-            cluster.judgeRecords(position)
+        loseThePrimary(cluster, living)
+    }
+
+    /// Returns true if the cluster is healthy in time, and no promise was broken.
+    private func awaitHealth(_ what: String, _ cluster: SimulatedCluster, _ living: [SimulatedMember]) -> Bool {
+        func wait() -> Bool {
+            let end = cluster.now + bound
+            while cluster.violations.isEmpty, cluster.now < end {
+                // A request for a pause may arrive after the faults were healed, and there is no failover during a
+                // pause.
+                cluster.takeBackPause()
+                cluster.run(
+                    until: { $0.isHealthy(living) || !$0.violations.isEmpty || $0.isPauseWanted },
+                    within: end - cluster.now)
+                if cluster.isHealthy(living) { return true }
+            }
+            return !cluster.violations.isEmpty
         }
-        if cluster.primary == leading { cluster.judgeHistory() }
-        cluster.judgeFences(living)
-        guard cluster.violations.isEmpty, wait("when quiet", living) else { return }
-        if let promoted = cluster.primary, promoted != leading {
-            // A primary that was promoted in the meantime may not have written its history yet.
-            cluster.run(for: .seconds(2))
-            if cluster.primary == promoted { cluster.judgeHistory() }
+        if !(wait() || cluster.turnFailsafeOffIfUnlisted(living) && wait()) {
+            cluster.complain("\(what): not healthy within \(bound.milliseconds) ms of virtual time")
         }
-        guard cluster.violations.isEmpty, living.count > 2 || broken == nil else { return }
-        // One run in four, because this takes as long as the rest of the run.
-        if scenario.seed % 4 == 0 { loseThePrimary(cluster, living) }
+        return cluster.violations.isEmpty
+    }
+
+    /// Waits until one leader has kept its key for two loops, and judges what it has written to the store.
+    private func judgeWhenQuiet(_ cluster: SimulatedCluster, _ living: [SimulatedMember]) -> Bool {
+        for _ in 0...Self.mostLateChanges {
+            guard awaitHealth("when quiet", cluster, living) else { return false }
+            cluster.takeBackPause()
+            let (primary, key) = (cluster.primary, cluster.store.leader?.version)
+            let position = primary.map { cluster[$0].postgres.lsn }
+            // Effects that were delayed before the end of the faults still arrive late.
+            cluster.run(for: scenario.loopWait * 2 + .seconds(2) + scenario.noise.lateUpTo)
+            let hasChanged = cluster.primary != primary || cluster.store.leader?.version != key
+            if cluster.isExcused(.leaderChangedLate, if: hasChanged) { continue }
+            if let position {
+                cluster.judgeRecords(position)
+                cluster.judgeHistory()
+            }
+            cluster.judgeFences(living)
+            return awaitHealth("when quiet", cluster, living)
+        }
+        cluster.complain("the leader key keeps changing after the faults have ended")
+        return false
     }
 
     /// All members stream, so another one must become the leader after the primary's host is lost for good.
@@ -78,18 +89,18 @@ struct Recovery {
                 cluster.complain(
                     "/sync names no standby, although all stream: \(String(describing: cluster.store.sync))")
             }
-            guard cluster.primary == name else { return }
+            if cluster.isExcused(.leaderChangedLate, if: cluster.primary != name) { return }
         }
         let heirs = living.filter { member in
             member !== primary && !scenario.noFailover.contains(member.index)
                 && member.settings.tags.failoverPriority > 0
                 && (!scenario.isSynchronous || cluster.store.sync?.value.standbys.contains(member.name) == true)
         }
-        if heirs.isEmpty { return }
+        if cluster.isExcused(.noHeir, if: heirs.isEmpty) { return }
         // A member that was last seen during a pause counts as unfenced until it reports otherwise. An operator must
         // decide then.
         cluster.run(
-            until: { _ in living.allSatisfy { $0.machine?.world.memory.lastHolder?.wasPaused != true } },
+            until: { _ in living.allSatisfy { !$0.witness.isPaused && !$0.witness.isLeaderPaused } },
             within: .seconds(5))
         cluster.killHost(primary)
         let limit = scenario.ttl * 4 + .seconds(15)

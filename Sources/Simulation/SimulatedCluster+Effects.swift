@@ -161,9 +161,7 @@ extension SimulatedCluster {
         case .commit(let id, let change): commit(node, id, change, place, sender, fault)
         case .exchange(let id, let change): commit(node, id, change, place, sender, fault, tellsVersions: true)
         case .release(let id):
-            if node.canAcknowledge, !node.isServerUnheard, !node.isPromotionUnheard, !isOperators(node) {
-                complain("\(node.name): releases the leader key while it can acknowledge writes")
-            }
+            judgeRelease(by: node)
             commit(
                 node, place, fault, true,
                 { [unowned self] session in session.map { self.stores[number].release($0) } ?? .notSent("no session") },
@@ -186,33 +184,21 @@ extension SimulatedCluster {
         var versions = WrittenVersions()
         let isCurrent = number == node.home
         let isSeen = !isCurrent || change.writes.contains { stores[number].model.tells($0) }
-        let known = node.machine?.world.memory.newestFence ?? .none
+        let known = node.witness.newestTerm
         let fault = isCurrent && isCutOver(change) ? delayCutOver(node) ?? fault : fault
-        // An operator may start a server while the release is on its way.
         let wasSilent = !node.canAcknowledge || node.isServerUnheard
         commit(
             node, place, fault, isSeen,
             { [unowned self] session in
-                let before = self.stores[number].failover?.value
-                let leader = self.stores[number].leader?.value.name
-                let sync = self.stores[number].sync?.value ?? SyncState()
+                let before = self.stores[number]
                 let outcome = self.stores[number].commit(change, name: name, session: session, at: self.now)
                 guard case .committed = outcome else { return outcome }
                 versions = self.stores[number].written
-                if change.writes.contains(.releaseLeader), node.canAcknowledge,
-                    !wasSilent || node.postgres.run?.isForeign != true
-                {
-                    self.complain("\(name): releases the leader key while it can acknowledge writes")
-                }
-                if let leader, let old = self.member(leader), old !== node, change.writes.contains(.releaseLeader) {
-                    self.tally["takeovers", default: 0] += 1
-                    self.judgeTakeover(of: old, by: node, sync, self.stores[number])
-                    // Its PostgreSQL may have ended, and start again before it hears of this.
-                    old.takenOver = old.postgres.run?.started ?? 0
-                    old.endedTerm = old.machine?.world.term?.fence
-                }
+                if change.writes.contains(.releaseLeader) { self.judgeDeletion(by: node, before, wasSilent: wasSilent) }
                 if isCurrent {
-                    if change.writes.contains(.acquireLeader) { self.acquired(node, number, before, sync, known) }
+                    if change.writes.contains(.acquireLeader) {
+                        self.judgeAcquisition(by: node, in: self.stores[number], before: before, known: known)
+                    }
                 } else if number == self.ruling, change.writes.contains(.removeCopy) {
                     self.complain("\(name): removes the copy from the active store")
                 }
@@ -221,33 +207,6 @@ extension SimulatedCluster {
                 if isCurrent { self.noteMoved(change, number, node) }
                 return outcome
             }, { .store(sender, tellsVersions ? .exchanged(id, $0, versions) : .committed(id, $0)) })
-    }
-
-    /// This member has just taken the leader key. Records how much WAL it may lack at this moment.
-    private func acquired(
-        _ node: SimulatedMember, _ number: Int, _ request: FailoverRequest?, _ sync: SyncState, _ known: Fence
-    ) {
-        let store = stores[number]
-        let terms = store.terms.suffix(2).map(\.fence)
-        // A member cannot know the term if it never heard of it before the store lost it, or if its own disk lost it.
-        if terms.count == 2, terms[1] <= terms[0], known >= terms[0] || exchangedAt == .distantPast {
-            complain("\(node.name): the term \(terms[1]) comes after \(terms[0])")
-        }
-        let isNamed = request?.candidate == node.name
-        node.isOrdered = isNamed && request?.isSwitchover == false
-        node.isBoundBySync = ClusterMode(configuration: store.configuration?.value).isSynchronous
-        let isPaused = store.configuration?.value["pause"]?.bool == true
-        // What a synchronous standby lacks was not acknowledged.
-        let isElected =
-            ClusterMode(configuration: store.configuration?.value).isSynchronous
-            && sync.standbys.contains(node.name)
-        node.boundAtAcquisition =
-            isNamed || isPaused || isElected || node.postgres.run?.isPrimary == true
-            ? nil
-            : store.status?.value.optime.map {
-                LSN($0.bytes - min($0.bytes, node.settings.maximumLagOnFailover))
-            }
-        judgeElection(of: node, sync, store)
     }
 
     private func sample(_ node: SimulatedMember, _ fault: Mishap?) {

@@ -64,10 +64,8 @@ extension SimulatedCluster {
         guard arrives(from: node, at: holder), wordsLost == 0 || !random.perMille(wordsLost) else { return }
         if case .granted = answer { judgeAgreement(of: node, to: question.event) }
         if case .granted(let lasts?, _) = answer, lasts > .zero, holder.round?.id == question.effect {
-            switch node.machine?.world.lease.phase {
-            case .acquiring, .unresolved, .proving, .held:
+            if isTakingLeaderKey(node) {
                 complain("\(node.name): agrees that \(holder.name) stays the leader, but takes the leader key itself")
-            case nil, .some(.none), .ending, .releasing: break
             }
             // The record on this member's disk binds it until this instant. There is one record for all leaders, so it
             // lasts as long as the longest grant. A late answer may report a grant that is over by now.
@@ -83,6 +81,14 @@ extension SimulatedCluster {
         deliver(holder, .grantAnswered(question.effect, question.from, answer), after: .milliseconds(1))
     }
 
+    /// Whether a member has asked for the leader key with a session that is still open, and may get it or has got it.
+    private func isTakingLeaderKey(_ node: SimulatedMember) -> Bool {
+        guard let claim = node.witness.claim, let session = claim.session, session == node.session,
+            store.sessions[session] != nil
+        else { return false }
+        return !claim.isAnswered || store.leader?.value.session == session && !isLeaderKeyOutdated(for: node)
+    }
+
     /// Returns true if grants of other members cover the deadline. The store's promise does not matter then.
     func judgeGrants(_ member: SimulatedMember, _ deadlines: LeaseDeadlines) -> Bool {
         let end = member.global(deadlines.end)
@@ -96,15 +102,6 @@ extension SimulatedCluster {
         guard end <= bound else { return false }
         member.backedUntil = max(member.backedUntil, end)
         return true
-    }
-
-    /// Reports a member that goes on as the leader without the store's lease and without grants.
-    func judgeFailsafe(_ member: SimulatedMember) {
-        // Accessed in place, because copying a machine is expensive.
-        guard member.machine?.world.failsafe.leaseLost != nil, let term = member.machine?.world.term, !term.isFrozen,
-            member.machine?.world.isGranted == false, member.machine?.world.isFailsafeOn == true
-        else { return }
-        complain("\(member.name): stays the leader although the store has lost its lease and no member agreed")
     }
 
     // MARK: - What failsafe mode must prevent
@@ -179,10 +176,10 @@ extension SimulatedCluster {
         let newest = store.terms.last?.fence ?? .none
         let listed = store.failsafe?.value ?? [:]
         return all.allSatisfy { node in
-            guard let world = node.machine?.world, !node.isFrozen, !node.isHostPaused, !node.isHostDown,
+            guard node.hasMachine, !node.isFrozen, !node.isHostPaused, !node.isHostDown,
                 !node.isStoreCut, node.isolated.isEmpty, node.deafTo.isEmpty, store.members[node.name] != nil
             else { return false }
-            return world.memory.newestFence >= newest && (listed.isEmpty || listed[node.name] != nil)
+            return node.witness.newestTerm >= newest && (listed.isEmpty || listed[node.name] != nil)
         }
     }
 
@@ -221,7 +218,7 @@ extension SimulatedCluster {
     /// operator orders a failover to the member with the most data.
     func orderFailoverIfForgotten(_ living: [SimulatedMember]) {
         guard store.initialize == nil, store.leader == nil,
-            living.allSatisfy({ $0.machine?.world.rollback.loss?.before.systemIdentifier == nil })
+            !living.contains(where: { $0.hasMachine && $0.witness.hasSeenCluster })
         else { return }
         let able = living.filter {
             $0.machine != nil && store.members[$0.name] != nil && !$0.settings.tags.isNoFailover
@@ -231,7 +228,7 @@ extension SimulatedCluster {
                 ($0.postgres.branch.timeline, $0.postgres.lsn) < ($1.postgres.branch.timeline, $1.postgres.lsn)
             })
         else { return }
-        tally["forgotten clusters", default: 0] += 1
+        excuse(.forgottenCluster)
         ask(best.name, .failover(candidate: best.name))
     }
 }

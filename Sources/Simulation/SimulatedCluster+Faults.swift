@@ -270,8 +270,8 @@ extension SimulatedCluster {
             // The agent may wait for a cut-over that is in progress. The lease limits that time.
             let isDisturbed =
                 node.isFrozen || node.isGuardFrozen || node.isServerFrozen || node.isHostPaused || node.job != nil
-                || node.machine?.world.migration?.isCutting == true
-            if !isDisturbed, undisturbed >= Self.mostSecondsToLeave {
+                || node.witness.cutOverFrom != nil
+            if !self.isExcused(.stopDelayed, if: isDisturbed), undisturbed >= Self.mostSecondsToLeave {
                 self.complain("\(node.name): still running \(undisturbed) s after it was asked to stop")
                 return
             }
@@ -333,7 +333,7 @@ extension SimulatedCluster {
     /// lost it.
     var isPauseWanted: Bool {
         guard let configuration = store.configuration else {
-            return all.contains { $0.machine?.world.isPaused == true }
+            return all.contains { $0.hasMachine && $0.witness.isPaused }
         }
         return configuration.value["pause"]?.bool == true
     }

@@ -154,8 +154,9 @@ extension SimulatedCluster {
     /// A deadline that the guard takes for another leader's would stop a healthy primary.
     private func judgeRefusal(_ node: SimulatedMember, _ verdict: mg_verdict) {
         guard verdict == MG_REFUSED_CHANGE, node.guardian.deadlines != nil, node.guardian.posture != .stopping,
-            let world = node.machine?.world, let fence = world.term?.fence, fence != node.guardian.term,
-            world.moves.movedTo != nil || node.linkSession > 0, !world.isPaused
+            node.hasMachine, let fence = node.witness.term, fence != node.guardian.term,
+            node.home > node.firstHome || node.movedBy != nil || node.linkSession > 0,
+            !isExcused(.paused, if: node.witness.isPaused)
         else { return }
         complain("\(node.name): the guard does not know that the term continues as \(fence) in another store")
     }

@@ -29,6 +29,7 @@ extension SimulatedCluster {
             name: node.name, scope: "demo", connURL: "postgres://\(node.name)/postgres", apiURL: node.apiURL,
             nonce: UInt64(node.instance))
         node.hasMachine = true
+        node.witness = Witness()
         node.machine = HAMachine(
             identity: identity, settings: node.settings,
             at: Moment(now: node.local(now), wall: wall + node.wallOffset, random: random.next()))

@@ -101,15 +101,13 @@ extension SimulatedCluster {
             complain("\(node.name): cuts over, but the copy differs from the old store")
         }
         // A cut-over that was sent by an earlier instance, in a term that knows nothing of it.
-        if let term = node.machine?.world.term, node.machine?.world.migration == nil,
-            old.leader.map({ Fence(era: old.era, number: $0.version.created) }) == term.fence
-        {
-            complain("\(node.name): a late cut-over moves the cluster in the term \(term.fence)")
+        if node.hasMachine, let term = node.witness.term, node.witness.cutOverFrom == nil, old.leaderTerm == term {
+            complain("\(node.name): a late cut-over moves the cluster in the term \(term)")
         }
-        guard let deadlines = node.guardian.deadlines, !node.isUnfenced, !node.isExcused,
+        guard let deadlines = node.guardian.deadlines,
             let session = node.sessions[number + 1].flatMap({ new.sessions[$0] }), new.leader?.value.name == node.name
         else { return }
-        if node.global(deadlines.end) > session.promised {
+        if node.global(deadlines.end) > session.promised, !isExcusedFromLease(node) {
             complain(
                 "\(node.name): the deadline at the cut-over outlives the new store's promise by "
                     + "\((node.global(deadlines.end) - session.promised).milliseconds) ms")

@@ -169,17 +169,23 @@ extension SimulatedCluster {
 
     // MARK: - A new name
 
-    /// Whether a cluster without a leader rightly waits for an operator, because `/failsafe` lacks a member's new name.
-    func lacksNewName(of living: [SimulatedMember]) -> Bool {
-        guard store.leader == nil else { return false }
-        return living.contains { node in
-            guard node.wasRenamed, let said = decisions(node.name, "failsafe.notListed").last else { return false }
-            return node.machine?.standing?.text == said.text
+    /// A cluster has no leader, and a renamed member reports that the key `failsafe` does not list it. The operator does
+    /// what that message says, and turns failsafe mode off. Returns whether that was the case.
+    func turnFailsafeOffIfUnlisted(_ living: [SimulatedMember]) -> Bool {
+        let isUnlisted = living.contains {
+            $0.wasRenamed && $0.witness.hasReportedUnlisted && store.failsafe?.value[$0.name] == nil
         }
+        guard isExcused(.unlistedName, if: store.leader == nil && isUnlisted) else { return false }
+        onLine?("OPERATOR: failsafe mode is off")
+        for setting in ["failsafe_mode", "failsafe_majority"] {
+            store.setConfiguration(setting, false, ifLost: all.first?.settings.bootstrapConfiguration)
+        }
+        signalAll()
+        return true
     }
 
     /// The agent ends without its PostgreSQL, gets another name in its file, and starts again.
-    private func rename(_ node: SimulatedMember, resume: Bool) {
+    func rename(_ node: SimulatedMember, resume: Bool) {
         // `/sync` and `/failsafe` go by names. A renamed member is a new one there: without another that they know, it
         // has to wait for an operator.
         let isListed = all.contains { $0 !== node && store.failsafe?.value[$0.name] != nil }

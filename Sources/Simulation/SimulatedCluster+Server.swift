@@ -174,7 +174,7 @@ extension SimulatedCluster {
         }
     }
 
-    /// Invariant 6: no destructive job runs on the leader, or on what may be the last copy of the data.
+    /// No destructive job runs on the leader, or on what may be the last copy of the data.
     private func judgeDestruction(_ node: SimulatedMember, _ job: Job) {
         guard job.isDataCopy || job == .discardBootstrap else { return }
         switch job {
@@ -186,7 +186,7 @@ extension SimulatedCluster {
             break
         }
         if let leader = store.leader, leader.value.name == node.name, leader.value.session == node.session,
-            node.session != nil, !isLeaderEntryPast(for: node)
+            node.session != nil, !isExcused(.outdatedLeaderKey, if: isLeaderKeyOutdated(for: node))
         {
             complain("\(node.name): \(job.name) although it holds the lease")
         }
@@ -362,23 +362,10 @@ extension SimulatedCluster {
             if let why = self.ask(node, MG_EVENT_ASK_PROMOTION, MG_MODE_NONE, fence) {
                 return self.end(node, id, .failed(why))
             }
-            if run.isPrimary, node.byHand?.started != run.started {
+            if run.isPrimary, !self.isExcused(.serverUnheard, if: node.hasServerByHand) {
                 self.complain("\(node.name): a primary is promoted")
             }
-            // After a handover, the promotion has the number of the term before.
-            let name = node.machine?.world.lineage.name(in: fence) ?? fence
-            if node.marker != PromotionMarker(timeline: timeline, fence: name) || name > fence {
-                self.complain("\(node.name): promoted without a marker")
-            }
-            // If the store lost the record between then and now, no member can help it.
-            if self.now - self.exchangedAt > self.ttl,
-                self.store.promotions?.value.records.values.contains(where: {
-                    $0.fence == name && $0.leader == node.name
-                })
-                    != true
-            {
-                self.complain("\(node.name): promoted without a record of it in the store")
-            }
+            self.judgeAnnouncement(of: node, in: fence, to: timeline)
             if node.postgres.promotionFailure == .beforeSignal {
                 return self.end(node, id, .failed("cannot create the file promote"))
             }
@@ -412,7 +399,9 @@ extension SimulatedCluster {
             self.lastPrimary = node
             self.judgePromotion(node)
             // A store that lost its data has no records of promotions. The terms tell the two timelines apart then.
-            if let other = self.makers[branch.timeline], other != branch.number, self.exchangedAt == .distantPast {
+            if let other = self.makers[branch.timeline], other != branch.number,
+                !self.isExcused(.lostPromotionRecord, if: self.exchangedAt != .distantPast)
+            {
                 self.complain("\(node.name): timeline \(branch.timeline) is created a second time")
             }
             self.makers[branch.timeline] = branch.number

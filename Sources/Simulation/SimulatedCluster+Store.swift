@@ -6,9 +6,8 @@ extension SimulatedCluster {
 
     /// Whether the leader key that the member sees belongs to an older term, because the store was restored. Such a key
     /// is worth nothing.
-    func isLeaderEntryPast(for node: SimulatedMember) -> Bool {
-        guard let leader = store.leader else { return false }
-        return Fence(era: store.era, number: leader.version.created) < node.machine?.world.memory.newestFence ?? .none
+    func isLeaderKeyOutdated(for node: SimulatedMember) -> Bool {
+        store.leaderTerm.map { $0 < node.witness.newestTerm } ?? false
     }
 
     /// A member's sessions are kept by store. While a leader changes its session, the second one has the store's complement
@@ -25,8 +24,9 @@ extension SimulatedCluster {
     func endSession(_ node: SimulatedMember, _ place: Int, _ abandon: Bool) {
         let number = storeNumber(place)
         if !abandon, let session = node.sessions[place], answers(node, number) {
-            if number == ruling, node.canAcknowledge, store.leader?.value.session == session, !node.isUnfenced,
-                !isLeaderEntryPast(for: node)
+            if number == ruling, node.canAcknowledge, store.leader?.value.session == session,
+                !isExcused(.paused, if: node.isUnfenced),
+                !isExcused(.outdatedLeaderKey, if: isLeaderKeyOutdated(for: node))
             {
                 complain("\(node.name): releases the leader key in the active store while it can acknowledge writes")
             }

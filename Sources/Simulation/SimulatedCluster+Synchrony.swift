@@ -6,8 +6,7 @@ extension SimulatedCluster {
     /// An operator changes `synchronous_mode`. Every agent hears of it.
     func change(synchronousMode mode: SynchronousSettings.Mode) {
         store.setConfiguration("synchronous_mode", mode == .quorum ? "quorum" : .bool(mode == .on))
-        // Who turns the mode off takes its promise back, for earlier commits too: any member may lead then.
-        if mode == .off { clients.highest = clients.highest.mapValues { ($0.lsn, $0.at, false) } }
+        noteChange(synchronousMode: mode)
         for member in all {
             member.settings.synchronous.mode = mode
             if mode == .off { member.isBoundBySync = false }

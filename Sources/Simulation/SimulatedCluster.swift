@@ -290,7 +290,7 @@ package final class SimulatedCluster {
         guard let reaction = member.machine?.handle(event, at: moment) else { return }
         member.handled += 1
         judgeHaste(member)
-        judgeFailsafe(member)
+        observe(member, event, reaction)
         for decision in reaction.decisions { note(member, decision) }
         if let why = reaction.contradiction { complain("\(member.name): \(why)") }
         if reaction.wakeAt <= local { complain("\(member.name): asks to be woken in the past") }
@@ -330,7 +330,6 @@ package final class SimulatedCluster {
             confirmed = (name, member.postgres.branch, member.postgres.lsn)
         }
         if decision.rule == "switchover.release" { tally["handovers", default: 0] += 1 }
-        if decision.rule == "takeover.end" { judgeTakeoverDecision(of: member) }
         if decision.rule == "migration.movedAway" {
             after(.seconds(3)) { [unowned self, unowned member] in self.correctConfiguration(member) }
         }

@@ -154,10 +154,14 @@ package final class SimulatedMember {
     var turn: Duration = .zero
     /// How far an operator has set this host's wall clock forward.
     var wallOffset: Duration = .zero
-    /// The run of PostgreSQL whose term the standbys have ended: it may accept writes, but cannot complete them.
-    var takenOver: Int?
-    /// That term. Its leader may start PostgreSQL again before it learns of the end.
-    var endedTerm: Fence?
+    /// Its last term, if the standbys have ended it.
+    var replaced: ReplacedTerm?
+    /// When it last ran a primary without a guard that another member could not reach.
+    var hiddenAt = Instant.distantPast
+    /// Why another member was allowed to take the leader key while no guard enforced a lease here.
+    var passedOver: Excuse?
+    /// What the present instance of its agent was told and has asked for.
+    var witness = Witness()
     /// The run of PostgreSQL that an operator started or promoted, and until when nobody could have stopped it.
     var byHand: (started: Int, until: Instant)?
     /// The agent is restarted after it has exited, as a supervisor does.
@@ -176,9 +180,7 @@ package final class SimulatedMember {
     var isServerUnheard: Bool { hasUnseenServer || isBeingTold }
 
     /// Whether an operator has promoted PostgreSQL, and its agent has not seen that yet.
-    var isPromotionUnheard: Bool {
-        byHand != nil && byHand?.started == postgres.run?.started && machine?.world.isRunningStandby == true
-    }
+    var isPromotionUnheard: Bool { hasServerByHand && witness.hasSeenStandby }
 
     /// Whether its agent cannot know yet that an operator has started PostgreSQL.
     var hasUnseenServer: Bool { postgres.run.map { $0.isForeign && !$0.isAdopted } ?? false }

@@ -95,6 +95,9 @@ struct Seeds: ParsableCommand {
         if let seed, trace {
             let scenario = make(seed)
             let outcome = SimulationRun(scenario, mode: mode).run { print($0) }
+            for excuse in Excuse.allCases {
+                if let times = outcome.excuses[excuse] { print("excused \(times) times: \(excuse.rawValue)") }
+            }
             for violation in outcome.violations { print("broken: \(violation)") }
             if !outcome.violations.isEmpty { throw ExitCode(1) }
             return

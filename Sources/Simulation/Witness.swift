@@ -1,0 +1,114 @@
+import ClusterModel
+import HighAvailability
+
+/// What one instance of an agent was told, and what it has asked for.
+///
+/// Where a promise depends on what a member can know, the checks consult this record. They never ask the state machine,
+/// because a machine that has forgotten something would excuse itself.
+struct Witness {
+    // MARK: - What it was told
+
+    /// The newest term in its files, in a view of the store, or of its own.
+    private(set) var newestTerm = Fence.none
+    /// Whether the last configuration that it has read pauses the cluster.
+    private(set) var isPaused = false
+    /// Whether the leader's member key said that it is paused, when this member last read it.
+    private(set) var isLeaderPaused = false
+    /// Whether it has read the cluster's system identifier in the store.
+    private(set) var hasSeenCluster = false
+    /// Whether the last sample of its PostgreSQL showed a standby.
+    private(set) var hasSeenStandby = false
+    /// When the last grant that another member has given it expires, by its own clock.
+    private(set) var grantedUntil = Instant.distantPast
+
+    // MARK: - What it has asked for
+
+    /// The term for which it has given its guard a deadline, until it ends that term.
+    private(set) var term: Fence?
+    /// Whether it has asked for PostgreSQL to be stopped since that term began.
+    private(set) var isStopping = false
+    /// Its last transaction to take the leader key, until it gives the key up.
+    private(set) var claim: (id: EffectID, session: SessionID?, isAnswered: Bool)?
+    /// The promotions that were part of that transaction.
+    private(set) var announced: PromotionRecords?
+    /// Its last request to renew the lease, if it was sent during the present term.
+    private(set) var renewal: EffectID?
+    /// The record of grants that it found at its start, or has written since.
+    private(set) var grants: GrantRecord?
+    /// The store to which it has sent a cut-over, until that migration ends.
+    private(set) var cutOverFrom: Int?
+    /// Whether it has logged that the key `failsafe` does not list it.
+    private(set) var hasReportedUnlisted = false
+
+    /// - Parameter home: the store that the member uses, as its connections number it.
+    mutating func note(_ event: Event, home: Int, at now: Instant) {
+        switch event {
+        case .started(let start):
+            if case .record(let record)? = start.grants { grants = record }
+            newestTerm = max(grants?.newestFence ?? .none, start.marker?.fence ?? .none)
+            isPaused = start.cachedConfiguration?["pause"]?.flag == true
+        case .store(let link, .view(_, let view)) where link.store == home: note(view)
+        case .store(_, .committed(let id, _)), .store(_, .exchanged(let id, _, _)):
+            if claim?.id == id { claim?.isAnswered = true }
+        case .sample(let sample): hasSeenStandby = sample.isInRecovery
+        case .grantAnswered(_, _, .granted(let lasts?, _)): grantedUntil = max(grantedUntil, now + lasts)
+        default: break
+        }
+    }
+
+    private mutating func note(_ view: ClusterView) {
+        if view.configuration != nil { isPaused = view.isPaused }
+        if view.systemIdentifier != nil { hasSeenCluster = true }
+        guard let leader = view.leader else { return }
+        newestTerm = max(newestTerm, leader.fence)
+        isLeaderPaused = view.member(leader.name)?.isPaused == true
+    }
+
+    /// - Parameter session: the member's session with the store that it uses.
+    mutating func note(_ effect: Effect, session: SessionID?) {
+        switch effect {
+        case .arm(let fence, _), .succeed(let fence, _), .shorten(let fence, _):
+            if term != fence { (term, isStopping, renewal) = (fence, false, nil) }
+            newestTerm = max(newestTerm, fence)
+        case .endTerm: (term, claim) = (nil, nil)
+        case .stopServer, .posture(.stopping): isStopping = true
+        case .persistGrant(_, let record): grants = record
+        case .changeStores: cutOverFrom = nil
+        case .store(let link, let effect): note(effect, in: link.store, session: session)
+        default: break
+        }
+    }
+
+    private mutating func note(_ effect: StoreEffect, in store: Int, session: SessionID?) {
+        switch effect {
+        case .commit(let id, let change), .exchange(let id, let change):
+            if change.writes.contains(.acquireLeader) { (claim, announced) = ((id, session, false), nil) }
+            for write in change.writes {
+                if case .releaseLeader = write { claim = nil }
+                if case .putPromotions(let records) = write, claim?.id == id { announced = records }
+                if case .putMigration(let mark?) = write, mark.state == .moved { cutOverFrom = store }
+            }
+        case .release: claim = nil
+        case .renew(let id, let isHolding, _): if isHolding { renewal = id }
+        case .closeSession: if cutOverFrom == store - 1 { cutOverFrom = nil }
+        case .openSession, .read, .prove, .expireLeader, .checkServer: break
+        }
+    }
+
+    mutating func note(_ decision: Decision) {
+        if decision.rule == "failsafe.notListed" { hasReportedUnlisted = true }
+    }
+}
+
+extension SimulatedCluster {
+    /// Records what a member was told and how it has reacted, before the effects begin, and judges that.
+    func observe(_ member: SimulatedMember, _ event: Event, _ reaction: Reaction) {
+        member.witness.note(event, home: member.home - member.firstHome, at: member.local(now))
+        for effect in reaction.effects {
+            member.witness.note(effect, session: member.session)
+            if case .store(_, .commit(_, let change)) = effect { judgeTakeoverRequest(of: member, change) }
+        }
+        for decision in reaction.decisions { member.witness.note(decision) }
+        if case .store(_, .renewed(let id, .gone)) = event, id == member.witness.renewal { judgeLostLease(member) }
+    }
+}
