@@ -1,15 +1,16 @@
-"""Builds the machine with switchable faults and measures how soon the simulator finds each."""
+"""Builds the state machine with switchable faults, and tests that the simulator finds each of them."""
 
 import argparse
 import os
 import pathlib
 import re
-import shutil
+import shlex
 import subprocess
 import sys
 import time
+from typing import NamedTuple, NoReturn, Optional
 
-from mutations import MUTATIONS
+from mutations import MUTATIONS, Found
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPY = ROOT / ".build" / "mutations"
@@ -42,7 +43,7 @@ let strict: [SwiftSetting] = [
 ]
 let package = Package(
     name: "mutations",
-    dependencies: [.package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0")],
+    dependencies: [PARSER],
     targets: [
         .target(name: "CLeaseGuard"),
         .target(name: "CVersion"),
@@ -59,116 +60,188 @@ let package = Package(
 """
 
 
-def fail(text, *more):
+class Mutation(NamedTuple):
+    """An entry of mutations.py."""
+
+    name: str
+    path: "str | list[str]"
+    find: "str | list[str]"
+    replace: "str | list[str]"
+    meaning: str
+    found: Found = Found()
+
+
+class Failure(NamedTuple):
+    """A run in which the simulator reported violations."""
+
+    # The seed, or the placing of a schedule.
+    at: int
+    text: str
+
+
+FAULTS = [Mutation(*entry) for entry in MUTATIONS]
+
+
+def fail(text: str, *more: str) -> NoReturn:
     print(f"error: {text}", *more, sep="\n       ", file=sys.stderr)
     sys.exit(2)
 
 
-def write(path, text):
+def write(path: pathlib.Path, text: str) -> None:
     """Only when it differs: an unchanged file is not compiled again."""
     path.parent.mkdir(parents=True, exist_ok=True)
     if not path.exists() or path.read_text() != text:
         path.write_text(text)
 
 
-def prepare():
+def plant() -> dict[pathlib.Path, str]:
+    """Returns the sources with every fault in them. Fails if a fault does not fit the source any more."""
     sources = {}
     for module in MODULES:
         for file in sorted((ROOT / "Sources" / module).rglob("*.[sch]*")):
             text = file.read_text()
             sources[file.relative_to(ROOT)] = "int planted(int number);\n" + text if file.suffix == ".c" else text
-    for number, (name, path, find, replace, _) in enumerate(MUTATIONS, 1):
-        key = pathlib.Path("Sources") / path if isinstance(path, str) else None
-        edits = [(key, find, replace)] if isinstance(find, str) else [
-            (pathlib.Path("Sources") / place, old, new) for place, old, new in zip(path, find, replace)]
-        for key, old, new in edits:
+    problems = []
+    for number, fault in enumerate(FAULTS, 1):
+        if any(other.name == fault.name for other in FAULTS[:number - 1]):
+            problems.append(f"{fault.name}: the name is used twice")
+        if fault.found.ci and not fault.found.by:
+            problems.append(f"{fault.name}: a fault that CI runs must name the check that catches it")
+        edit = (fault.path, fault.find, fault.replace)
+        for path, old, new in [edit] if isinstance(fault.find, str) else zip(*edit, strict=True):
+            key = pathlib.Path("Sources") / path
             text = sources.get(key, "")
-            if text.count(old) != 1:
-                fail(
-                    f"{name}: its place stands {text.count(old)} times in {key}",
-                    "Tests/Mutations/mutations.py has to follow the source.")
-            sources[key] = text.replace(old, new.replace("@", f"planted({number})"))
+            if text.count(old) == 1:
+                sources[key] = text.replace(old, new.replace("@", f"planted({number})"))
+            else:
+                problems.append(f"{fault.name}: its text occurs {text.count(old)} times in {key}")
+    if problems:
+        fail("Tests/Mutations/mutations.py does not fit the source", *problems)
     sources[pathlib.Path("Sources/ClusterModel/Planted.swift")] = SWITCH
     sources[pathlib.Path("Sources/CLeaseGuard/planted.c")] = GUARD_SWITCH
+    return sources
+
+
+def build(sources: dict[pathlib.Path, str], optimizes: bool) -> pathlib.Path:
+    """Builds the copy, and returns its simulator."""
     kept = {COPY / path for path in sources}
     for old in (COPY / "Sources").rglob("*.[sch]*") if (COPY / "Sources").exists() else []:
         if old not in kept:
             old.unlink()
     for path, text in sources.items():
         write(COPY / path, text)
-    write(COPY / "Package.swift", PACKAGE)
-
-
-def build():
-    command = ["bash", "-c", 'ROOT=$0; source "$ROOT/Tests/setup.sh"; "${SWIFT_RELEASE_BUILD[@]}" --product matriarch-simulate', ROOT]
+    # The main build has usually fetched it already.
+    fetched = ROOT / ".build" / "checkouts" / "swift-argument-parser"
+    parser = (
+        f'.package(path: "../checkouts/{fetched.name}")' if fetched.exists()
+        else '.package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0")')
+    write(COPY / "Package.swift", PACKAGE.replace("PARSER", parser))
+    # A release build compiles each module in one process. Without optimization that is the cheapest build there is.
+    scratch = COPY / ".build" / ("optimized" if optimizes else "unoptimized")
+    command = [
+        "bash", "-c", 'ROOT=$0; source "$ROOT/Tests/setup.sh"; "${SWIFT_RELEASE_BUILD[@]}" "$@"', ROOT,
+        "--product", "matriarch-simulate", "--scratch-path", scratch, *([] if optimizes else ["-Xswiftc", "-Onone"])]
     done = subprocess.run(command, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         fail("the copy does not build", *[line for line in done.stdout.splitlines() if "error" in line][:8])
-    return COPY / ".build" / "release" / "matriarch-simulate"
+    return scratch / "release" / "matriarch-simulate"
 
 
-def run_schedules(program, number, only):
-    """The schedules about takeovers and majorities: the first broken promise, if there is one."""
-    done = subprocess.run(
-        [program, "schedules", *only], env={**os.environ, "MATRIARCH_PLANTED": str(number)},
-        stdout=subprocess.PIPE, text=True)
-    return done.stdout.splitlines()[0] if done.returncode == 1 else None
+class Search:
+    """Looks for a run in which the simulator reports one planted fault."""
+
+    def __init__(self, program: pathlib.Path, number: int, found: Found, seeds: int, jobs: int) -> None:
+        self.program, self.number, self.found, self.seeds, self.jobs = program, number, found, seeds, jobs
+        self.options = shlex.split(found.options)
+        self.is_schedule = self.options[:1] == ["schedules"]
+        # The last failure that does not count: another check reported it, or it also happens without the fault.
+        self.other: Optional[Failure] = None
+
+    def run(self) -> Optional[Failure]:
+        """Tries the recorded run first. Any change of the simulator or the rules may move the failure to another one."""
+        if self.found.at is not None and (failure := self.accept(self.replay(self.found.at, self.number))):
+            return failure
+        if self.is_schedule:
+            return self.accept(self.simulate(self.number, "--jobs", self.jobs))
+        first = 1
+        while first <= self.seeds:
+            failures = self.simulate(
+                self.number, "--from", first, "--count", self.seeds - first + 1, "--failures", 1, "--jobs", self.jobs)
+            if not failures:
+                break
+            if failure := self.accept(failures):
+                return failure
+            first = max(first, *(failure.at for failure in failures)) + 1
+        return None
+
+    def accept(self, failures: list[Failure]) -> Optional[Failure]:
+        for failure in failures:
+            if self.found.by in failure.text and not self.replay(failure.at, 0):
+                return failure
+            self.other = failure
+        return None
+
+    def replay(self, at: int, number: int) -> list[Failure]:
+        if not self.is_schedule:
+            return self.simulate(number, "--seed", at)
+        return [Failure(at, text) for text in re.findall(r"^broken: (.*)$", self.output(number, "--placing", at), re.M)]
+
+    def simulate(self, number: int, *options: object) -> list[Failure]:
+        if self.is_schedule:
+            lines = re.findall(r", --placing (\d+): (.*)$", self.output(number, *options), re.M)
+        else:
+            lines = re.findall(r"^seed (\d+): (.*)$", self.output(number, *options, "--quiet", "--no-minimize"), re.M)
+        return [Failure(int(at), text) for at, text in lines]
+
+    def output(self, number: int, *options: object) -> str:
+        command = [str(word) for word in (self.program, *self.options, *options)]
+        done = subprocess.run(
+            command, env={**os.environ, "MATRIARCH_PLANTED": str(number)}, capture_output=True, text=True)
+        if done.returncode not in (0, 1):
+            fail(
+                f"the simulator ended with status {done.returncode}", f"MATRIARCH_PLANTED={number} {shlex.join(command)}",
+                *done.stderr.splitlines()[:5])
+        return done.stdout
 
 
-def run(program, number, seeds, jobs, kind=None):
-    command = [program, "--count", str(seeds), "--failures", "1", "--quiet", "--no-minimize", "--jobs", str(jobs)]
-    if kind:
-        command.append(kind)
-    began = time.monotonic()
-    done = subprocess.run(
-        command, env={**os.environ, "MATRIARCH_PLANTED": str(number)}, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-        text=True)
-    took = time.monotonic() - began
-    runs = re.match(r"(\d+) runs", done.stdout)
-    broken = re.search(r"^seed \d+: (.*)$", done.stdout, re.M)
-    if done.returncode not in (0, 1) and not runs:
-        # The machine ended with a trap: found, in its way.
-        return True, None, "the machine trapped", took
-    return done.returncode == 1, int(runs.group(1)) if runs else None, broken.group(1) if broken else "", took
-
-
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(prog="Tests/Mutations/run.sh", description=__doc__)
-    parser.add_argument("--seeds", type=int, default=12000, help="seeds for each fault at most")
     parser.add_argument("--only", nargs="+", metavar="NAME", help="these faults alone")
+    parser.add_argument("--ci", action="store_true", help="the short list, in a build without optimization")
+    parser.add_argument("--unoptimized", action="store_true", help="a build that takes less time, and runs more slowly")
+    parser.add_argument("--seeds", type=int, help="seeds for each fault at most (12000; with --ci 300)")
+    parser.add_argument("--check", action="store_true", help="only test that every fault fits the source; builds nothing")
     parser.add_argument("--list", action="store_true", help="list the faults and end")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
     options = parser.parse_args()
+    if unknown := set(options.only or []) - {fault.name for fault in FAULTS}:
+        fail(f"no such fault: {', '.join(sorted(unknown))}", "See --list.")
     chosen = [
-        (number, mutation) for number, mutation in enumerate(MUTATIONS, 1)
-        if not options.only or mutation[0] in options.only
+        (number, fault) for number, fault in enumerate(FAULTS, 1)
+        if (fault.name in options.only if options.only else fault.found.ci or not options.ci)
     ]
     if options.list:
-        for number, mutation in chosen:
-            print(f"{number:3} {mutation[0]:32} {mutation[4]}")
+        for number, fault in chosen:
+            print(f"{number:3} {fault.name:32} {'CI' if fault.found.ci else '':2}  {fault.meaning}")
         return 0
-    if not chosen:
-        fail("no such fault", "See --list.")
-    print(f"building a copy with {len(MUTATIONS)} faults that can be switched on", flush=True)
-    prepare()
-    program = build()
-    found, runs, why, took = run(program, 0, min(options.seeds, 1000), options.jobs)
-    if found:
-        fail(f"the copy without any fault breaks a promise: {why}")
+    sources = plant()
+    if options.check:
+        print(f"all {len(FAULTS)} planted faults fit the source")
+        return 0
+    print(f"building a copy with {len(FAULTS)} faults that can be switched on", flush=True)
+    program = build(sources, optimizes=not options.ci and not options.unoptimized)
+    seeds = options.seeds or (300 if options.ci else 12000)
     caught = 0
-    total = 0
-    for number, (name, _, _, _, meaning) in chosen:
-        kind = {"takeover": "--takeovers", "vote": "--takeovers", "majority": "--majorities"}.get(name.split("-")[0])
-        if kind and (broken := run_schedules(program, number, ["--only", "majority"] if kind == "--majorities" else [])):
+    for number, fault in chosen:
+        began = time.monotonic()
+        search = Search(program, number, fault.found, seeds, options.jobs)
+        if failure := search.run():
             caught += 1
-            print(f"{number:3} {name:32} found by a schedule: {broken[:130]}", flush=True)
-            continue
-        found, runs, why, took = run(program, number, options.seeds, options.jobs, kind)
-        caught += found
-        total += runs or 0
-        verdict = f"found in {runs if runs is not None else '?'} seeds" if found else f"NOT FOUND in {runs} seeds"
-        print(f"{number:3} {name:32} {verdict:24} {took:5.1f} s  {why[:90]}", flush=True)
-    print(f"{caught} of {len(chosen)} planted faults found, in {total} seeds")
+            verdict, text = f"found at {failure.at}" + ("" if failure.at == fault.found.at else " (new)"), failure.text
+        else:
+            verdict, text = "NOT FOUND", f"only, at {search.other.at}: {search.other.text}" if search.other else ""
+        print(f"{number:3} {fault.name:32} {verdict:22} {time.monotonic() - began:5.1f} s  {text[:160]}", flush=True)
+    print(f"{caught} of {len(chosen)} planted faults found")
     return 0 if caught == len(chosen) else 1
 
 

@@ -1,8 +1,25 @@
-"""Faults to plant in the machine: name, file under Sources/, the text there, what it becomes, what it means.
+"""Faults to plant in the machine: name, file under Sources/, the text there, what it becomes, what it means, and `Found`.
 
 The text has to stand exactly once in its file; `@` in the replacement is the switch. Lists plant several at once: what two
-rules guard against is broken only when both are gone.
+rules guard against is broken only when both are gone. To add a fault, write its entry and run
+`Tests/Mutations/run.sh --unoptimized --only NAME`, which prints the values for `by` and `at`.
 """
+
+from typing import NamedTuple, Optional
+
+
+class Found(NamedTuple):
+    """How the simulator finds a fault."""
+
+    # The options of matriarch-simulate, such as "--takeovers" or "schedules --only 'a frozen leader'".
+    options: str = ""
+    # Part of the message of the check that must catch it. Empty: any check.
+    by: str = ""
+    # The seed, or the placing of the schedule, that is tried first. If it no longer fails, the others are searched.
+    at: Optional[int] = None
+    # Whether CI runs it. A search without optimization must then find it within a few dozen seeds, or in a schedule.
+    ci: bool = False
+
 
 ACQUISITION = "HighAvailability/Lease/HAMachine+Acquisition.swift"
 BOOTSTRAP = "HighAvailability/Bootstrap/BootstrapRules.swift"
@@ -332,8 +349,8 @@ MUTATIONS = [
      "        world.lease.move(to: earlier)\n        if !@ { emit(.shorten(term.fence, earlier)) }",
      "the guard does not hear that the lease has become shorter"),
     ("resumed-for-longer", [MODELSTORE, SIMULATEDSTORE],
-     ["        sessions[id]?.asked = min(lifetime, session.openedFor)", "        let lasts = session?.granted ?? ttl"],
-     ["        sessions[id]?.asked = @ ? lifetime : min(lifetime, session.openedFor)",
+     ["        sessions[id]?.asked = session.openedFor", "        let lasts = session?.granted ?? ttl"],
+     ["        sessions[id]?.asked = session.openedFor * (@ ? 3 : 1)",
       "        let lasts = (@ ? session?.lifetime : session?.granted) ?? ttl"],
      "a session is resumed for longer than it was created for, and trusted that long"),
     ("moved-under-old-deadline", [SESSIONCHANGE, SESSIONCHANGE],
@@ -415,6 +432,44 @@ MUTATIONS = [
     ("majority-starts-alone", SYNCHRONY,
      "        if view == nil { return synchrony", "        if !@, view == nil { return synchrony",
      "a leader that has never seen the store starts PostgreSQL without synchronous standbys"),
+    # Faults next to what a check excuses.
+    ("replaced-starts-alone", SYNCHRONY,
+     "world.synchrony.write(world.namesToStartWith, isStart",
+     "world.synchrony.write(@ && world.store.trouble != nil ? SynchronousNames.noStandby : world.namesToStartWith, isStart",
+     "a leader that cannot reach the store restarts PostgreSQL without synchronous standbys",
+     Found("schedules --only 'before it learns of the end'", by="completes a commit after its term", at=1, ci=True)),
+    ("replaced-primary-leads", VOTING,
+     "let isPromotedByHand = world.isPaused &&", "let isPromotedByHand = (@ || world.isPaused) &&",
+     "a primary that was replaced while its host was frozen leads again without votes",
+     Found("schedules --only 'beside its primary'", by="leads again as the primary that it was", at=0, ci=True)),
+    ("released-before-checkpoint", "HighAvailability/Handover/HAMachine+Handover.swift",
+     "            let notice = CandidateChoice.notice(world, among: candidates)\n",
+     "            if @ { commit(ClusterChange(if: [.leaderIsOurs], [.releaseLeader]), .lastRelease) }\n"
+     "            let notice = CandidateChoice.notice(world, among: candidates)\n",
+     "a switchover deletes the leader key before it stops PostgreSQL",
+     Found("--handovers", by="deletes the leader key in a transaction", at=1, ci=True)),
+    ("handover-of-no-term", "HighAvailability/Handover/CandidacyRules.swift",
+     "fence: call.notice.term)", "fence: @ ? Fence(era: 0, number: 1) : call.notice.term)",
+     "a promotion after a switchover is recorded under a number that is not that of the term before",
+     Found("--handovers", by="promoted without a marker", at=1, ci=True)),
+    ("key-never-retaken", FAILSAFERULES,
+     "        guard case .none = world.failsafe.retake,", "        guard !@, case .none = world.failsafe.retake,",
+     "a leader in failsafe mode never takes its key again",
+     Found("--majorities", by="not healthy", ci=True)),
+    ("failsafe-for-ever", [FAILSAFE, RECORDS],
+     ["        world.failsafe.end()\n", "        switch self {\n        case .identifier: Self"],
+     ["        if !@ { world.failsafe.end() }\n",
+      "        if @, world.failsafe.isActive { return .upToDate }\n        return switch self {\n        case .identifier: Self"],
+     "failsafe mode does not end when the store is back, and the leader writes no records in it",
+     Found("--majorities", by="the position in the store is older", ci=True)),
+    ("unlisted-for-ever", FAILSAFERULES,
+     "        if world.now - since < world.settings.ttl {", "        if @ || world.now - since < world.settings.ttl {",
+     "a member that the key `failsafe` does not list never leads, even after failsafe mode was turned off",
+     Found("schedules --only 'does not list'", by="it leads once failsafe mode is off", at=0, ci=True)),
+    ("rules-never-settle", "HighAvailability/HAMachine+Intentions.swift",
+     "        case .nothing: false", "        case .nothing: @",
+     "the rules are asked again and again for one event",
+     Found(by="the rules do not settle", at=1)),
     # The guard's own rules.
     ("guard-deadline-passes", GUARDRULES,
      "        if (!rules->lease.armed) return \"it is a primary without a lease\";\n        return passed ?",

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Plants one fault after another in the state machine, and tells in how many seeds the simulator finds each.
+# Plants one fault after another in the state machine, and tests that the simulator finds each.
 #
-#   Tests/Mutations/run.sh [--seeds N] [--only NAME ...] [--list]
+#   Tests/Mutations/run.sh [--ci] [--only NAME ...] [--seeds N] [--unoptimized] [--check] [--list]
 #
-# Builds one copy of the machine and the simulator in which every fault of mutations.py can be switched on (a release
-# build in .build/mutations), checks that the copy without faults keeps every promise, then runs each until it is found.
+# Builds one copy of the machine and the simulator in which every fault of mutations.py can be switched on (in
+# .build/mutations). A fault counts as found if the expected check reports it in a run that passes without the fault.
 # Status: 0 every fault was found; 1 one was not; 2 the set-up failed, or a fault does not fit the source any more.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
