@@ -20,7 +20,7 @@
 #            .build-previous, which takes as long as a first build here. So this is not part of `all`.
 #            MATRIARCH_PREVIOUS_BIN names a directory with its programs instead.
 #   all      all of them but upgrade (the default), side by side, with fewer seeds, and with the system tests whose course
-#            does not depend on the store on ZooKeeper alone; and examples/custom-plugins/check.sh
+#            does not depend on the store on ZooKeeper alone; examples/custom-plugins/check.sh; and Tests/Mutations/run.sh --ci
 #
 #   --allow-skip   a skipped test is no failure
 #   --filter RE    narrows the selection further, as swift test knows it (so does every other option of swift test)
@@ -394,7 +394,7 @@ follow_lanes() {
             cat "$log"
             case $name in
             faults) account_faults "$status" ;;
-            simulation | lasting | format | building-plugins) if ((status == 0)); then passed=$((passed + 1)); else failed=$((failed + 1)); fi ;;
+            simulation | lasting | planted | format | building-plugins) if ((status == 0)); then passed=$((passed + 1)); else failed=$((failed + 1)); fi ;;
             *) account "$status" "$name" ;;
             esac
             parts+=("$(printf '%5d s  %s' "$seconds" "$name")")
@@ -425,6 +425,11 @@ simulation() {
         part simulation run_simulation --count 2000
         part lasting run_simulation --lasting --count 1000
     fi
+}
+# Does the simulator still find faults? It builds a copy of the rules, so it begins at once, in a lane of its own.
+planted() {
+    idle
+    part planted bash "$ROOT/Tests/Mutations/run.sh" --ci --jobs 1
 }
 format() {
     idle
@@ -484,12 +489,13 @@ if [[ $selection == all ]] && ((!${#options[@]})) && [[ -x $program ]]; then
     mkdir "$results"
     export NO_COLOR=1 MATRIARCH_STORES=${MATRIARCH_STORES:-one}
     say 'Testing, with parts side by side'
-    # Four lanes keep two processors busy. What only computes has a fifth, and what the others leave.
+    # Four lanes keep two processors busy. What only computes has further lanes, and what the others leave.
     lane clocks clusters synchronous faults migrations
     lane zookeeper etcd servers
     lane otherstores agents
     lane operators data
     if [[ -n $narrowed ]]; then lane computing; else lane plugins format computing simulation; fi
+    if [[ -z $narrowed ]]; then lane planted; fi
     follow_lanes
     selection=done
 fi
