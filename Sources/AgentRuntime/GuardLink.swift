@@ -110,6 +110,10 @@ final class GuardLink: Sendable {
                 if isFirst {
                     isFirst = false
                     await onFirst(await search.look())
+                } else if state.withLock({ $0.told != nil }), let facts = await search.lookIfEnded() {
+                    // PostgreSQL has ended with the last guard. A leader must know that to release its key.
+                    state.withLock { $0.told = nil }
+                    events(.server(facts))
                 }
                 try? await Task.sleep(for: .milliseconds(500))
             }

@@ -34,6 +34,14 @@ struct ServerSearch: Sendable {
         await blocking { find().map(ServerFacts.found) ?? .down(DataFacts.look(dataDirectory, state), exit: nil) }
     }
 
+    /// The same if no process of PostgreSQL is left; nil otherwise.
+    func lookIfEnded() async -> ServerFacts? {
+        await blocking {
+            guard find() == nil, Leftovers.find(dataDirectory).isEmpty else { return nil }
+            return .down(DataFacts.look(dataDirectory, state), exit: nil)
+        }
+    }
+
     /// Has the guard watch the server that runs although the guard did not start it; nil if there is none.
     ///
     /// Throws if the guard cannot watch it: no one would notice its end.

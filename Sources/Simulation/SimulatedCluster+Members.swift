@@ -238,8 +238,11 @@ extension SimulatedCluster {
 
     private func replaceGuard(_ node: SimulatedMember, _ instance: Int) {
         after(.milliseconds(120)) { [unowned self, unowned node] in
-            guard node.instance == instance, node.machine != nil, !node.guardian.isUp, !node.cannotStartGuard else {
-                return
+            guard node.instance == instance, node.machine != nil, !node.guardian.isUp else { return }
+            if node.cannotStartGuard {
+                // The agent sees in the process table that PostgreSQL has ended.
+                guard node.postgres.run == nil else { return }
+                return self.deliverInOrder(node, .server(.down(node.postgres.data, exit: nil)))
             }
             // Its socket is in `state_dir`.
             if node.stateDisk.isHanging { return self.replaceGuard(node, instance) }

@@ -23,6 +23,10 @@ extension HAMachine {
         let limit = since + DemotionRules.patienceWithoutGuard(world, term)
         guard world.now >= limit else { return wake(at: limit) }
         world.guardian.note(isEnforced: true, at: world.now)
+        // A guard that is connected and does not answer would refuse the next term too, so the others go first.
+        if world.guardian.isReady, !world.guardian.hasEnded(term.fence) {
+            world.lease.sitOut(until: world.now + world.settings.ttl)
+        }
         carryOut(DemotionRules.unguarded(world, term))
     }
 
