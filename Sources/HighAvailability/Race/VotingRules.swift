@@ -115,15 +115,16 @@ enum VotingRules {
     /// one of them can do better.
     static func blocked(_ world: World, _ term: Term) -> Verdict? {
         guard let since = world.synchrony.blockedSince, world.now - since > blockedPatience, let view = world.view,
-            world.now - world.synchrony.gaveWayAt > nextGivingWay, world.settings.synchronous.isStrict
+            world.now - world.synchrony.gaveWayAt > nextGivingWay,
+            world.settings.synchronous.isStrict || world.settings.synchronous.isZoneStrict
         else { return nil }
         // Commits wait for another zone, and this member is not the one that is cut off.
         if world.settings.synchronous.isZoneStrict, world.sample?.senders.isEmpty == false { return nil }
         let others = view.members.filter { member in
             member.name != world.me && member.state == .running && world.peers.isUnreachable(member.name)
         }
-        // One of them leads, and it needs standbys of its own.
-        guard others.count > max(1, world.settings.synchronous.count), others.contains(where: { !$0.tags.isNoFailover })
+        // One of them leads, and it needs a standby of its own. One is enough, whatever `synchronous_node_count` is.
+        guard others.count > 1, others.contains(where: { !$0.tags.isNoFailover })
         else { return nil }
         return Verdict(
             "sync.giveWay", .warning,
