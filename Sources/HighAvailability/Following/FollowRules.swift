@@ -194,7 +194,8 @@ enum FollowRules {
         // ended, a standby may be on a newer timeline than it reports; but if it cannot stream for this long, there
         // is another reason.
         if sample.timeline < theirs, let since = world.server.receiving.notStreamingSince,
-            world.now - since >= divergencePatience, let end = world.end(of: sample.timeline),
+            world.now - since >= divergencePatience,
+            let end = world.end(of: sample.timeline) ?? endAtUpstream(of: sample.timeline, world),
             (sample.replayLSN ?? sample.position) > end
         {
             return Verdict(
@@ -202,6 +203,16 @@ enum FollowRules {
                 facts + [Fact("timeline_end", end)], .stopDiverged(leader.fence))
         }
         return nil
+    }
+
+    /// Where a timeline ended according to the upstream's own history file, because `max_timelines_history` may have removed
+    /// it from the store. Zero if the upstream does not descend from it; nil if that is not known.
+    private static func endAtUpstream(of timeline: Timeline, _ world: World) -> LSN? {
+        guard case .some(.some(let upstream)) = world.server.receiving.upstream,
+            case .facts(let theirs)? = world.server.receiving.check.answer(of: upstream),
+            theirs.timeline == world.leaderTimeline, !theirs.history.rows.isEmpty
+        else { return nil }
+        return theirs.history.rows.last { $0.timeline == timeline }?.switchLSN ?? .zero
     }
 
     /// What this standby should stream from, and does not.
