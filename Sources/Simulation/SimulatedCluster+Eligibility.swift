@@ -26,7 +26,7 @@ extension SimulatedCluster {
         guard let settings = all.first?.settings.synchronous, settings.isOn, settings.isStrict || settings.isZoneStrict
         else { return false }
         let hasPair = all.contains { primary in
-            (primary.canLead || primary.canAcknowledge && primary.isPresent)
+            (primary.canLead && !primary.settings.tags.isNoSync || primary.canAcknowledge && primary.isPresent)
                 && all.contains { standby in
                     standby !== primary && standby.canFollow && reachable(standby, primary)
                         && !standby.settings.tags.isNoSync

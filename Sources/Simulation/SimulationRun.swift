@@ -45,7 +45,7 @@ package struct SimulationRun {
     package func run(onLine: ((String) -> Void)? = nil) -> Outcome {
         let cluster = build()
         var walk = GuardWalk(seed: scenario.seed)
-        if let violation = walk.run() { cluster.complain(violation) }
+        if scenario.lasting == nil, let violation = walk.run() { cluster.complain(violation) }
         if makesDigest { cluster.digest = StoryDigest() }
         if let onLine {
             cluster.onLine = { [unowned cluster] line in onLine("\(cluster.elapsed.milliseconds) ms  \(line)") }
