@@ -87,7 +87,7 @@ package struct SynchronousPlan: Hashable, Sendable {
         if !isProven, isWritten, canBeProven { return .prove }
         let wanted = self.wanted
         if written != wanted || !isWritten {
-            let next = written.step(toward: wanted)
+            let next = step(toward: wanted)
             let during = acknowledgement.changing(to: next)
             if during.meets(sync) { return .name(next) }
             // An election that fits before, during and after the change.
@@ -100,6 +100,12 @@ package struct SynchronousPlan: Hashable, Sendable {
             of: written.names.filter { caughtUp.contains(SynchronousNames.fold($0)) }, leader: me,
             byQuorum: settings.mode == .quorum)
         return election.standbys.isEmpty || election == sync ? .settled : .elect(election)
+    }
+
+    private func step(toward wanted: SynchronousNames) -> SynchronousNames {
+        guard settings.isZoneStrict, hasZone else { return written.step(toward: wanted) }
+        let inThisZone = standbys.filter { !$0.isElsewhere }.map { SynchronousNames.fold($0.login) }
+        return written.step(toward: wanted, neverOnly: Set(inThisZone))
     }
 
     /// Whether the standbys that the value names are there.
@@ -166,6 +172,20 @@ extension SynchronousNames {
             next.number = number
         }
         return next
+    }
+
+    /// The same if the standbys in `near` must never complete a commit by themselves, as they cannot with either value.
+    ///
+    /// The number is raised first and lowered last. In between, the standbys that leave are removed before others from
+    /// `near` are added. Commits wait while the number is higher than the count of names.
+    func step(toward wanted: SynchronousNames, neverOnly near: Set<String>) -> SynchronousNames {
+        guard number > 0, wanted.number > 0, folded != wanted.folded else { return wanted }
+        let present = folded
+        let harmless = wanted.names.filter { present.contains(Self.fold($0)) || !near.contains(Self.fold($0)) }
+        if number < wanted.number { return SynchronousNames(wanted.number, of: names, isQuorum: wanted.isQuorum) }
+        let next = SynchronousNames(number, of: harmless, isQuorum: wanted.isQuorum)
+        return next.folded != present && !harmless.isEmpty
+            ? next : SynchronousNames(number, of: wanted.names, isQuorum: wanted.isQuorum)
     }
 
     /// The value that acknowledges nothing which an election could lose. `login`: under which name a member logs in.

@@ -42,5 +42,15 @@ extension World {
         return ours != theirs
     }
 
+    /// Whether each commit on this member must reach another zone.
+    var needsOtherZone: Bool { settings.synchronous.isZoneStrict && settings.tags.zone != nil }
+
+    /// Whether a commit that must reach another zone might be acknowledged without it.
+    func breaksZoneRule(_ names: SynchronousNames) -> Bool {
+        guard needsOtherZone else { return false }
+        let far = otherMembers.filter { isElsewhere(tags(of: $0)) }.map { SynchronousNames.fold($0.name) }
+        return names.folded.count { !far.contains(StandbyLogin.memberName($0)) } >= names.number
+    }
+
     func isPreferred(_ tags: Tags) -> Bool { settings.preferredZone.map { $0.name == tags.zone } ?? false }
 }
