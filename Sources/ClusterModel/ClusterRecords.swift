@@ -65,6 +65,10 @@ public struct ClusterStatus: Hashable, Sendable {
     public var optime: LSN?
     public var slots: [String: LSN]
     public var retainSlots: [String]
+    /// Matriarch only, in the synchronous modes. A leader that does not maintain it drops it with its first write.
+    public var acknowledged: AcknowledgedPosition?
+    /// Matriarch only: written before the leader's guard is suspended, and removed once it enforces the lease again.
+    public var unfenced: UnfencedLeader?
 
     public init(optime: LSN? = nil, slots: [String: LSN] = [:], retainSlots: [String] = []) {
         self.optime = optime
@@ -81,6 +85,10 @@ public struct ClusterStatus: Hashable, Sendable {
             )
         }
         if !retainSlots.isEmpty { object["retain_slots"] = .array(retainSlots.sorted().map(JSONValue.string)) }
+        var own = JSONObject()
+        own["acknowledged"] = acknowledged?.json
+        own["unfenced"] = unfenced?.json
+        if !own.isEmpty { object[Member.ownField] = .object(own) }
         return .object(object)
     }
 
@@ -99,6 +107,14 @@ public struct ClusterStatus: Hashable, Sendable {
             status.slots[name] = LSN(stored: value)
         }
         status.retainSlots = unwrapped(object["retain_slots"])?.array?.compactMap(\.string) ?? []
+        let own = object[Member.ownField]
+        status.acknowledged = own?["acknowledged"].flatMap(AcknowledgedPosition.init(json:))
+        status.unfenced = own?["unfenced"].flatMap(UnfencedLeader.init(json:))
+        if own?["acknowledged"] != nil && status.acknowledged == nil
+            || own?["unfenced"] != nil && status.unfenced == nil
+        {
+            return (status, "status: \(Member.ownField): not valid: \(own?.excerpt ?? "")")
+        }
         guard status.optime != nil || (object["optime"]?.isNull ?? true) else {
             return (status, "status: optime: not a position: \(object["optime"]?.excerpt ?? "")")
         }
@@ -162,16 +178,19 @@ public struct SyncState: Hashable, Sendable {
         guard let object = (try? JSONValue.parse(value))?.object else {
             return (SyncState(), value.isEmpty ? nil : "sync: not a JSON object")
         }
+        return (SyncState(object), nil)
+    }
+
+    fileprivate init(_ object: JSONObject) {
         let names = object["sync_standby"]?.string ?? ""
-        var state = SyncState(
+        self.init(
             leader: object["leader"]?.string.flatMap { $0.isEmpty ? nil : $0 },
             quorum: Int(clamping: max(0, object["quorum"]?.lenientInteger ?? 0)),
             standbys: names.split(separator: ",").map(trimmed).filter { !$0.isEmpty })
         if let own = object[Member.ownField], let fence = own["ended_term"]?.string.flatMap({ Fence($0) }) {
             let lease = Duration.milliseconds(max(0, own["lease_ms"]?.integer ?? 0)).believable
-            state.ended = EndedTerm(fence, lease: lease)
+            ended = EndedTerm(fence, lease: lease)
         }
-        return (state, nil)
     }
 }
 
@@ -192,6 +211,8 @@ public struct PromotionRecords: Hashable, Sendable {
         public var fence: Fence
         /// Whether the timeline certainly belongs to the cluster: its leader has recorded its history.
         public var isMade: Bool
+        /// The key `sync` that was replaced for this promotion. It is restored if the promotion does not happen.
+        public var formerSync: SyncState?
 
         public init(leader: String, fence: Fence, isMade: Bool = false) {
             self.leader = leader
@@ -229,7 +250,8 @@ public struct PromotionRecords: Hashable, Sendable {
                             JSONObject(
                                 [
                                     ("leader", .string(record.leader)), ("fence", .string(record.fence.description)),
-                                ] + (record.isMade ? [("made", .bool(true))] : [])))
+                                ] + (record.isMade ? [("made", .bool(true))] : [])
+                                    + (record.formerSync.map { [("former_sync", $0.storedValue())] } ?? [])))
                     )
                 }))
     }
@@ -248,6 +270,7 @@ public struct PromotionRecords: Hashable, Sendable {
                 continue
             }
             result.records[timeline] = Record(leader: leader, fence: fence, isMade: value["made"]?.bool == true)
+            result.records[timeline]?.formerSync = value["former_sync"]?.object.map { SyncState($0) }
         }
         if object.members.count > readLimit {
             problem = "promotions: \(object.members.count) records; reading only the last \(readLimit)"

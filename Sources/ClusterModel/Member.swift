@@ -89,6 +89,8 @@ public struct Member: Hashable, Sendable {
     public var knowsLogins = false
     /// Matriarch only: whether the member keeps the rules of `failsafe_majority`.
     public var knowsMajority = false
+    /// Matriarch only: whether the member does not lead from below ``ClusterStatus/acknowledged``.
+    public var knowsAcknowledged = false
     /// Matriarch only: the settings that keep the member from leading because its release does not support them.
     public var keptFromLeadingBy: [String] = []
     /// Matriarch only: how far the new copy is, while the member is creating its replica.
@@ -128,6 +130,7 @@ public struct Member: Hashable, Sendable {
         if makesSlots { own["slots"] = true }
         if knowsLogins { own["logins"] = true }
         if knowsMajority { own["majority"] = true }
+        if knowsAcknowledged { own["acknowledged"] = true }
         if !keptFromLeadingBy.isEmpty {
             own["kept_from_leading_by"] = .array(keptFromLeadingBy.map(JSONValue.string))
         }
@@ -232,6 +235,7 @@ public struct Member: Hashable, Sendable {
         member.makesSlots = own?["slots"]?.bool ?? false
         member.knowsLogins = own?["logins"]?.bool ?? false
         member.knowsMajority = own?["majority"]?.bool ?? false
+        member.knowsAcknowledged = own?["acknowledged"]?.bool ?? false
         member.copyProgress = CopyProgress(own?["progress"])
         member.lease = own?["lease_ms"]?.integer.flatMap { $0 > 0 ? Duration.milliseconds($0).believable : nil }
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []

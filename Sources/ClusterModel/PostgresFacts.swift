@@ -198,6 +198,8 @@ public struct PeerStatus: Hashable, Sendable {
     public var ballot: EntryVersion?
     /// Matriarch only: the term whose leader does not answer the member; nil if it does.
     public var silentTerm: Fence?
+    /// Matriarch only: what of its host keeps the member from leading.
+    public var keptFromLeadingBy: [String] = []
     /// Matriarch only: a client of a logical slot would lose its position if the member led now.
     public var hasUnprovenSlots = false
     /// Matriarch only: why the member, as the leader, has refused the last switchover or failover.
