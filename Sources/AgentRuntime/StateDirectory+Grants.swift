@@ -26,6 +26,7 @@ extension StateDirectory {
         record.instance = value["instance"]?.string.flatMap { UInt64($0) } ?? 0
         record.refusedFence = value["refused_term"]?.string.flatMap { Fence($0) } ?? .none
         record.list = value["list"].flatMap(Self.list)
+        record.isUnlisted = value["unlisted"]?.bool == true
         record.leadership = isThisBoot ? value["leadership"].flatMap(Self.leadership) : nil
         if until <= 0 {
             record.until = .distantPast
@@ -44,6 +45,7 @@ extension StateDirectory {
         ]
         if record.refusedFence > .none { object["refused_term"] = .string(record.refusedFence.description) }
         if let list = record.list { object["list"] = Self.value(list) }
+        if record.isUnlisted { object["unlisted"] = true }
         if let saved = record.leadership {
             object["leadership"] = [
                 "term": .string(saved.fence.description), "lease_ms": .integer(saved.lease.milliseconds),

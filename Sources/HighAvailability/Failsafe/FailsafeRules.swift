@@ -71,11 +71,13 @@ enum FailsafeRules {
 
     /// A member that the key `failsafe` does not list was not asked for a grant, and must not lead.
     static func unlisted(_ world: World, _ view: ClusterView) -> Verdict? {
+        let isUnlisted = world.rollback.unlisted != nil || !world.listsWithoutUs.isEmpty
+        if isUnlisted, world.isFailsafeOn, VotingRules.isOrdered(world, view.failover) { return orderedUnlisted(world) }
         if let unlisted = world.rollback.unlisted, world.isFailsafeOn {
             return Verdict(
                 "failsafe.notListed", .warning,
                 "not competing to be the leader: the store has gone back to an older state, and the last leader did not list this "
-                    + "member. This ends when another member becomes the leader; if none can, turn failsafe_mode off",
+                    + "member. This ends when another member becomes the leader; if none can and the last leader is down, run `matriarch failover --candidate \(world.me)`",
                 [Fact("under", unlisted.under)])
         }
         guard let listed = view.failsafe, !listed.isEmpty, listed[world.me] == nil else { return nil }
@@ -84,7 +86,8 @@ enum FailsafeRules {
             return Verdict(
                 "failsafe.notListed", .warning,
                 "not competing to be the leader: the key 'failsafe' does not list this member. The next leader adds it; if no "
-                    + "other member can become the leader, turn failsafe_mode off", facts)
+                    + "other member can lead and the last leader is down, run `matriarch failover --candidate \(world.me)`",
+                facts)
         }
         // The mode is off now, but the last leader may still lead because of earlier grants.
         let since = max(world.race?.freeSince ?? world.now, world.grants.unlistedSince ?? world.now)
@@ -95,6 +98,24 @@ enum FailsafeRules {
                 facts)
         }
         return nil
+    }
+
+    /// An operator has ordered a failover to a member that is not listed. A leader that goes on in failsafe mode has one lease
+    /// to take its key again, and is waited for as long as it answers.
+    private static func orderedUnlisted(_ world: World) -> Verdict? {
+        if let primary = world.listedPrimary {
+            return Verdict(
+                "race.livePrimary", .routine,
+                "not competing to be the leader: \(primary) says that it is a running primary",
+                [Fact("primary", primary)],
+                world.race.map { RaceRules.again(world, $0) } ?? .nothing)
+        }
+        let left = world.settings.ttl - (world.now - (world.race?.freeSince ?? world.now))
+        guard left > .zero else { return nil }
+        return .wait(
+            "failsafe.notListed",
+            "the key 'failsafe' does not list this member: the failover begins when the cluster has had no leader for ttl",
+            [Fact("for_ms", milliseconds: left)])
     }
 
     /// The store went back or was emptied. The last leader may go on for one lease.

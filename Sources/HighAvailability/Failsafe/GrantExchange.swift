@@ -60,6 +60,8 @@ public struct GrantRecord: Hashable, Sendable {
     public var refusedFence = Fence.none
     /// The key `failsafe` as it was last seen, because the store may lose it.
     public var list: FailsafeList?
+    /// Whether the key `failsafe` of the last leader did not list this member. An older state of the store may.
+    public var isUnlisted = false
     /// What the next instance of a leader needs to go on without the store.
     public var leadership: SavedLeadership?
 

@@ -100,6 +100,10 @@ package struct Grants: Hashable, Sendable {
         record.list = list
     }
 
+    mutating func remember(isUnlisted: Bool) {
+        record.isUnlisted = isUnlisted
+    }
+
     mutating func remember(leadership: SavedLeadership?) {
         record.leadership = leadership
     }

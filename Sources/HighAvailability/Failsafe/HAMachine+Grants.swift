@@ -118,6 +118,13 @@ extension HAMachine {
 
     /// Keeps a list for a majority on disk. A store that has lost data does not replace it.
     mutating func noteFailsafeList(_ view: ClusterView, before: ClusterView?) {
+        let isUnlisted = view.failsafe.map { !$0.isEmpty && $0[world.me] == nil } ?? false
+        if view.leader != nil, world.rollback.loss == nil, world.rollback.unlisted == nil,
+            isUnlisted != world.grants.record.isUnlisted
+        {
+            world.grants.remember(isUnlisted: isUnlisted)
+            persistGrant()
+        }
         let list = view.majorityLeader == nil ? nil : view.failsafeList
         guard world.rollback.loss == nil, list != world.grants.record.list else { return }
         // The store may have gone back while this agent was not running. Only a leader settles that.

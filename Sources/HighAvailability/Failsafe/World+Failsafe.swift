@@ -82,6 +82,23 @@ extension World {
         rollback.loss == nil && view?.failsafe?[me] != nil && view?.majorityLeader == nil
     }
 
+    /// The key `failsafe`, if no member leads and it does not list this one.
+    var listsWithoutUs: [FailsafeList] {
+        guard let view, view.leader == nil, let listed = view.failsafe, !listed.isEmpty, listed[me] == nil else {
+            return []
+        }
+        return [FailsafeList(listed)]
+    }
+
+    /// A member of that list that answers as a running primary.
+    var listedPrimary: String? {
+        others(in: listsWithoutUs).first { member in
+            guard let peer = peers[member.name], !peers.isUnreachable(member.name), member.apiURL != identity.apiURL
+            else { return false }
+            return peer.isInRecovery == false && !peer.isSilent
+        }?.name
+    }
+
     /// Of the grants that other members report, the one that ends last.
     package var heardGrant: (grantor: String, grant: HeardGrant)? {
         var last: (grantor: String, grant: HeardGrant)?

@@ -69,6 +69,9 @@ enum SwitchoverRules {
             if candidate == leader { return refused("\(candidate) is the leader already") }
         }
         if let why = MajorityRules.refusal(world, wanted) { return refused("\(word) is not possible: \(why)") }
+        if wanted.candidate == world.me, world.isFailsafeOn, let primary = world.listedPrimary {
+            return refused("\(word) is not possible: \(primary) is a running primary, and may go on in failsafe mode")
+        }
         let others = view.members.filter { $0.name != leader }
         if others.isEmpty {
             return refused("\(word) is not possible: cluster does not have members except leader")

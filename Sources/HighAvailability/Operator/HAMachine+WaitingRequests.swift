@@ -51,11 +51,19 @@ extension HAMachine {
             let text =
                 pending.isWaitingForRestart
                 ? "restart failed: it could not begin (\(lastVerdict?.text ?? "no reason is known"))"
-                : "\(pending.request.name) status unknown: it was not done in time"
+                : "\(pending.request.name) status unknown: it was not done in time\(hindrance(of: pending))"
             answer(pending.id, OperatorAnswer(.unavailable, text))
         }
         attachRestart()
         dropStaleRestart()
+    }
+
+    /// What the candidate of a failover still waits for, if it is this member.
+    private func hindrance(of pending: PendingRequest) -> String {
+        guard pending.request == .failover(candidate: world.me), world.view?.leader == nil, let lastVerdict else {
+            return ""
+        }
+        return " (\(lastVerdict.text))"
     }
 
     /// Answers a switchover or failover that has ended: there is a new leader, or the request is gone from the store.

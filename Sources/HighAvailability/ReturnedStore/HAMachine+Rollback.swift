@@ -43,7 +43,10 @@ extension HAMachine {
         world.canvass.end()
         // After several losses in a row, the first view knew the most, if it knew anything.
         let first = world.rollback.loss.flatMap { $0.before.systemIdentifier == nil ? nil : $0.before }
-        let wasUnlisted = before.failsafe.map { !$0.isEmpty && $0[world.me] == nil } ?? false
+        let wasUnlisted =
+            before.failsafe.map { !$0.isEmpty && $0[world.me] == nil } == true
+            // A new agent has not seen the store before.
+            || world.view == nil && world.grants.record.isUnlisted
         world.rollback.note(
             Rollback(seenAt: world.now, before: first ?? before, found: view),
             unlisted: wasUnlisted
