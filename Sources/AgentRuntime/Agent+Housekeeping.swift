@@ -82,7 +82,10 @@ extension Agent {
         var wasShort = false
         while !Task.isCancelled {
             let directory = inForce.layout.dataDirectory
-            let spaces = await blocking { DiskSpace.spaces(of: directory) }
+            let (spaces, freeForState) = await blocking { [state] in
+                (DiskSpace.spaces(of: directory), DiskSpace.free(state.path))
+            }
+            if freeForState == 0 { yield(.stateDirectoryIsFull) }
             let isShort = spaces.contains { $0.bytes < inForce.machine.minimumFreeSpace }
             let now = SystemClock.now()
             if !spaces.isEmpty, isShort || isShort != wasShort || now - toldAt >= .seconds(60) {

@@ -63,6 +63,7 @@ extension GuardLink {
                 try await client.setMode(.paused)
             case .resumed: try await client.setMode(.resumed, term: term, grace: grace)
             }
+            events(.postureTaken(posture))
         } catch {
             if client.isAlive { events(.postureRefused(posture, error.message)) }
         }

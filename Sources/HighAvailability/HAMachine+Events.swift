@@ -44,6 +44,7 @@ extension HAMachine {
                 record(
                     "guard.postureRefused", .warning, "the guard refused the state '\(posture.rawValue)': \(why)")
             }
+        case .postureTaken(let posture): world.guardian.took(posture)
         case .guardSilent: world.server.noteGone(true)
         case .guardLost(let why):
             world.guardian.disconnect()
@@ -57,6 +58,7 @@ extension HAMachine {
         case .listening(let place): world.serverAddress.listens(at: place, world.server.phase)
         case .sample(let sample): handle(sample)
         case .diskMeasured(let spaces): diskMeasured(spaces)
+        case .stateDirectoryIsFull: probeStateDirectory()
         case .archiveSeen(let report): archiveSeen(report)
         case .backupEnded(let failure): backupEnded(failure)
         case .keptDataListed(let kept): keptDataListed(kept)
@@ -137,6 +139,7 @@ extension HAMachine {
 
     /// Something is on disk, or could not be written.
     private mutating func persisted(_ id: EffectID, _ succeeded: Bool) {
+        world.stateDisk.end(id, succeeded: succeeded)
         world.canvass.persisted(id, succeeded, by: world.me, at: world.now)
         if persistedGrant(id, succeeded) { return }
         world.candidacy.persisted(id, succeeded: succeeded)
@@ -144,5 +147,6 @@ extension HAMachine {
         guard succeeded else { return failPromotion("the promotion marker could not be written") }
         enterPromotion(.preparing(fence, timeline, marker: nil, intent: intent))
         world.lineage.mark(PromotionMarker(timeline: timeline, fence: world.lineage.name(in: fence)), isUsed: false)
+        if let intent { announcePromotion(intent, fence, timeline) }
     }
 }

@@ -106,6 +106,7 @@ extension HAMachine {
         status.timeline = world.dataTimeline
         status.position = sample?.position
         status.tags = world.publishedTags
+        status.keptFromLeadingBy = world.obstacles.map(\.reason)
         status.watchdogFailed = world.reportsWatchdogFailure
         status.isPaused = world.isPaused
         status.fenceState = world.fenceState

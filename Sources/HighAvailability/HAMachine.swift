@@ -107,6 +107,9 @@ public struct HAMachine: Sendable {
         keepRace()
         keepPeers()
         keepReachable()
+        keepStateDisk()
+        keepUnfencedRecord()
+        keepFormerSync()
         keepMemberKey()
         keepSlots()
         keepLogicalSlots()
@@ -146,6 +149,7 @@ public struct HAMachine: Sendable {
         switch effect {
         case .arm(_, let deadlines), .succeed(_, let deadlines): world.guardian.tell(deadlines, isShorter: false)
         case .shorten(_, let deadlines): world.guardian.tell(deadlines, isShorter: true)
+        case .persistMarker(let id, _), .persistGrant(let id, _): world.stateDisk.begin(id, at: world.now)
         default: break
         }
         reaction.effects.append(effect)

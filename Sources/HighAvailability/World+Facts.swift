@@ -102,8 +102,12 @@ extension World {
         let known = otherMembers.compactMap { member in member.apiURL.map { PeerAddress(name: member.name, apiURL: $0) }
         }
         // A candidate may need members that have no key, because they cannot reach the store.
-        let listed = others(in: listsToCanvass).filter { peer in !known.contains { $0.name == peer.name } }
-        return (known + listed).sorted { $0.name < $1.name }
+        var others = others(in: listsToCanvass + listsWithoutUs)
+        if let holder = memory.unfenced?.leader, let url = holder.apiURL, presentName(of: holder.name) == holder.name {
+            others.append(PeerAddress(name: holder.name, apiURL: url))
+        }
+        var names = Set(known.map(\.name) + [me])
+        return (known + others.filter { names.insert($0.name).inserted }).sorted { $0.name < $1.name }
     }
 
     /// The leader as an upstream; nil while its address is not known.

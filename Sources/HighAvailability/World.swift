@@ -40,6 +40,8 @@ package struct World: Sendable {
     @Shared package internal(set) var disks = DiskWatch()
     @Shared package internal(set) var archive = ArchiveWatch()
     @Shared package internal(set) var synchrony = Synchrony()
+    @Shared package internal(set) var confirmations = Confirmations()
+    @Shared package internal(set) var stateDisk = StateDisk()
     @Shared package internal(set) var callbacks = CallbackRecord()
 
     // What this member tells others, and hears from them.

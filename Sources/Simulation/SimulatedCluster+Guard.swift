@@ -48,6 +48,8 @@ extension SimulatedCluster {
         let term = node.machine?.world.term
         if let why = ask(node, MG_EVENT_MODE, mode, term?.fence, lasting: term?.deadlines.granted ?? .seconds(30)) {
             deliverInOrder(node, .postureRefused(posture, why), after: .milliseconds(1))
+        } else {
+            deliverInOrder(node, .postureTaken(posture), after: .milliseconds(1))
         }
         guardLogs(node)
     }

@@ -18,6 +18,10 @@ package struct GuardState: Hashable, Sendable {
     private(set) var unarmedSince: Instant?
     /// What it was told last; nil: nothing that still holds.
     private(set) var posture: GuardPosture?
+    /// Whether it was told of a pause, and has not confirmed since that it enforces the lease.
+    private(set) var mayBeSuspended = false
+    /// Whether it has confirmed the pause.
+    private(set) var isSuspended = false
     /// The earliest time to tell it again, after it refused.
     private(set) var nextPostureAt: Instant = .distantPast
 
@@ -35,6 +39,7 @@ package struct GuardState: Hashable, Sendable {
         // It does not report a term again that it enforces already.
         armedTerm = armed
         posture = isPaused ? .paused : nil
+        (mayBeSuspended, isSuspended) = (isPaused, isPaused)
         nextPostureAt = now
     }
 
@@ -94,6 +99,15 @@ package struct GuardState: Hashable, Sendable {
 
     mutating func tell(_ posture: GuardPosture) {
         self.posture = posture
+        if posture == .paused { mayBeSuspended = true } else { isSuspended = false }
+    }
+
+    /// The guard has taken a posture.
+    mutating func took(_ taken: GuardPosture) {
+        guard posture == taken else { return }
+        isSuspended = taken == .paused
+        // After a pause it first waits for a renewal.
+        mayBeSuspended = taken == .paused || taken == .resumed
     }
 
     /// The guard refused a posture, so the one before it still holds. Returns false if another one was sent since.

@@ -32,7 +32,7 @@ extension HAMachine {
             {
                 return .primary
             }
-            return .paused
+            return world.awaitsUnfencedRecord ? nil : .paused
         }
         if world.guardian.posture == .paused {
             // With a lease or without: from now on the guard wants a renewal within T.

@@ -62,6 +62,7 @@ extension World {
         if !call.isConfirmed { return "the store to confirm its session" }
         guard isViewFresh, let view, view.requestedAt >= call.since else { return "an answer of the store" }
         if settings.requiresGuard, !guardian.isReady { return "its guard" }
+        if stateDisk.provenAt < call.since { return "a write to its state_dir" }
         if let job { return "the end of a job: \(job.job.name)" }
         guard isRunningStandby, let sample, sample.takenAt >= synchrony.appliedAt else { return "its PostgreSQL" }
         return nil

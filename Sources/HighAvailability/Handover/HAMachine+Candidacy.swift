@@ -14,6 +14,7 @@ extension HAMachine {
             [Fact("from", status.name), Fact("fence", notice.term)])
         world.store.renewals.due(at: world.now)
         world.store.reads.want()
+        persistGrant()
     }
 
     mutating func keepCandidacy() {
@@ -71,7 +72,9 @@ extension HAMachine {
         var attempt = Candidacy.Attempt(id: newID(), change: change, marker: marker)
         if let marker {
             attempt.change.writes.append(
-                .putPromotions(world.promotions(announcing: marker.timeline, as: marker.fence)))
+                .putPromotions(
+                    world.promotions(
+                        announcing: marker.timeline, as: marker.fence, replacing: isAlone ? view.sync : nil)))
             attempt.formerMarker = world.lineage.marker
             let writing = newID()
             attempt.writing = writing
@@ -100,6 +103,7 @@ extension HAMachine {
             switch write {
             case .putFailover(let request): view.failover = request
             case .putSync(let sync): view.sync = sync
+            case .putStatus(let status): view.status = status
             case .putPromotions(let records): view.promotions = records
             default: break
             }

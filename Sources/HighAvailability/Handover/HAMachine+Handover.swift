@@ -154,10 +154,11 @@ extension HAMachine {
         let isLaggard = isLaggard(final)
         let heirs = heirs(final)
         var writes: [ClusterWrite] = isLaggard ? [.putFailover(nil)] : []
-        if let notice = world.succession.notice, world.hasAllWAL(notice.candidate, final) {
-            writes.append(.putStatus(world.finalStatus(final)))
+        let isPrepared = world.succession.notice.map { world.hasAllWAL($0.candidate, final) } ?? false
+        if !isPrepared { world.succession.withdrawNotice() }
+        if isPrepared || heirs != nil {
+            writes.append(.putStatus(world.finalStatus(final, heirs: heirs)))
         } else {
-            world.succession.withdrawNotice()
             writeFinalStatus(final)
         }
         world.succession.release(droppingRequest: isLaggard)
@@ -170,7 +171,7 @@ extension HAMachine {
             return
         }
         world.store.expect(status)
-        commit(ClusterChange(if: [.leaderIsOurs], [.putStatus(status)]), .finalStatus)
+        commit(ClusterChange(if: world.leaderIsOurs(world.term?.fence), [.putStatus(status)]), .finalStatus)
     }
 
     /// Whether the candidate is no synchronous standby and may lack WAL. It would lead without acknowledged commits. Once the
@@ -188,12 +189,19 @@ extension HAMachine {
 
     /// The candidates that have everything up to the last record of a PostgreSQL that has stopped. With a quorum they
     /// would need votes; as the only synchronous standbys they need none.
+    ///
+    /// The candidates may fail. So the other synchronous standbys stay in `sync` if they compare themselves with the final
+    /// position, which the same transaction publishes.
     private func heirs(_ final: LSN) -> SyncState? {
         guard let view = world.view, world.isSynchronous, let handover = world.handover else { return nil }
         let isOutsider = handover.request?.isSwitchover == true && handover.candidate.map(view.sync.admits) == false
         guard view.sync.quorum > 0 || isOutsider else { return nil }
         let heirs = handover.candidates.filter { world.hasAllWAL($0, final) }
-        return heirs.isEmpty ? nil : SyncState(leader: world.me, standbys: heirs.sorted())
+        guard !heirs.isEmpty else { return nil }
+        let others = view.members.filter {
+            $0.knowsAcknowledged && VotingRules.isVoter($0.name, view.sync) && !heirs.contains($0.name)
+        }
+        return SyncState(leader: world.me, standbys: (heirs + others.map(\.name)).sorted())
     }
 
     /// The leader asks for a switchover as an operator does.
@@ -228,9 +236,18 @@ extension World {
     }
 
     /// The other members compare their positions with the one at which this leader stopped.
-    fileprivate func finalStatus(_ final: LSN) -> ClusterStatus {
+    fileprivate func finalStatus(_ final: LSN, heirs: SyncState? = nil) -> ClusterStatus {
         var status = view?.status ?? ClusterStatus()
-        status.optime = finalControl?.lastRecordBeforeSwitch ?? final
+        let end = finalControl?.lastRecordBeforeSwitch ?? final
+        status.optime = end
+        status.acknowledged = acknowledgedNow
+        // If no member that may lead next depends on votes or lacks WAL, each must have all of it.
+        if !syncInForce.isEmpty, let control = finalControl, control.state == .shutDown,
+            heirs != nil || syncInForce.standbys.allSatisfy({ hasAllWAL($0, final) })
+        {
+            status.acknowledged = AcknowledgedPosition(
+                systemIdentifier: control.systemIdentifier, timeline: control.timeline, position: end)
+        }
         return status
     }
 }

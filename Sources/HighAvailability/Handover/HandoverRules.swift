@@ -128,6 +128,11 @@ enum HandoverRules {
     private static func preparing(_ world: World, _ handover: Handover, _ since: Instant, _ facts: [Fact]) -> Verdict {
         if let name = world.succession.notice?.candidate, world.isServerUp {
             let report = world.reportOfCandidate
+            if world.peers[name]?.tags.isNoFailover == true, isOptional(handover, world) {
+                let why = "\(name) cannot lead: " + (world.peers[name]?.keptFromLeadingBy.first ?? "its tags forbid it")
+                return Verdict(
+                    "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
+            }
             if let what = report?.waitsFor, world.now - since >= preparingLimit, isOptional(handover, world) {
                 let why = "\(name) did not get ready: it waits for \(what)"
                 return Verdict(

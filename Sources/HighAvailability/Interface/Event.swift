@@ -254,6 +254,8 @@ public enum Event: Hashable, Sendable {
     case guardReady(isAdopting: Bool, isPaused: Bool = false, armed: Fence? = nil, isPromoting: Bool = false)
     /// The guard refused to change what it enforces, and why.
     case postureRefused(GuardPosture, String)
+    /// The guard enforces what it was told.
+    case postureTaken(GuardPosture)
     case guardArmed(Fence)
     /// The guard refused a deadline, and why. `armed`: the term whose deadline it still enforces.
     case guardRefused(String, armed: Fence?)
@@ -278,6 +280,8 @@ public enum Event: Hashable, Sendable {
     case recoveryCalls(RecoveryCall?)
     /// The free space on each disk that PostgreSQL writes to.
     case diskMeasured([FreeSpace])
+    /// The disk of `state_dir` has no free space.
+    case stateDirectoryIsFull
     case archiveSeen(ArchiveReport)
     /// The backup of ``Effect/makeBackup(_:)`` has ended; nil: it is complete.
     case backupEnded(failure: String?)

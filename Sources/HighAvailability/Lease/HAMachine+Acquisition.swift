@@ -50,6 +50,10 @@ extension HAMachine {
             if sync.leader == world.me { sync.ended = nil }
             writes.append(.putSync(sync))
         }
+        var status = view.status ?? ClusterStatus()
+        status.acknowledged = AcknowledgedRules.afterElection(world)
+        if world.mayBeUnfenced { status.unfenced = world.ownUnfencedRecord }
+        if status != view.status ?? ClusterStatus() { writes.append(.putStatus(status)) }
         // Who had to turn away from the last leader follows from this list, and their answers count for this version.
         if view.failsafeVersion != nil || world.isFailsafeOn {
             conditions.append(.failsafeVersion(view.failsafeVersion))

@@ -123,6 +123,11 @@ extension HAMachine {
         }
         if world.failsafe.lastRound > 0 { endFailsafe("this member releases the leader key") }
         world.lease.release(fence)
+        var heirs = heirs
+        if heirs == nil, let former = world.syncToRestore {
+            noteRestoring(former)
+            heirs = former
+        }
         // This leader has stopped, so the next one need not ask any member to turn away from it.
         let list = world.view?.failsafeList.flatMap { $0.majorityLeader == world.me && hasLed ? $0.unanimous : nil }
         guard heirs != nil || !writes.isEmpty || list != nil, let view = world.view else {

@@ -109,7 +109,9 @@ enum PauseRules {
         let timeline = world.timeline(of: control)
         let facts = [Fact("timeline", timeline), Fact("state", control.state.rawValue)]
         let isCurrent = timeline >= view.currentTimeline ?? timeline && !world.isTwin(on: timeline)
-        if RaceRules.wasPrimary(world), isCurrent, world.rejoin.needsClone == nil {
+        if RaceRules.wasPrimary(world), isCurrent, world.rejoin.needsClone == nil,
+            AcknowledgedRules.mayStartAsPrimary(world, control)
+        {
             return Verdict(
                 "pause.startPrimary", .action,
                 "PAUSE: taking the free leader key to start PostgreSQL as the primary again",

@@ -2,14 +2,19 @@ import ClusterModel
 
 /// A leader that lost its key during a pause. Nothing stops its PostgreSQL, so it may still accept writes.
 package struct UnfencedHolder: Hashable, Sendable {
-    package let name: String
+    let leader: UnfencedLeader
+    /// Whether it is only known as the server from which this standby was streaming. It is waited for while it answers.
+    let isOnlyUpstream: Bool
     /// When its agent or its PostgreSQL last answered; at first, when its key was missed.
     private(set) var heardAt: Instant
     /// Whether it last said that it accepts no writes.
     private(set) var isHarmless = false
 
-    init(_ name: String, at now: Instant) {
-        self.name = name
+    package var name: String { leader.name }
+
+    init(_ leader: UnfencedLeader, isOnlyUpstream: Bool = false, at now: Instant) {
+        self.leader = leader
+        self.isOnlyUpstream = isOnlyUpstream
         heardAt = now
     }
 
@@ -68,15 +73,17 @@ extension World {
             }
         let answer = unfencedServer.flatMap { server.receiving.check.answer(of: $0) }
         if let answer, isForeign(answer) { return nil }
+        if holder.isOnlyUpstream, case .facts(let facts)? = answer, facts.isInRecovery == true { return nil }
         // It has been asked, and was silent.
         guard case .silent? = answer else { return name }
-        return now - holder.heardAt >= settings.ttl && peers.isUnreachable(name) && !isStreaming ? nil : name
+        if holder.isOnlyUpstream { return nil }
+        let isAgentGone = peers.isUnreachable(name) || holder.leader.apiURL == nil
+        return now - holder.heardAt >= settings.ttl && isAgentGone && !isStreaming ? nil : name
     }
 
     /// Its PostgreSQL, to be asked whether it is there.
     var unfencedServer: UpstreamTarget? {
-        guard let holder = memory.unfenced, view?.leader == nil, holder.name != me,
-            let member = memory.lastLedView?.member(holder.name), let url = member.connURL
+        guard let holder = memory.unfenced, view?.leader == nil, holder.name != me, let url = holder.leader.connURL
         else { return nil }
         return UpstreamTarget(name: holder.name, connURL: url)
     }

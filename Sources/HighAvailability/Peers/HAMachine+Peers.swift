@@ -132,6 +132,12 @@ extension HAMachine {
     /// A race has steps that take only time; the first of them come soon.
     mutating func keepRace() {
         guard let race = world.race, world.lease.isNone else { return }
+        let file = world.server.timelineFile
+        if world.isOnUnknownTimeline, file.history?.currentTimeline != world.sample?.timeline, file.inFlight == nil,
+            world.now >= file.nextAt
+        {
+            readTimelineFile()
+        }
         guard let free = race.freeSince else {
             let limit = race.since + world.settings.ttl
             if world.now <= limit { return wake(at: limit + .milliseconds(1)) }

@@ -9,19 +9,26 @@ extension HAMachine {
     /// Marker on disk, intent in the store, guard armed: PostgreSQL is promoted only after all three.
     mutating func prepare(_ fence: Fence, _ timeline: Timeline) {
         let marker = newID()
-        let records = world.promotions(announcing: timeline, as: fence)
         world.lineage.name(fence, in: fence)
         emit(.persistMarker(marker, PromotionMarker(timeline: timeline, fence: fence)))
+        enterPromotion(.preparing(fence, timeline, marker: marker, intent: newID()))
+        if world.guardian.armedTerm != fence, let term = world.term { emit(.arm(fence, term.deadlines)) }
+    }
+
+    /// Writes the intent. It may leave this member as the only one that can lead, so the marker is on disk before.
+    mutating func announcePromotion(_ intent: EffectID, _ fence: Fence, _ timeline: Timeline) {
+        guard let view = world.view else { return enterPromotion(.none) }
+        let isAlone = world.leadsAloneFirst(after: view.sync)
+        let records = world.promotions(announcing: timeline, as: fence, replacing: isAlone ? view.sync : nil)
         // An intent of an earlier term with the same session may arrive late. It must not replace this one.
         var conditions = world.leaderIsOurs(fence)
         var writes: [ClusterWrite] = [.putPromotions(records)]
-        if let view = world.view, world.leadsAloneFirst(after: view.sync), view.sync != SyncState(leader: world.me) {
+        if isAlone, view.sync != SyncState(leader: world.me) {
             conditions.append(.syncVersion(view.syncVersion))
             writes.append(.putSync(SyncState(leader: world.me)))
         }
-        let intent = commit(ClusterChange(if: conditions, writes), .promotionIntent)
-        enterPromotion(.preparing(fence, timeline, marker: marker, intent: intent))
-        if world.guardian.armedTerm != fence, let term = world.term { emit(.arm(fence, term.deadlines)) }
+        world.store.begin(intent, .promotionIntent)
+        send(.commit(intent, ClusterChange(if: conditions, writes)))
     }
 
     /// The outcome of the intent. Returns false if it belongs to a promotion that has ended.
@@ -115,9 +122,12 @@ extension HAMachine {
 
 extension World {
     /// The records of promotions with the one that this member is about to make.
-    func promotions(announcing timeline: Timeline, as name: Fence) -> PromotionRecords {
+    ///
+    /// - Parameter sync: the key `sync`, if it is going to name this member alone.
+    func promotions(announcing timeline: Timeline, as name: Fence, replacing sync: SyncState?) -> PromotionRecords {
         var records = view?.promotions ?? PromotionRecords()
         records.records[timeline] = PromotionRecords.Record(leader: me, fence: name)
+        records.records[timeline]?.formerSync = sync == SyncState(leader: me) ? syncBeforePromotion : sync
         return lineage.takingBack(records, leader: me, in: name)
     }
 

@@ -6,10 +6,15 @@ package enum Obstacle: Hashable, Sendable {
     case watchdog(String)
     /// There is less free space than `minimum_free_space`.
     case disk(FreeSpace)
+    /// `state_dir` does not take the marker of a promotion.
+    case stateDirectory(String)
 
     /// Whether this member never leads with it. Otherwise it only lets a better member go first.
     var isStrict: Bool {
-        if case .watchdog = self { true } else { false }
+        switch self {
+        case .watchdog, .stateDirectory: true
+        case .disk: false
+        }
     }
 
     /// For the other members and `matriarch list`. It does not change with each measurement, because it is in the store.
@@ -17,6 +22,7 @@ package enum Obstacle: Hashable, Sendable {
         switch self {
         case .watchdog: "its watchdog cannot be used"
         case .disk: "its disk is nearly full"
+        case .stateDirectory: "its state_dir cannot be written"
         }
     }
 
@@ -24,6 +30,7 @@ package enum Obstacle: Hashable, Sendable {
         switch self {
         case .watchdog(let why): "watchdog.mode is required, but the device cannot be used: \(why)"
         case .disk(let space): "only \(space.size) are free on the disk of \(space.path)"
+        case .stateDirectory(let why): "state_dir cannot be written: \(why)"
         }
     }
 }
@@ -121,6 +128,7 @@ extension World {
     var obstacles: [Obstacle] {
         var found: [Obstacle] = []
         if settings.requiresWatchdog, let why = guardian.watchdogFailure { found.append(.watchdog(why)) }
+        if let why = stateDiskTrouble { found.append(.stateDirectory(why)) }
         if let space = disks.short { found.append(.disk(space)) }
         return found
     }
@@ -129,16 +137,20 @@ extension World {
     var strictObstacle: Obstacle? { obstacles.first(where: \.isStrict) }
 
     /// For the other members. They must not pass over a primary that still accepts writes.
-    var reportsWatchdogFailure: Bool {
+    private var isKeptFromLeading: Bool {
         // A primary goes on leading until another member takes over.
         strictObstacle != nil && term == nil && !server.mayAcknowledge && !isRunningPrimary
+    }
+
+    var reportsWatchdogFailure: Bool {
+        settings.requiresWatchdog && guardian.watchdogFailure != nil && isKeptFromLeading
     }
 
     /// Our tags as they are reported to the other members. Every kind of agent understands `nofailover`: no member
     /// waits for this one in a race, names it as a successor, or prefers it as a synchronous standby.
     var publishedTags: Tags {
         var tags = settings.tags
-        if reportsWatchdogFailure { tags.values["nofailover"] = true }
+        if isKeptFromLeading { tags.values["nofailover"] = true }
         if isLeavingSynchrony {
             tags.values["nosync"] = true
             tags.values["sync_priority"] = 0

@@ -18,7 +18,8 @@ enum RaceRules {
     static let candidateWait: Duration = .seconds(2)
 
     static func race(_ world: World) -> Verdict? {
-        MajorityRules.gate(HostRules.gate(VotingRules.gate(judge(world), world), world), world)
+        let voted = VotingRules.gate(AcknowledgedRules.gate(judge(world), world), world)
+        return MajorityRules.gate(HostRules.gate(voted, world), world)
     }
 
     private static func judge(_ world: World) -> Verdict? {
@@ -91,6 +92,7 @@ enum RaceRules {
                     Fact("sync_standby", .array(view.sync.standbys.map(JSONValue.string))),
                 ])
         }
+        if let verdict = AcknowledgedRules.refusal(world) { return verdict }
         if let holder = world.awaitedUnfencedHolder, view.failover?.candidate != world.me {
             return Verdict(
                 "race.unfencedHolder", .warning,
@@ -283,8 +285,8 @@ enum RaceRules {
         }
         guard let published = view.status?.optime else { return nil }
         let lag = published.bytes(aheadOf: sample.position)
-        // A synchronous standby has everything that was acknowledged, however much the leader had written besides.
-        let isElected = world.isSynchronous && VotingRules.isVoter(world.me, world.syncInForce)
+        // A synchronous standby that has what was acknowledged may lead, however much the leader had written besides.
+        let isElected = world.acknowledged != nil && VotingRules.isVoter(world.me, world.syncInForce)
         if lag > world.settings.maximumLagOnFailover, !isElected {
             return .wait(
                 "race.lag", "not competing to be the leader: too far behind the leader's last known position",
@@ -433,8 +435,8 @@ enum RaceRules {
         guard peer.state == .running, peer.isInRecovery == true, peer.position != nil, !peer.watchdogFailed else {
             return false
         }
-        if peer.tags.isNoFailover { return false }
-        return world.view == nil || world.syncInForce.admits(peer.name)
+        if peer.tags.isNoFailover || !AcknowledgedRules.mayLead(peer, world) { return false }
+        return world.view == nil || (world.syncBeforePromotion ?? world.syncInForce).admits(peer.name)
     }
 
     /// A member that would take over if we gave way; nil if none is known.

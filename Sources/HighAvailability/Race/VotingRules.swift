@@ -45,7 +45,8 @@ enum VotingRules {
         }
         let mine = (world.sample?.timeline ?? Timeline(0), world.position ?? .zero)
         let votes = world.peers.all.filter { peer in
-            guard isVoter(peer.name, sync), counts(peer, world, since: free) else { return false }
+            guard isVoter(peer.name, sync), counts(peer, world, since: free), AcknowledgedRules.mayVote(peer, world)
+            else { return false }
             guard let timeline = world.timeline(of: peer), let position = peer.position else { return false }
             return (timeline, position) <= mine
         }
@@ -151,7 +152,7 @@ extension World {
     /// Whether this standby has left the last leader's stream. Only then its position is what it votes with.
     var hasLetGo: Bool {
         guard isRunningStandby, view?.leader == nil, let sample, sample.receiver == nil, sample.hasReadOwnWAL,
-            server.receiving.upstream == .some(nil), !rejoin.isIncomplete
+            server.receiving.upstream == .some(nil), !rejoin.isIncomplete, !hasLostConfirmedWAL
         else { return false }
         return sample.takenAt >= server.receiving.upstreamSince
     }

@@ -88,10 +88,12 @@ extension World {
         member.version = advertisedVersion
         member.tags = publishedTags
         member.keptFromLeadingBy = obstacles.map(\.reason)
-        member.isPaused = isPaused
+        // Operators stop the agent as soon as it reports the pause.
+        member.isPaused = isPaused && !awaitsUnfencedRecord
         member.fenceState = fenceState
         member.makesSlots = true
         member.knowsMajority = true
+        member.knowsAcknowledged = true
         member.knowsLogins = marksLogins
         // Without such a PostgreSQL, no term may be ended early.
         let isSafe = sample.map { TakeoverReadiness.isSafe(serverVersion: $0.serverVersion) } ?? true

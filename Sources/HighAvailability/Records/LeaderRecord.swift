@@ -166,11 +166,13 @@ package enum LeaderRecord: Hashable, Sendable {
 
     private static func status(_ world: World, _ now: Leading) -> Plan {
         let position = now.sample.position
-        guard position > .zero else { return .upToDate }
-        let status = world.describedStatus(now.view, now.sample, position)
+        guard position > .zero, !world.store.isCommitting(.unfenced) else { return .upToDate }
+        var status = world.describedStatus(now.view, now.sample, position)
+        status.acknowledged = world.acknowledgedNow
+        status.unfenced = now.view.status?.unfenced
         if let known = now.view.status, !status.isNews(after: known) { return .upToDate }
         let next = world.upkeep.nextStatusAt
         if world.now < next { return .later(next) }
-        return .write(ClusterChange(if: [.leaderIsOurs], [.putStatus(status)]), because: nil)
+        return .write(ClusterChange(if: world.leaderIsOurs(now.term.fence), [.putStatus(status)]), because: nil)
     }
 }

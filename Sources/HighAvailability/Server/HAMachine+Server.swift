@@ -154,6 +154,8 @@ extension HAMachine {
         }
         if before?.isInRecovery == true, !sample.isInRecovery { notePromotionByHand(to: sample.timeline) }
         world.synchrony.note(sample, at: world.now)
+        let leader = world.term != nil && world.isSynchronous ? world.me : nil
+        world.confirmations.note(sample, world.synchrony, leader: leader)
         if sample.isInRecovery { noteStandby(sample, before: before) } else { notePrimary() }
     }
 
@@ -187,6 +189,7 @@ extension HAMachine {
         // A server on its way to be a primary may be one in the next moment.
         if !world.isBecomingPrimary, !world.server.isPromoteSignalled { world.server.allowWrites(false) }
         noteLineage(ofStandby: sample)
+        noteUnknownUpstream(sample)
         if before?.receiver?.status == "streaming", sample.receiver == nil, world.race == nil,
             let leader = world.view?.leader, world.term == nil, world.peers[leader.name]?.handover == nil,
             world.server.receiving.upstream.flatMap({ $0?.name }) == leader.name

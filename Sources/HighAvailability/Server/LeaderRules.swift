@@ -4,6 +4,7 @@ import ClusterModel
 enum LeaderRules {
     static func lead(_ world: World) -> Verdict? {
         guard let term = world.term, world.handover == nil else { return nil }
+        if let verdict = AcknowledgedRules.giveUp(world, term) { return verdict }
         if world.isPaused { return PauseRules.leading(world, term) }
         if world.settings.requiresGuard, !world.guardian.isReady {
             return .wait("guard.waiting", "waiting for the guard", [Fact("fence", term.fence)])
@@ -61,7 +62,8 @@ enum LeaderRules {
         case .shutDown, .shuttingDown, .inCrashRecovery, .inProduction, .startingUp: wasPrimary = true
         case .shutDownInRecovery, .inArchiveRecovery, .unrecognized: wasPrimary = false
         }
-        if wasPrimary, timeline >= current, !world.isTwin(on: timeline), !world.server.isDemoted {
+        let isCurrent = timeline >= current && !world.isTwin(on: timeline)
+        if wasPrimary, isCurrent, !world.server.isDemoted, AcknowledgedRules.mayStartAsPrimary(world, control) {
             if term.deadlines.finish <= world.now {
                 return .wait("lease.tooShort", "waiting for a renewal before PostgreSQL is started", facts)
             }
@@ -70,7 +72,7 @@ enum LeaderRules {
                 "starting PostgreSQL as the primary again, because this member is still the leader", facts,
                 .startJob(.start(.primary(term.fence))))
         }
-        if wasPrimary, !world.server.isDemoted {
+        if wasPrimary, !isCurrent, !world.server.isDemoted {
             return Verdict(
                 "primary.stale", .warning,
                 "our data is on an older timeline than the cluster: releasing the leader key",

@@ -105,6 +105,8 @@ extension ClusterStatus {
         }
         return moved(known.optime, optime) || known.retainSlots != retainSlots || known.slots.count != slots.count
             || slots.contains { moved(known.slots[$0.key], $0.value) }
+            // However small a commit is, it must not be lost.
+            || known.acknowledged != acknowledged
     }
 }
 

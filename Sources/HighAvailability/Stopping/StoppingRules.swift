@@ -23,6 +23,12 @@ enum StoppingRules {
             return Verdict("stop.unknown", .warning, text, [], .exit(1, text))
         }
         if world.isPaused {
+            // A guard that is not suspended yet would stop the primary.
+            if world.term != nil, world.isRunningPrimary, world.guardian.isReady, !world.guardian.isSuspended,
+                world.now < world.stopping.askedAt + settlingLimit
+            {
+                return .wait("stop.settle", "suspending the guard before exiting")
+            }
             return Verdict(
                 "stop.paused", .action,
                 "exiting during a pause: PostgreSQL keeps running, and the leader key expires",

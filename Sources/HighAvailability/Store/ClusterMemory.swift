@@ -81,7 +81,9 @@ package struct ClusterMemory: Hashable, Sendable {
         lastHolder = holder
         if !isMe || leftBehind == holder.name {
             leftBehind = nil
-        } else if !isHarmless, let unfenced, !unfenced.isHarmless, unfenced.name != holder.name {
+        } else if !isHarmless, let unfenced, !unfenced.isHarmless, !unfenced.isOnlyUpstream,
+            unfenced.name != holder.name
+        {
             (leftBehind, leftBehindAt) = (unfenced.name, view.requestedAt)
         }
         unfenced = nil
@@ -96,8 +98,8 @@ package struct ClusterMemory: Hashable, Sendable {
         lastHolder?.fenceState = leader
     }
 
-    mutating func noteUnfenced(_ holder: String, at now: Instant) {
-        if unfenced?.name != holder { unfenced = UnfencedHolder(holder, at: now) }
+    mutating func noteUnfenced(_ holder: UnfencedHolder) {
+        if unfenced?.leader != holder.leader { unfenced = holder }
     }
 
     mutating func waitAnew(at now: Instant) {

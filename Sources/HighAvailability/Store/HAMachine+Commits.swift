@@ -20,6 +20,8 @@ extension HAMachine {
             default: break
             }
         }
+        // A write of `status` that arrives late could erase the record of an unfenced leader.
+        if case .unknown = outcome, purpose == .record(.status) || purpose == .unfenced { world.store.reads.resolve() }
         if case .acquiring(id) = world.lease.phase { return acquired(outcome) }
         switch purpose {
         case .cutOver: return cutOver(outcome)
@@ -43,7 +45,8 @@ extension HAMachine {
         case .record(.status) where outcome.isCommitted:
             // The view shows what we wrote already.
             return
-        case .failover, .finalStatus, .request, .register: world.store.reads.distrust(before: world.now)
+        case .failover, .finalStatus, .request, .register, .unfenced, .formerSync:
+            world.store.reads.distrust(before: world.now)
         case .removeMember, .registerBootstrap, .record, .clearMigration, nil: break
         }
         settleRequests(commit: id, outcome)

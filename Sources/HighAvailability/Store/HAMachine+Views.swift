@@ -157,9 +157,8 @@ extension HAMachine {
         // The leader may have gone on for a while after it was suspected.
         if world.succession.noteFree(at: world.now) { _ = perform(.askPeers) }
         world.rejoin.noLeader()
-        if !view.isPaused, let holder = world.memory.lastHolder, holder.wasPaused, holder.name != world.me {
-            world.memory.noteUnfenced(holder.name, at: world.now)
-        }
+        noteUnfencedLeader()
+        if let sample = world.sample { noteUnknownUpstream(sample) }
     }
 
     private mutating func noteMember(_ view: ClusterView) {

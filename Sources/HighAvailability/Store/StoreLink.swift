@@ -20,6 +20,10 @@ package enum CommitPurpose: Hashable, Sendable {
     case record(LeaderRecord)
     /// The position at which a leader that gives way has stopped.
     case finalStatus
+    /// The record of a leader whose guard is suspended.
+    case unfenced
+    /// Restores `sync` after a promotion that did not happen.
+    case formerSync
     /// Names the candidates that have everything, before the leader key is released to them.
     case appointment
     /// Ends the term of a silent leader.

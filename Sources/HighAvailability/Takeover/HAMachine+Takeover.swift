@@ -39,6 +39,8 @@ extension HAMachine {
             guard let target = world.leaderTarget else { return nil }
             let id = newID()
             world.silence.ask(id)
+            // The last sample may be older than the positions that the leader has published.
+            world.server.samples.hurry(at: world.now)
             emit(.askServer(id, target, within: patience / 2))
             if world.store.facts != nil { send(.checkServer(within: Self.storePatience)) }
             return world.now + patience / 2

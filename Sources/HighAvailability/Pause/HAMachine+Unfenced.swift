@@ -1,0 +1,81 @@
+import ClusterModel
+
+/// The record of an unfenced leader in the key `status`.
+///
+/// The leader writes it before it suspends its guard, and each acquisition compares that key. So a member whose agent has
+/// restarted still knows which server may accept writes.
+extension HAMachine {
+    mutating func keepUnfencedRecord() {
+        guard let view = world.view, world.store.facts != nil, world.isViewFresh, !world.stopping.isLeaving,
+            !world.isStandbyCluster, world.migration?.copied == nil, !world.isWritingStatus
+        else { return }
+        var status = view.status ?? ClusterStatus()
+        var conditions: [ClusterCondition]
+        if let term = world.term, world.isLeaderKeyOurs {
+            if world.mayBeUnfenced {
+                status.unfenced = world.ownUnfencedRecord
+            } else if world.guardian.isReady {
+                status.unfenced = nil
+            }
+            conditions = world.leaderIsOurs(term.fence)
+        } else {
+            guard view.isPaused, status.unfenced == nil, world.lease.isNone, !world.isLedByOther else { return }
+            // The lease was lost first, or the last leader ran an agent that writes no record.
+            let isPrimary = world.isServerUp && (world.isRunningPrimary || world.server.startedAsStandby == false)
+            status.unfenced = isPrimary ? world.ownUnfencedRecord : view.leader == nil ? world.leaderInPause : nil
+            conditions = [view.leader.map { .leaderVersion($0.version) } ?? .leaderAbsent]
+            conditions += [.statusVersion(view.statusVersion), .configurationVersion(view.configurationVersion)]
+        }
+        guard status.unfenced != view.status?.unfenced else { return }
+        guard world.now >= world.upkeep.nextAt else { return wake(at: world.upkeep.nextAt) }
+        commit(ClusterChange(if: conditions, [.putStatus(status)]), .unfenced)
+    }
+
+    /// No member leads, and the cluster is not paused.
+    mutating func noteUnfencedLeader() {
+        guard let view = world.view, view.leader == nil, !view.isPaused,
+            let holder = view.status?.unfenced ?? world.leaderInPause, holder.name != world.me
+        else { return }
+        world.memory.noteUnfenced(UnfencedHolder(holder, at: world.now))
+    }
+
+    /// An agent that has never seen a leader has one more witness: the server from which its standby was streaming.
+    mutating func noteUnknownUpstream(_ sample: PostgresSample) {
+        guard world.memory.lastHolder == nil, world.memory.unfenced == nil, !world.isStandbyCluster,
+            let view = world.view, view.leader == nil, view.status?.unfenced == nil, sample.isInRecovery,
+            let upstream = sample.upstream,
+            let address = HostAddress(
+                (upstream.host.contains(":") ? "[\(upstream.host)]" : upstream.host) + ":\(upstream.port)"),
+            !view.members.contains(where: { $0.connURL.flatMap { ServiceURL($0) }?.address == address })
+        else { return }
+        let server = UnfencedLeader(name: "\(address)", connURL: "postgres://\(address)/postgres", apiURL: nil)
+        world.memory.noteUnfenced(UnfencedHolder(server, isOnlyUpstream: true, at: world.now))
+    }
+}
+
+extension World {
+    /// Whether this member's guard is suspended, or is about to be.
+    var mayBeUnfenced: Bool { !isStandbyCluster && (view?.isPaused == true || guardian.mayBeSuspended) }
+
+    var ownUnfencedRecord: UnfencedLeader { UnfencedLeader(name: me, connURL: connURL, apiURL: identity.apiURL) }
+
+    /// Whether the guard must go on enforcing the lease in a pause, because the store does not have the record yet.
+    var awaitsUnfencedRecord: Bool {
+        guard let view, view.isPaused, !isStandbyCluster, server.mayAcknowledge, !isLedByOther,
+            guardian.posture != .paused
+        else { return false }
+        guard let record = view.status?.unfenced, isViewFresh, !store.isCommitting(.unfenced) else { return true }
+        return isLeaderKeyOurs && record.name != me
+    }
+
+    /// The last leader, if this member remembers that it led in a pause.
+    fileprivate var leaderInPause: UnfencedLeader? {
+        guard let holder = memory.lastHolder, holder.wasPaused else { return nil }
+        let member = memory.lastLedView?.member(holder.name)
+        return UnfencedLeader(name: holder.name, connURL: member?.connURL, apiURL: member?.apiURL)
+    }
+
+    fileprivate var isWritingStatus: Bool {
+        store.isCommitting(.unfenced) || store.isCommitting(.record(.status)) || store.isCommitting(.finalStatus)
+    }
+}
