@@ -41,7 +41,10 @@ struct HangingDiskTests {
             try await server.startPrimary(client, quit: .seconds(60))
             while write(log, bytes, bytes.count) > 0 {}
             // Each refusal is a line.
-            for _ in 0..<2000 { await refused { () throws(GuardError) in try await client.leave() } }
+            for _ in 0..<2000 {
+                let reason = await refused { () throws(GuardError) in try await client.leave() }
+                try #require(reason == "PostgreSQL processes are still running")
+            }
             let deadline = server.deadline(.seconds(2))
             try #require(client.arm(deadline, shortens: true))
             try await expectStop(at: deadline, client, reports)
