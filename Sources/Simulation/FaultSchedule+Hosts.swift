@@ -33,7 +33,7 @@ extension FaultSchedule.Stage {
 extension FaultSchedule {
     static let hosts = [
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
-        unlistedStandby, mistakenTTL,
+        unlistedStandby, shortHistory, strictLeaderIsCutOff, leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL,
     ]
 
     private static let restartInPause = FaultSchedule(
@@ -153,13 +153,67 @@ extension FaultSchedule {
         stage.waitForWrites(within: .seconds(45))
     }
 
+    private static let shortHistory = FaultSchedule(
+        name: "host: a diverged standby returns after max_timelines_history has removed its timeline", members: 4,
+        mode: .off, placings: 1
+    ) { stage in
+        let (cluster, ahead, behind) = (stage.cluster, stage.others[0], stage.others[1...])
+        stage.configure { settings, _ in settings.maxTimelinesHistory = 1 }
+        for member in behind { member.postgres.isReplicationHeld = true }
+        stage.wait(100)
+        for member in [stage.old, ahead] { cluster.killHost(member) }
+        for member in behind { member.postgres.isReplicationHeld = false }
+        stage.waitForService(otherThan: stage.old, within: 40_000)
+        stage.wait(3000)
+        guard let second = cluster.leader.flatMap(cluster.member) else { return }
+        stage.stopAgent(second)
+        stage.waitForService(otherThan: second, within: 40_000)
+        stage.wait(3000)
+    }
+
+    private static let strictLeaderIsCutOff = FaultSchedule(
+        name: "host: a strict leader is cut off from its standbys", placings: 2
+    ) { stage in
+        stage.configure { settings, member in
+            settings.takeoverAfter = nil
+            if stage.placing == 0 {
+                settings.synchronous = SynchronousSettings(mode: .quorum, isStrict: true, count: 2)
+            } else {
+                settings.tags.values["zone"] = .string(member.name)
+                settings.synchronous.isZoneStrict = true
+            }
+        }
+        stage.wait(5000)
+        stage.cluster.cut(stage.old, from: stage.others, oneWay: false)
+        stage.waitForWrites(within: .seconds(45))
+    }
+
+    private static let leaderLosesItsGuard = FaultSchedule(
+        name: "host: the leader's guard dies, and no other can be started", mode: .off, placings: 1
+    ) { stage in
+        stage.old.cannotStartGuard = true
+        stage.cluster.killGuard(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 40_000)
+        stage.old.cannotStartGuard = false
+        stage.cluster.restartAgent(stage.old)
+    }
+
+    private static let standbyGuardIsFrozen = FaultSchedule(
+        name: "host: the best standby's guard is frozen, and the leader is lost", mode: .off, placings: 1
+    ) { stage in
+        let best = stage.others[0]
+        stage.configure { settings, member in if member === best { settings.tags.values["failover_priority"] = 2 } }
+        stage.wait(1000)
+        stage.cluster.freezeGuard(best)
+        stage.cluster.killHost(stage.old)
+        stage.waitForWrites(within: .seconds(60))
+    }
+
     private static let mistakenTTL = FaultSchedule(
-        name: "host: ttl is far too long, and is corrected", members: 2, mode: .off, placings: 2
+        name: "host: ttl is far too long, and is corrected", members: 2, mode: .off, hasFailsafe: true, placings: 1
     ) { stage in
         let cluster = stage.cluster
-        // The store grants any lifetime.
-        cluster.store.longest = .seconds(400 * 86_400)
-        cluster.begin(Fault(.mistakenTTL, at: .zero, lasts: .seconds(20), target: 0, choice: UInt64(stage.placing)))
+        cluster.begin(Fault(.mistakenTTL, at: .zero, lasts: .seconds(20), target: 0))
         if cluster.run(until: { _ in !stage.old.canAcknowledge }, within: .seconds(60)) != nil {
             cluster.complain("\(stage.old.name) stops because ttl has changed")
         }

@@ -43,11 +43,11 @@ extension SimulatedCluster {
         after(stopsAt + fault.lasts) { [unowned self, unowned holder] in self.start(holder, resume: true) }
     }
 
-    /// An operator gives `ttl` in milliseconds, or the highest value that is accepted, and corrects it later.
+    /// An operator gives `ttl` in milliseconds, and corrects it later.
     func beginMistakenTTL(_ fault: Fault) {
         let usual = ttl
-        let highest = SettingsTable.known("ttl").most ?? Int.max
-        change(ttl: .seconds(min(highest, fault.choice % 2 == 0 ? 30_000 : 365 * 86_400)))
+        // The agent's configuration limits it before the machine is told.
+        change(ttl: min(.seconds(30_000), LeaseDeadlines.longestLifetime))
         after(fault.lasts) { [unowned self] in self.change(ttl: usual) }
     }
 

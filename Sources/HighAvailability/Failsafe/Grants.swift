@@ -28,6 +28,8 @@ package struct Grants: Hashable, Sendable {
     private var othersUntil: Instant = .distantPast
     /// Since when it is known that the record of an earlier instance is lost.
     private(set) var lostSince: Instant?
+    /// When the grants in that record have ended, once the leader's lease is known. A later `ttl` does not change it.
+    private(set) var lostUntil: Instant?
     /// Since when this instance runs, if it or one just before it has found no record.
     private(set) var unsureSince: Instant?
     /// The previous instance's leadership, until this one has a term or knows that it is over.
@@ -63,6 +65,10 @@ package struct Grants: Hashable, Sendable {
     mutating func lost(at now: Instant) {
         lostSince = now
         unsureSince = now
+    }
+
+    mutating func limitLost(to lease: Duration) {
+        lostUntil = lostSince.map { $0 + lease }
     }
 
     mutating func grant(_ request: GrantRequest, lasts: Duration, at now: Instant) {

@@ -99,6 +99,11 @@ extension HAMachine {
         }
         if world.now < world.canvass.nextAt { wake(at: world.canvass.nextAt) }
         askGrantor()
+        if world.grants.lostSince != nil, world.grants.lostUntil == nil, world.rollback.loss == nil,
+            let leader = world.view?.leader, world.view?.member(leader.name)?.lease != nil
+        {
+            world.grants.limitLost(to: world.longestLostGrant)
+        }
         if let until = world.sitsOutLostGrants {
             wake(at: until)
             if world.grants.record.until < until {

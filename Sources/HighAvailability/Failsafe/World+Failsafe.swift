@@ -113,12 +113,17 @@ extension World {
     /// before.
     package var sitsOutLostGrants: Instant? {
         guard let since = grants.lostSince, isFailsafeOn else { return nil }
+        let until = grants.lostUntil ?? since + longestLostGrant
+        return now < until ? until : nil
+    }
+
+    /// How long a grant may last that was in the lost record.
+    var longestLostGrant: Duration {
         // A leader asks for the length of its own lease. The store may have made that longer than `ttl`, and a leader
         // without the store keeps it when `ttl` changes.
         let led = memory.lastLedView
         let leases = [led?.leader.flatMap { led?.member($0.name)?.lease }, store.facts?.granted].compactMap(\.self)
-        let until = since + max(settings.ttl, min(leases.max() ?? .zero, HAMachine.longestGrant))
-        return now < until ? until : nil
+        return max(settings.ttl, min(leases.max() ?? .zero, HAMachine.longestGrant))
     }
 
     /// The deadlines of a term. Once the lease in the store is known to be over, only the grants count.
