@@ -172,11 +172,11 @@ extension FaultSchedule {
     }
 
     private static let strictLeaderIsCutOff = FaultSchedule(
-        name: "host: a strict leader is cut off from its standbys", placings: 2
+        name: "host: a strict leader is cut off from its standbys", placings: 4
     ) { stage in
         stage.configure { settings, member in
             settings.takeoverAfter = nil
-            if stage.placing == 0 {
+            if stage.placing % 2 == 0 {
                 settings.synchronous = SynchronousSettings(mode: .quorum, isStrict: true, count: 2)
             } else {
                 settings.tags.values["zone"] = .string(member.name)
@@ -184,7 +184,7 @@ extension FaultSchedule {
             }
         }
         stage.wait(5000)
-        stage.cluster.cut(stage.old, from: stage.others, oneWay: false)
+        for standby in stage.others { stage.cluster.cut(standby, from: [stage.old], oneWay: stage.placing >= 2) }
         stage.waitForWrites(within: .seconds(45))
     }
 

@@ -121,8 +121,10 @@ enum VotingRules {
         else { return nil }
         // Commits wait for another zone, and this member is not the one that is cut off.
         if world.settings.synchronous.isZoneStrict, world.sample?.senders.isEmpty == false { return nil }
+        // The network may fail in one direction only. A member may be down because it cannot rewind to this one.
         let others = view.members.filter { member in
-            member.name != world.me && member.state == .running && world.peers.isUnreachable(member.name)
+            member.name != world.me
+                && (world.peers.isUnreachable(member.name) || world.peers[member.name]?.silentTerm == term.fence)
         }
         // One of them leads, and it needs a standby of its own. One is enough, whatever `synchronous_node_count` is.
         guard others.count > 1, others.contains(where: { !$0.tags.isNoFailover })
