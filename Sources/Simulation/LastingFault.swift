@@ -51,11 +51,7 @@ package struct LastingFault: Sendable, CustomStringConvertible {
 
 extension Scenario {
     /// A run in which one fault lasts for ever.
-    ///
-    /// - Parameter kinds: the faults to choose from.
-    package static func lasting(
-        seed: UInt64, store name: String? = nil, kinds: [LastingFault.Kind] = LastingFault.Kind.allCases
-    ) -> Scenario {
+    package static func lasting(seed: UInt64, store name: String? = nil) -> Scenario {
         var random = SplitMix(seed: seed &* 0xD1B5_4A32_D192_ED03 ^ 0x1A57)
         var scenario = Scenario(seed: seed)
         scenario.members = random.pick([2, 2, 3, 3, 3, 3, 3, 4, 5]) ?? 3
@@ -80,7 +76,8 @@ extension Scenario {
         if scenario.members > 2, random.percent(15) { scenario.noFailover = [scenario.members - 1] }
         if random.percent(50) { scenario.tune(&random) }
         var fault = LastingFault(
-            kind: random.pick(kinds) ?? .hostLost, role: random.pick(LastingFault.Role.allCases) ?? .leader,
+            kind: random.pick(LastingFault.Kind.allCases) ?? .hostLost,
+            role: random.pick(LastingFault.Role.allCases) ?? .leader,
             at: .seconds(1) + random.duration(upTo: .seconds(2)), choice: random.next())
         if random.percent(80) { fault.trigger = random.pick(LastingFault.Trigger.allCases) }
         // The two begin almost together, or one after the other in either order.

@@ -46,7 +46,7 @@ extension SimulatedCluster {
         let reasons = able.compactMap(whyNeedsOrder)
         guard reasons.count == able.count, let reason = whyNeedsOrder(best) else { return false }
         excuse(reason)
-        onLine?("OPERATOR: failover to \(best.name), because \(reason.rawValue)")
+        onLine?("OPERATOR: failover to \(best.name): \(reason.rawValue)")
         ask(best.name, .failoverWithoutOthers(candidate: best.name))
         return true
     }

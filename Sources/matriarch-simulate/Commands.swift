@@ -48,7 +48,7 @@ struct Seeds: ParsableCommand {
     @Flag(help: "Runs of another kind: something breaks in the middle of a switchover.") var handovers = false
     @Flag(help: "Runs of another kind: one fault of one member lasts for ever, and writes must return in time.")
     var lasting = false
-    @Option(parsing: .upToNextOption, help: "With --lasting: only these lasting faults.")
+    @Option(parsing: .upToNextOption, help: "With --lasting: only seeds with one of these lasting faults.")
     var lastingFaults = LastingFault.Kind.allCases
     @Flag(help: "Print everything that happens.") var trace = false
     @Flag(help: "Print which phases may follow each other in the machine, as diagrams, and run nothing.") var diagram =
@@ -84,9 +84,9 @@ struct Seeds: ParsableCommand {
         limits.steps = steps
         let (ofTakeovers, ofMajorities, ofHandovers) = (takeovers, majorities, handovers)
         let fixed = limits
-        let lastingKinds = lasting ? lastingFaults : nil
+        let (isLasting, lastingKinds) = (lasting, lastingFaults)
         let make: @Sendable (Int) -> Scenario = { number in
-            if let lastingKinds { return .lasting(seed: UInt64(number), store: fixed.store, kinds: lastingKinds) }
+            if isLasting { return .lasting(seed: UInt64(number), store: fixed.store) }
             if ofHandovers { return .handovers(seed: UInt64(number), store: fixed.store) }
             if ofMajorities { return .majorities(seed: UInt64(number), store: fixed.store) }
             return ofTakeovers
@@ -110,6 +110,7 @@ struct Seeds: ParsableCommand {
             from: seed ?? from, count: seed == nil ? count : 1, mode: mode, failuresWanted: failures, isQuiet: quiet,
             minimizes: minimize, printsDigests: digest, seconds: seconds,
             isWanted: { scenario in
+                if let fault = scenario.lasting, !lastingKinds.contains(fault.kind) { return false }
                 let kinds = Set(scenario.faults.map(\.kind))
                 return (having.isEmpty || !having.isDisjoint(with: kinds)) && lacking.isDisjoint(with: kinds)
                     && (scenario.isSynchronous || !onlySynchronous) && (scenario.isStandbyCluster || !onlyStandby)

@@ -7,11 +7,11 @@ struct LastingTests {
     @Test(arguments: LastingFault.Kind.allCases)
     func `writes return in time`(kind: LastingFault.Kind) {
         for seed in UInt64(1)...4 {
-            let outcome = SimulationRun(.lasting(seed: seed, kinds: [kind]), mode: .liveness).run()
+            var scenario = Scenario.lasting(seed: seed)
+            scenario.lasting?.kind = kind
+            let outcome = SimulationRun(scenario, mode: .liveness).run()
             #expect(outcome.tally["lasting \(kind.rawValue)"] == 1)
-            #expect(
-                outcome.violations.isEmpty,
-                "matriarch-simulate --lasting --lasting-faults \(kind.rawValue) --seed \(seed): \(outcome.violations)")
+            #expect(outcome.violations.isEmpty, "seed \(seed): \(outcome.story.joined(separator: "\n"))")
         }
     }
 
