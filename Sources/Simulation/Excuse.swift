@@ -19,6 +19,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     // MARK: Commits
 
     case orderedFailover = "an operator had named the new leader, whatever it lacked"
+    case unpublishedCommits = "a member's data went back, and the lost commits were newer than the published position"
     case lagInPause = "a member that lagged took the leader key during a pause"
     case lagOfSynchronousStandby = "a synchronous standby lagged behind WAL that was not acknowledged"
     case lagOfPrimary = "a running primary took the leader key below the published position"

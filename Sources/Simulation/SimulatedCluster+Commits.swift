@@ -115,7 +115,9 @@ extension SimulatedCluster {
             let end = covered(branch)
             guard write.lsn > end else { continue }
             let lost = write.lsn.bytes(aheadOf: end)
-            if write.isSynchronous, !isExcused(.orderedFailover, if: member.isOrdered) {
+            if write.isSynchronous, !isExcused(.orderedFailover, if: member.isOrdered),
+                !isExcused(.unpublishedCommits, if: restoreHidesLoss(since: write.at, from: member))
+            {
                 complain("\(member.name): \(lost) acknowledged bytes of branch \(branch) are lost in synchronous mode")
             }
             if let confirmed, confirmed.name == member.name, confirmed.branch.number == branch, end < confirmed.end {

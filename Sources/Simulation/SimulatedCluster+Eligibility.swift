@@ -68,29 +68,21 @@ extension SimulatedCluster {
         guard ClusterMode(configuration: store.configuration?.value).isSynchronous, let sync = store.sync?.value,
             let last = sync.leader.flatMap(member)
         else { return lagsTooMuch(node) ? .behindPublishedPosition : nil }
-        if node.hasGoneBack, lacksAcknowledgedCommits(node) { return .behindPublishedPosition }
+        // Only a restore can leave all members that may lead below the published position.
+        let isRestored = all.contains { $0.wentBackAt != nil }
+        if isRestored, !hasPublishedWAL(node) { return .behindPublishedPosition }
         if last === node { return lagsTooMuch(node) ? .behindPublishedPosition : nil }
         let votes = answering.count { voter in
             voter !== node && voter.isPresent && voter.postgres.run != nil && sync.standbys.contains(voter.name)
-                && !(voter.hasGoneBack && lacksAcknowledgedCommits(voter))
+                && (!isRestored || hasPublishedWAL(voter, toLead: false))
         }
         if sync.standbys.contains(node.name), votes >= sync.quorum { return nil }
         // A member that `/sync` names alone has to undo that if it never became the primary, unless its agent cannot.
-        let mayHaveCommits = last === lastPrimary || !last.isPresent || last.hasGoneBack
+        let mayHaveCommits = last === lastPrimary || !last.isPresent || last.wentBackAt != nil
         return mayHaveCommits || last.canLead || !sync.standbys.isEmpty ? .onlyHolderOfCommitsIsGone : nil
     }
 
     private func lagsTooMuch(_ node: SimulatedMember) -> Bool {
         (store.status?.value.optime ?? .zero).bytes(aheadOf: node.postgres.lsn) > node.settings.maximumLagOnFailover
-    }
-
-    private func lacksAcknowledgedCommits(_ node: SimulatedMember) -> Bool {
-        let postgres = node.postgres
-        return clients.highest.contains { branch, write in
-            let end =
-                postgres.branch.number == branch
-                ? postgres.lsn : postgres.past.last { $0.branch.number == branch }?.end ?? .zero
-            return end < write.lsn
-        }
     }
 }

@@ -359,7 +359,7 @@ extension SimulatedCluster {
         endSessionActs()
         takeBackPause()
         if let broken { leaveBroken(broken) }
-        if all.contains(where: \.hasGoneBack) {
+        if all.contains(where: { $0.wentBackAt != nil }) {
             after(ttl * 3 + .seconds(15)) { [unowned self] in self.orderFailoverIfNoMemberMayLead() }
         }
         for member in all where member !== broken {

@@ -69,12 +69,27 @@ extension SimulatedCluster {
         }
     }
 
+    /// Whether no member can know that this one lacks commits: some data has gone back since they were acknowledged, and it
+    /// has all WAL that the store knows of.
+    func restoreHidesLoss(since acknowledgedAt: Instant, from member: SimulatedMember) -> Bool {
+        all.contains { $0.wentBackAt.map { $0 >= acknowledgedAt } == true } && hasPublishedWAL(member)
+    }
+
+    /// Whether a member has the published WAL that it needs to lead, or only to vote.
+    func hasPublishedWAL(_ member: SimulatedMember, toLead: Bool = true) -> Bool {
+        guard let published = store.status?.value.acknowledged else { return true }
+        let needed = max(toLead ? published.position : .zero, published.confirmed[member.name] ?? .zero)
+        let postgres = member.postgres
+        if postgres.branch.timeline == published.timeline { return postgres.lsn >= needed }
+        return postgres.past.last { $0.branch.timeline == published.timeline }?.end ?? .zero >= needed
+    }
+
     /// Stops the host and replaces its data. The host stays down.
     func restore(_ backup: MemberBackup, on node: SimulatedMember) {
         if !node.isHostDown { killHost(node) }
         let before = node.postgres.lsn
         backup.restore(on: node)
-        node.hasGoneBack = true
+        node.wentBackAt = now
         onLine?("OPERATOR: the data of \(node.name) goes back from \(before) to \(node.postgres.lsn)")
     }
 }

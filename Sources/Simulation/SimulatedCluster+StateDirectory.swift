@@ -23,8 +23,20 @@ struct ModelStateDisk {
 /// Writes to `state_dir`, with the outcome that each has in the real agent.
 extension SimulatedCluster {
     func setStateDisk(of node: SimulatedMember, _ condition: ModelStateDisk.Condition) {
+        let isNewlyFull = condition == .full && node.stateDisk.condition != .full
         node.stateDisk.condition = condition
+        // With a quota, or a file system that has become read-only, only a failed write shows it.
+        if isNewlyFull, random.percent(50) { reportFullStateDisk(of: node) }
         while !node.stateDisk.isHanging, !node.stateDisk.blocked.isEmpty { node.stateDisk.blocked.removeFirst()() }
+    }
+
+    /// The agent measures the free space every two seconds.
+    private func reportFullStateDisk(of node: SimulatedMember) {
+        after(.seconds(2)) { [unowned self, unowned node] in
+            guard node.stateDisk.condition == .full else { return }
+            self.deliverInOrder(node, .stateDirectoryIsFull)
+            self.reportFullStateDisk(of: node)
+        }
     }
 
     /// Runs `action` at once, or when the disk no longer hangs.

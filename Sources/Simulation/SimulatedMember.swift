@@ -78,8 +78,8 @@ package final class SimulatedMember {
     var stateDisk = ModelStateDisk()
     /// Whether `state_dir` has its current session, so that the next instance of the agent can resume it.
     var isSessionSaved = true
-    /// Its data has been replaced with an older state at some time.
-    var hasGoneBack = false
+    /// When its data was last replaced with an older state.
+    var wentBackAt: Instant?
     /// The disk of its data has less than `minimum_free_space`.
     var isShortOfSpace = false
     var isWatchdogBroken = false
