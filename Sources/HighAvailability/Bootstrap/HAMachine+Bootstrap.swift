@@ -23,6 +23,8 @@ extension HAMachine {
         var (conditions, writes) = world.bootstrap.needsScript ? ([], []) : registration(control, view)
         conditions += [.initializeVersion(version), .leaderAbsent]
         writes.append(.acquireLeader)
+        // An operator has removed `initialize` to begin again, possibly from a backup of the same cluster.
+        if view.status?.acknowledged != nil { writes.append(.putStatus(ClusterStatus())) }
         writeEra(view, &conditions, &writes)
         let id = newID()
         world.lease.acquire(id)
