@@ -21,6 +21,7 @@ class Found(NamedTuple):
     ci: bool = False
 
 
+ACKNOWLEDGED = "HighAvailability/Race/AcknowledgedRules.swift"
 ACQUISITION = "HighAvailability/Lease/HAMachine+Acquisition.swift"
 BOOTSTRAP = "HighAvailability/Bootstrap/BootstrapRules.swift"
 CLUSTERRECORDS = "ClusterModel/ClusterRecords.swift"
@@ -31,6 +32,7 @@ FAILSAFE = "HighAvailability/Failsafe/HAMachine+Failsafe.swift"
 FAILSAFEFACTS = "HighAvailability/Failsafe/World+Failsafe.swift"
 FAILSAFERULES = "HighAvailability/Failsafe/FailsafeRules.swift"
 FOLLOW = "HighAvailability/Following/FollowRules.swift"
+FORMERSYNC = "HighAvailability/Promotion/HAMachine+FormerSync.swift"
 FORMERNAME = "HighAvailability/Identity/HAMachine+FormerName.swift"
 GRANTS = "HighAvailability/Failsafe/HAMachine+Grants.swift"
 HISTORY = "HighAvailability/Records/LeaderRecord+History.swift"
@@ -60,12 +62,14 @@ SIMULATEDSTORE = "Simulation/SimulatedCluster+Store.swift"
 STARTTIMEOUT = "HighAvailability/Server/PrimaryStartTimeout.swift"
 SERVER = "HighAvailability/Server/LocalServer.swift"
 SERVEREVENTS = "HighAvailability/Server/HAMachine+Server.swift"
+STATEDISK = "HighAvailability/Storage/StateDisk.swift"
 STOPPING = "HighAvailability/Stopping/StoppingRules.swift"
 SYNCHRONY = "HighAvailability/Synchrony/HAMachine+Synchrony.swift"
 SILENCE = "HighAvailability/Takeover/HAMachine+Takeover.swift"
 TAKEOVER = "HighAvailability/Takeover/TakeoverRules.swift"
 SYNCHRONYSTATE = "HighAvailability/Synchrony/Synchrony.swift"
 TERMEND = "HighAvailability/Lease/HAMachine+TermEnd.swift"
+UNFENCED = "HighAvailability/Pause/HAMachine+Unfenced.swift"
 VOTING = "HighAvailability/Race/VotingRules.swift"
 
 MUTATIONS = [
@@ -98,12 +102,13 @@ MUTATIONS = [
      "        if !@ { emit(.persistMarker(marker, PromotionMarker(timeline: timeline, fence: fence))) }",
      "a promotion waits for a marker that is never written"),
     ("marker-not-awaited", PROMOTION,
-     "        enterPromotion(.preparing(fence, timeline, marker: marker, intent: intent))",
-     "        enterPromotion(.preparing(fence, timeline, marker: @ ? nil : marker, intent: intent))",
+     "        enterPromotion(.preparing(fence, timeline, marker: marker, intent: newID()))",
+     "        enterPromotion(.preparing(fence, timeline, marker: marker, intent: newID()))\n"
+     "        if @ { take(.persisted(marker, succeeded: true)) }",
      "a promotion does not wait for its marker on disk"),
     ("intent-not-awaited", PROMOTION,
-     "        if world.guardian.armedTerm != fence, let term = world.term { emit(.arm(fence, term.deadlines)) }",
-     "        if @ { enterPromotion(.preparing(fence, timeline, marker: marker, intent: nil)) }\n        if world.guardian.armedTerm != fence, let term = world.term { emit(.arm(fence, term.deadlines)) }",
+     "        world.store.begin(intent, .promotionIntent)",
+     "        if @ { enterPromotion(.preparing(fence, timeline, marker: nil, intent: nil)) }\n        world.store.begin(intent, .promotionIntent)",
      "a promotion does not wait for its intent in the store"),
     ("number-made-twice", CLUSTERRECORDS,
      "        max(timeline, records.keys.max() ?? timeline).next",
@@ -182,8 +187,7 @@ MUTATIONS = [
      ["            if @ || isRewound { return start(world, \"rejoin.start\", facts) }\n        // The shutdown", "            !@, let end = world.end(of: sample.timeline) ??"],
      "a crashed primary rejoins without a rewind, and nobody notices"),
     ("no-status", RECORDS,
-     "        guard position > .zero else { return .upToDate }",
-     "        guard !@, position > .zero else { return .upToDate }",
+     "        guard position > .zero, ", "        guard !@, position > .zero, ",
      "the leader does not publish its position"),
     ("refused-posture-forgotten", GUARDSTATE,
      "        posture = refused == .resumed ? .paused : nil\n",
@@ -495,6 +499,31 @@ MUTATIONS = [
      "        if world.guardian.isReady, !world.guardian.hasEnded", "        if !@, world.guardian.isReady, !world.guardian.hasEnded",
      "a member whose guard does not answer takes the leader key again and again",
      Found("schedules --only 'guard is frozen'", by="clients can write", at=0)),
+    # What an election depends on.
+    ("unfenced-only-in-memory", [UNFENCED, UNFENCED],
+     ["view.status?.unfenced ?? world.leaderInPause", "        guard world.memory.lastHolder == nil, "],
+     ["(@ ? nil : view.status?.unfenced) ?? world.leaderInPause", "        guard !@, world.memory.lastHolder == nil, "],
+     "an agent that restarts in a pause forgets the unfenced leader",
+     Found("schedules --only 'restarts in a pause'", by="without a guard since a pause", at=0, ci=True)),
+    ("restored-standby-leads", ACKNOWLEDGED,
+     "            !world.has(acknowledged.toLead(world.me), of: acknowledged)",
+     "            !@, !world.has(acknowledged.toLead(world.me), of: acknowledged)",
+     "a member that `/sync` names leads, whatever its data is",
+     Found("schedules --only 'standby is restored from a backup'", by="lost", at=0, ci=True)),
+    ("zone-forgotten-in-a-step", "HighAvailability/Synchrony/SynchronousPlan.swift",
+     "        guard settings.isZoneStrict, hasZone else", "        guard !@, settings.isZoneStrict, hasZone else",
+     "standbys of the leader's zone are named before the number is raised",
+     Found("schedules --only 'other zone is stalled'", by="zone", at=0, ci=True)),
+    ("failed-promotion-keeps-sync", [FORMERSYNC, STATEDISK, "HighAvailability/Handover/CandidacyRules.swift"],
+     ["        return record.formerSync", "        guard isRunningStandby, !isStandbyCluster,", "        if stateDisk.provenAt <"],
+     ["        return @ ? nil : record.formerSync", "        guard !@, isRunningStandby, !isStandbyCluster,",
+      "        if !@, stateDisk.provenAt <"],
+     "a member with a full state_dir takes the leader key, and leaves `/sync` naming it alone",
+     Found("schedules --only 'state_dir is full'", by="clients can write", at=1, ci=True)),
+    ("order-to-unlisted-ignored", FAILSAFERULES,
+     "        if isUnlisted, world.isFailsafeOn,", "        if !@, isUnlisted, world.isFailsafeOn,",
+     "a failover to a member that the key `failsafe` does not list is accepted and ignored",
+     Found("schedules --only 'failsafe list lacks'", by="clients can write", at=0, ci=True)),
     # The guard's own rules.
     ("guard-deadline-passes", GUARDRULES,
      "        if (!rules->lease.armed) return \"it is a primary without a lease\";\n        return passed ?",

@@ -96,9 +96,12 @@ enum RaceRules {
         if let holder = world.awaitedUnfencedHolder, view.failover?.candidate != world.me {
             return Verdict(
                 "race.unfencedHolder", .warning,
-                "\(holder) lost the leader key during a pause and may still accept writes: waiting until it reports that it does not, "
-                    + "or neither it nor its PostgreSQL has answered for \(world.settings.ttl.milliseconds / 1000) s, or an operator "
-                    + "orders a failover",
+                world.memory.unfenced?.isOnlyUpstream == true
+                    ? "this standby was streaming from \(holder), which may still accept writes: waiting until it does not "
+                        + "answer as a primary, or an operator orders a failover"
+                    : "\(holder) lost the leader key during a pause and may still accept writes: waiting until it reports that it does not, "
+                        + "or neither it nor its PostgreSQL has answered for \(world.settings.ttl.milliseconds / 1000) s, or an operator "
+                        + "orders a failover",
                 [Fact("holder", holder)])
         }
         return nil

@@ -69,6 +69,13 @@ extension RuleTable {
         `standby_cluster` names a server that this one cannot follow.
         Correct its `host` and `port`.
 
+        state.unwritable
+        A write to `state_dir` has failed, or has not completed within 5 s. This member cannot be promoted.
+        Free disk space there, or check the disk and the directory's owner. The agent tries again every 5 s.
+
+        state.writable
+        `state_dir` can be written again.
+
         disk.filling
         A disk of PostgreSQL will soon be full.
         Make room. Look for replication slots and an archive that keep WAL.

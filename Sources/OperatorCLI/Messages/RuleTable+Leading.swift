@@ -51,7 +51,7 @@ extension RuleTable {
 
         failsafe.notListed
         The key `failsafe` does not list this member, so it must not lead.
-        Start a listed member. If all of them are gone for good, turn `failsafe_mode` off.
+        Start a listed member. If all of them are down, `matriarch failover --candidate` takes effect after one `ttl` without a leader.
 
         fence.byHand fence.dataInWork
         The agent stops a PostgreSQL that another program has started when it must not run.
@@ -224,6 +224,10 @@ extension RuleTable {
         This member cannot show that it has every acknowledged commit.
         Start the last leader or the synchronous standbys. `matriarch failover --candidate` accepts a loss.
 
+        race.lacksCommits primary.lacksCommits
+        This member's data is older than the acknowledged commits, or than what it had confirmed. It may have been restored from a backup or a snapshot.
+        Start a member that has the commits. `matriarch failover --candidate` accepts their loss.
+
         race.lag race.timeline
         This member is too far behind to lead.
         Start a member with newer data. `matriarch failover --candidate` accepts the loss.
@@ -244,11 +248,14 @@ extension RuleTable {
         If that lasts, see whether it reaches the store.
 
         race.unfencedHolder
-        The last leader lost its key during a pause, and may still take writes.
+        The last leader lost its key during a pause, or is the server from which this standby was streaming, and may still accept writes.
         Stop its PostgreSQL, or start its agent. After one `ttl` without an answer another member leads.
 
         sync.elect sync.cleared
         The leader records in `/sync` who may lead next.
+
+        sync.restored
+        A promotion did not happen, so `/sync` names again the members that could lead before it.
 
         sync.names
         The leader changes which standbys commits wait for.

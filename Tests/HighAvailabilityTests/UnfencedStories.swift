@@ -1,0 +1,71 @@
+import ClusterModel
+import Simulation
+import Testing
+
+@testable import HighAvailability
+
+/// The record of a leader whose guard is suspended.
+struct UnfencedStories {
+    private func pause(_ cluster: SimulatedCluster, _ isOn: Bool) {
+        cluster.store.setConfiguration("pause", .bool(isOn))
+        cluster.signalAll()
+        cluster.run(for: .seconds(2))
+    }
+
+    @Test func `the guard is suspended only while the store has the record`() throws {
+        let (cluster, leader, _) = try calmCluster()
+        cluster.fault = { node, effect in
+            if node.name == leader, case .store(_, .commit) = effect { .notSent } else { nil }
+        }
+        pause(cluster, true)
+        #expect(cluster[leader].guardian.posture == .primary)
+        cluster.fault = nil
+        cluster.run(for: .seconds(2))
+        #expect(cluster[leader].guardian.posture == .paused)
+        #expect(cluster.storeCopy.status?.value.unfenced?.name == leader)
+        pause(cluster, false)
+        #expect(cluster[leader].guardian.posture == .primary)
+        #expect(cluster.storeCopy.status?.value.unfenced == nil)
+    }
+
+    @Test(arguments: [true, false])
+    func `agents that have all restarted wait for the old primary, and lead once it is gone`(isRecorded: Bool) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(5))
+        pause(cluster, true)
+        cluster.killAgent(cluster[leader])
+        // An older release writes no record. The members that remember the leader do.
+        if !isRecorded { cluster.store.status?.value.unfenced = nil }
+        cluster.run(for: .seconds(10))
+        for name in others { cluster.restartAgent(cluster[name]) }
+        cluster.run(for: .seconds(2))
+        pause(cluster, false)
+        cluster.run(for: .seconds(30))
+        #expect(cluster.leader == nil, "\(cluster.story())")
+        cluster.killHost(cluster[leader])
+        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
+        cluster.run(for: .seconds(2))
+        #expect(cluster.storeCopy.status?.value.unfenced == nil)
+    }
+
+    @Test(arguments: [(true, false, true), (true, true, false), (false, false, false)])
+    func `an agent that knows no leader waits while its upstream answers as a primary`(
+        answers: Bool, isInRecovery: Bool, waits: Bool
+    ) throws {
+        let (cluster, _, others) = try calmCluster()
+        var machine = try #require(cluster[others[0]].machine)
+        machine.world.memory = ClusterMemory()
+        machine.world.changeView { $0.leader = nil }
+        var sample = try #require(machine.world.sample)
+        sample.upstream = .init(host: "::1", port: 5433)
+        machine.noteUnknownUpstream(sample)
+        #expect(machine.world.awaitedUnfencedHolder == "[::1]:5433")
+        let facts = UpstreamFacts(
+            systemIdentifier: try #require(sample.systemIdentifier), timeline: sample.timeline,
+            position: sample.position, isInRecovery: isInRecovery)
+        let server = try #require(machine.world.unfencedServer)
+        machine.world.server.receiving.check.begin(server)
+        machine.world.server.receiving.check.ask(EffectID(0), at: sample)
+        machine.upstreamExamined(EffectID(0), answers ? .facts(facts) : .silent("connection refused"))
+        #expect((machine.world.awaitedUnfencedHolder != nil) == waits)
+    }
+}
