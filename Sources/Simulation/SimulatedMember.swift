@@ -82,14 +82,14 @@ package final class SimulatedMember {
     var wentBackAt: Instant?
     /// The disk of its data has less than `minimum_free_space`.
     var isShortOfSpace = false
-    var isWatchdogBroken = false
+    package var isWatchdogBroken = false
     /// Nothing is started on this host any more.
     var staysDown = false
     var cannotStartGuard = false
     /// After how many more events its agent is restarted.
     var eventsUntilRestart: Int?
     /// The version of `initialize` from an unfinished bootstrap, on its disk.
-    var bootstrapVersion: EntryVersion?
+    package var bootstrapVersion: EntryVersion?
     /// The dynamic configuration on its disk.
     package var cachedConfiguration: JSONObject?
     /// The highest era that its client has seen, by store.

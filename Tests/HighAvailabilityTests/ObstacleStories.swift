@@ -28,14 +28,14 @@ struct ObstacleStories {
 
     @Test func `without the required watchdog no cluster is bootstrapped`() throws {
         let cluster = SimulatedCluster(3) { settings, _ in settings.requiresWatchdog = true }
+        for member in cluster.all { member.isWatchdogBroken = true }
         cluster.startAll()
-        watchdog(fails: true, cluster.names, cluster)
         cluster.run(for: .seconds(60))
         #expect(cluster.storeCopy.initialize == nil)
         for name in cluster.names {
             let decision = try #require(cluster.decisions(name, "bootstrap.obstacle").first)
             #expect(decision.weight == .warning)
-            #expect(decision.text.contains("No such file"), "\(decision.text)")
+            #expect(decision.text.contains("no such device"), "\(decision.text)")
         }
         watchdog(fails: false, ["pg2"], cluster)
         cluster.run(for: .seconds(60))

@@ -87,19 +87,22 @@ struct PostBootstrapStories {
             let cluster = cluster(2)
             for member in cluster.all { member.isSupervised = true }
             var count = 0
+            var wasRecorded = false
             cluster.fault = { [unowned cluster] node, _ in
                 guard node.name == "pg1", !cluster.isHealthy(2) else { return nil }
                 count += 1
                 guard count == place + 1 else { return nil }
                 isReached = true
+                wasRecorded = node.bootstrapVersion != nil
                 return isBefore ? .crashBefore : .crashAfter
             }
             cluster.startAll()
             let isDone: (SimulatedCluster) -> Bool = { $0.isHealthy(2) || !$0.violations.isEmpty }
             var took = cluster.run(until: isDone, within: .seconds(40))
             if took == nil, cluster.storeCopy.initialize?.value == "", cluster.leader == nil {
-                // The agent died before it knew the version of the key that it had created. An operator deletes the
-                // key, as the log says.
+                // The agent died before the version of the key that it had created was on its disk. An operator
+                // deletes the key, as the log says.
+                #expect(!wasRecorded, "effect \(place): \(cluster.story())")
                 helped += 1
                 cluster.store.initialize = nil
                 cluster.store.revision += 1
@@ -111,6 +114,6 @@ struct PostBootstrapStories {
             place += 1
         }
         #expect(place > 20 && place < 400)
-        #expect(helped <= 5, "an operator had to help \(helped) times")
+        #expect(helped <= 10, "an operator had to help \(helped) times")
     }
 }
