@@ -17,12 +17,16 @@ extension SimulatedCluster {
         remote = node
     }
 
-    /// The leader streams from the remote primary, and all others from the leader.
+    /// The leader streams from the remote primary, and all others from the leader or from the member in their
+    /// `replicatefrom`.
     package func followsRemote(_ living: [SimulatedMember]) -> Bool {
         guard let leader = store.leader?.value.name, let remote else { return false }
         return living.allSatisfy { member in
-            member.postgres.isStreaming && member.postgres.branch == remote.postgres.branch
-                && member.postgres.run?.upstream == (member.name == leader ? RemoteCluster.name : leader)
+            guard member.postgres.isStreaming, member.postgres.branch == remote.postgres.branch,
+                let upstream = member.postgres.run?.upstream
+            else { return false }
+            if member.name == leader { return upstream == RemoteCluster.name }
+            return upstream == leader || upstream == member.settings.tags.replicateFrom
         }
     }
 
