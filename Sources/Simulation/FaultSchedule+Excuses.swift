@@ -16,6 +16,11 @@ extension FaultSchedule {
             stage.cluster.killAgent(stage.old)
             stage.wait("its guard stops it", within: .seconds(35)) { _ in !stage.old.canAcknowledge }
         },
+        FaultSchedule(name: "the store is emptied while the leader's lease has time left", mode: .off, placings: 1) {
+            stage in
+            stage.cluster.emptyStore()
+            stage.wait("the leader stops", within: .seconds(35)) { _ in !stage.old.canAcknowledge }
+        },
         FaultSchedule(
             name: "the only member that is left has a name that /failsafe does not list", members: 2, mode: .off,
             hasFailsafe: true, placings: 1

@@ -57,8 +57,10 @@ package struct FaultSchedule: Sendable {
     package var placings: Int
     var play: @Sendable (Stage) -> Void
 
-    /// Runs the schedule. Returns the broken promises, and the decisions that led to them.
-    package func run(_ placing: Int, onLine: ((String) -> Void)? = nil) -> (violations: [String], story: String) {
+    /// Runs the schedule. Returns the broken promises, the decisions that led to them, and what the checks let pass.
+    package func run(_ placing: Int, onLine: ((String) -> Void)? = nil) -> (
+        violations: [String], story: String, excuses: [Excuse: Int]
+    ) {
         let cluster = SimulatedCluster(members, ttl: .seconds(30), seed: UInt64(placing + 1)) { settings, _ in
             settings.takeoverAfter = .seconds(1)
             settings.synchronous = SynchronousSettings(mode: mode, isStrict: false, count: 1)
@@ -77,7 +79,7 @@ package struct FaultSchedule: Sendable {
             cluster.isHealthy(cluster.all) && cluster.store.sync?.value.standbys.count ?? 0 == wanted
         }
         guard cluster.run(until: isReady, within: .seconds(120)) != nil, let leader = cluster.leader else {
-            return (["the cluster is not healthy two minutes after its start"], cluster.story())
+            return (["the cluster is not healthy two minutes after its start"], cluster.story(), cluster.excuses)
         }
         // After its first start a member grants nothing for one lease, because it cannot know what it has granted before.
         cluster.run(for: hasFailsafe || hasMajority ? .seconds(35) : .seconds(3))
@@ -93,6 +95,6 @@ package struct FaultSchedule: Sendable {
                 until: { $0.isHealthy($0.all) || !$0.violations.isEmpty }, within: .seconds(120))
             if healed == nil { cluster.complain("the cluster is not whole two minutes after the repair") }
         }
-        return (cluster.violations, cluster.violations.isEmpty ? "" : cluster.story(last: 60))
+        return (cluster.violations, cluster.violations.isEmpty ? "" : cluster.story(last: 60), cluster.excuses)
     }
 }

@@ -109,6 +109,10 @@ extension SimulatedCluster {
             if case .store(_, .commit(_, let change)) = effect { judgeTakeoverRequest(of: member, change) }
         }
         for decision in reaction.decisions { member.witness.note(decision) }
-        if case .store(_, .renewed(let id, .gone)) = event, id == member.witness.renewal { judgeLostLease(member) }
+        switch event {
+        case .store(_, .renewed(let id, .gone)) where id == member.witness.renewal: judgeLostLease(member)
+        case .store(let sender, .sessionLost) where sender == link(member, member.home): judgeLostLease(member)
+        default: break
+        }
     }
 }

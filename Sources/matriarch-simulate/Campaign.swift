@@ -17,7 +17,7 @@ final class Campaign: Sendable {
         var byHand = 0
         var virtualSeconds = 0.0
         var tally: [String: Int] = [:]
-        var excuses: [Excuse: (runs: Int, times: Int)] = [:]
+        var excuses = ExcuseCounts()
         var digests: [(number: Int, digest: UInt64)] = []
         var toldAt = 0
     }
@@ -88,10 +88,7 @@ final class Campaign: Sendable {
                 state.virtualSeconds += outcome.virtualTime.asSeconds
                 if let digest = outcome.digest { state.digests.append((number, digest)) }
                 for (name, times) in outcome.tally { state.tally[name, default: 0] += times }
-                for (excuse, times) in outcome.excuses {
-                    let before = state.excuses[excuse] ?? (0, 0)
-                    state.excuses[excuse] = (before.runs + 1, before.times + times)
-                }
+                state.excuses.add(run: outcome.excuses)
                 if !outcome.violations.isEmpty { state.failed.append((number, scenario, outcome.violations)) }
                 let share = state.done * 20 / max(1, count)
                 guard share > state.toldAt else { return nil }
@@ -131,22 +128,12 @@ final class Campaign: Sendable {
                 "acts by hand: a server that an operator had started or promoted could acknowledge beside the primary in "
                     + "\(state.byHand) steps, until it was stopped")
         }
-        printExcuses(state.excuses)
+        print(state.excuses.table)
         print("failed: \(state.failed.count)")
         for failure in state.failed.sorted(by: { $0.number < $1.number }).prefix(5) { tell(failure) }
         if state.failed.count > 5 {
             let further = state.failed.map(\.number).sorted().dropFirst(5)
             print("further: \(further.map(String.init).joined(separator: " "))")
-        }
-    }
-
-    private func printExcuses(_ excuses: [Excuse: (runs: Int, times: Int)]) {
-        func column(_ text: String) -> String { String(repeating: " ", count: max(1, 10 - text.count)) + text }
-        if excuses.isEmpty { return print("excused: nothing") }
-        print(column("runs") + column("times") + "  a check let something pass, because")
-        for excuse in Excuse.allCases {
-            guard let (runs, times) = excuses[excuse] else { continue }
-            print(column("\(runs)") + column("\(times)") + "  \(excuse.rawValue)")
         }
     }
 

@@ -192,16 +192,20 @@ struct Schedules: ParsableCommand {
         let runs = chosen.flatMap { schedule in (0..<schedule.placings).map { (schedule, $0) } }
         let next = Atomic(0)
         let broken = Atomic(0)
+        let excuses = Mutex(ExcuseCounts())
         DispatchQueue.concurrentPerform(iterations: jobs) { _ in
             while true {
                 let number = next.add(1, ordering: .relaxed).oldValue
                 guard runs.indices.contains(number) else { return }
                 let (schedule, placing) = runs[number]
-                guard let first = schedule.run(placing).violations.first else { continue }
+                let outcome = schedule.run(placing)
+                excuses.withLock { $0.add(run: outcome.excuses) }
+                guard let first = outcome.violations.first else { continue }
                 broken.add(1, ordering: .relaxed)
                 print("\(schedule.name), --placing \(placing): \(first)")
             }
         }
+        print(excuses.withLock { $0.table })
         print("\(runs.count) runs of \(chosen.count) schedules; failed: \(broken.load(ordering: .relaxed))")
         if broken.load(ordering: .relaxed) > 0 { throw ExitCode(1) }
     }

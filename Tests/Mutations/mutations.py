@@ -442,9 +442,13 @@ MUTATIONS = [
      "world.synchrony.write(@ && world.store.trouble != nil ? SynchronousNames.noStandby : world.namesToStartWith, isStart",
      "a leader that cannot reach the store restarts PostgreSQL without synchronous standbys",
      Found("schedules --only 'before it learns of the end'", by="completes a commit after its term", at=1, ci=True)),
-    ("replaced-primary-leads", VOTING,
-     "let isPromotedByHand = world.isPaused &&", "let isPromotedByHand = (@ || world.isPaused) &&",
-     "a primary that was replaced while its host was frozen leads again without votes",
+    ("replaced-primary-leads", DEMOTION,
+     "            guard isComingUp, view.systemIdentifier != nil else { return nil }",
+     "            if @, world.lease.isNone, world.isViewFresh {\n"
+     "                return Verdict(\"race.acquire\", .action, \"\", [], .acquire(settling: nil, systemIdentifier: nil))\n"
+     "            }\n"
+     "            guard isComingUp, view.systemIdentifier != nil else { return nil }",
+     "a running primary takes a free leader key, although another leader has replaced it",
      Found("schedules --only 'beside its primary'", by="leads again as the primary that it was", at=0, ci=True)),
     ("released-before-checkpoint", "HighAvailability/Handover/HAMachine+Handover.swift",
      "            let notice = CandidateChoice.notice(world, among: candidates)\n",

@@ -7,7 +7,7 @@ struct TakeoverTests {
     func `no order of the steps breaks a promise`(index: Int) {
         let schedule = FaultSchedule.all[index]
         for placing in 0..<schedule.placings {
-            let (violations, story) = schedule.run(placing)
+            let (violations, story, _) = schedule.run(placing)
             #expect(
                 violations.isEmpty,
                 "matriarch-simulate schedules --only '\(schedule.name)' --placing \(placing): \(violations)\n\(story)")
