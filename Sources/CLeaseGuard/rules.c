@@ -139,6 +139,9 @@ static const char *why_stop(
     case MG_MODE_RESUMED:
     case MG_MODE_ADOPTED:
         if (rules->lease.armed ? !passed : now < rules->grace_until) return NULL;
+        // A replica is looked at only once a second, so a primary that is still starting must not be taken for one.
+        if (!rules->lease.armed && (event->control == MG_CONTROL_OTHER || event->control == MG_CONTROL_STALE))
+            return "it is starting as a primary without a lease";
         // Whatever is not known to be a standby may accept writes in a moment.
         if (passed && event->control != MG_CONTROL_STANDBY) return "the deadline has passed";
         if (in_production(rules, event, true)) return "the lease was not renewed in time";

@@ -98,6 +98,24 @@ struct HandStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test func `a primary without a lease whose crash recovery outlasts the guard's patience accepts no write`() throws
+    {
+        let (cluster, leader, _) = try calmCluster(ttl: .seconds(6))
+        let node = cluster[leader]
+        pause(cluster, true)
+        // Its next agent knows of the pause only from its disk, so the guard is not told, and the agent stops nothing.
+        cluster.killHost(node)
+        cluster.cutStore(node)
+        cluster.startHost(node)
+        cluster.run(for: .seconds(1))
+        node.postgres.startTakes = .seconds(8)
+        cluster.startByHand(node)
+        try #require(node.postgres.run?.isPrimary == true)
+        #expect(
+            cluster.run(until: { $0[leader].postgres.isWritable }, within: .seconds(20)) == nil, "\(cluster.story())")
+        #expect(cluster.said(leader, "guard.stopping"), "\(cluster.story())")
+    }
+
     @Test func `a standby promoted by hand is stopped, and its timeline is known as nobody's`() throws {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
         let node = cluster[others[0]]
