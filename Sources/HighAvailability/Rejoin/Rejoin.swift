@@ -7,24 +7,16 @@ package struct Rejoin: Hashable, Sendable {
     /// The term of the leader from which the data has diverged.
     private(set) var divergedFrom: Fence?
     /// Why the data must be copied again; nil if it need not.
-    package private(set) var needsClone: String?
-    /// Whether an operator wants the copy to be made from the leader, with pg_basebackup.
-    package private(set) var copiesFromLeader = false
+    private var reason: CopyReason?
     /// Whether the data is a copy that has not streamed for a while yet. A backup may be of no use for this cluster, and
     /// would be none the next time either.
     package private(set) var isUntriedCopy = false
-    /// Whether the running server is stopped for it.
-    private(set) var stopsForClone = false
-    /// Whether the data that is replaced has nothing that the new copy will not have.
-    private(set) var isOldDataUseless = false
     /// Why no copy can be made: what is missing on the disk.
     private(set) var lackOfRoom: String?
     /// When to look again whether there is room: that can cost the leader a checkpoint.
     private(set) var looksForRoomAt: Instant = .distantPast
     /// Whether the old data stayed only because no other member served at that moment.
     private var isOldDataNeeded = false
-    /// Whether an operator asked for the copy.
-    private var isRequested = false
     /// Whether replaced data lies next to the data directory, to be removed once the new copy streams.
     private(set) var hasOldData = false
     /// Whether the data was replaced, and has not had everything yet that its leader had. What this member acknowledged
@@ -39,9 +31,6 @@ package struct Rejoin: Hashable, Sendable {
     private var exits = 0
     /// After so many exits the data counts as damaged; more after each copy that did not help.
     private var exitsBeforeClone = Rejoin.fewestExitsBeforeClone
-    /// Whether the data is old or fails to start, and nothing else is wrong with it. Without a leader it may be the best that
-    /// is left.
-    private var isLastResort = false
     /// Whether the data is a mixture of two servers'. Nothing may start with it.
     private(set) var isDamaged = false
     /// The timeline of our data, if the remote cluster of a standby cluster has made another one with this number.
@@ -52,32 +41,35 @@ package struct Rejoin: Hashable, Sendable {
 
     // MARK: - Reasons for a copy
 
+    package var needsClone: String? { reason?.text }
+    /// Whether an operator wants the copy to be made from the leader, with pg_basebackup.
+    package var copiesFromLeader: Bool { reason == .requested(fromLeader: true) }
+    var stopsForClone: Bool { reason?.stopsServer == true }
+    var isOldDataUseless: Bool { reason?.isOldDataUseless == true }
+
+    /// An operator's request stays as it is.
+    private mutating func copy(because new: CopyReason) {
+        if case .requested? = reason { return }
+        reason = new
+    }
+
     package mutating func clone(because why: String) {
-        needsClone = why
+        copy(because: .notRewound(why))
     }
 
     mutating func reinitialize(fromLeader: Bool) {
-        needsClone = "an operator requested it"
-        copiesFromLeader = fromLeader
-        isRequested = true
+        reason = .requested(fromLeader: fromLeader)
         lackOfRoom = nil
         // The operator may have repaired the backup.
         isUntriedCopy = false
-        stopsForClone = true
-        isOldDataUseless = true
     }
 
-    /// The running standby cannot go on from where it is. `isBehind`: its data has nothing that others lack.
     mutating func copyAgain(because why: String, isBehind: Bool) {
-        needsClone = why
-        stopsForClone = true
-        isOldDataUseless = isBehind
-        isLastResort = isBehind
+        copy(because: .stranded(why, isBehind: isBehind))
     }
 
     mutating func damaged(_ why: String) {
-        needsClone = why
-        isLastResort = false
+        clone(because: why)
         isDamaged = true
     }
 
@@ -101,8 +93,7 @@ package struct Rejoin: Hashable, Sendable {
     mutating func noteExit(_ exit: String?, hasLeader: Bool) {
         exits += 1
         guard exits >= exitsBeforeClone, hasLeader, needsClone == nil else { return }
-        needsClone = "PostgreSQL ended \(exits) times without streaming in between (\(exit ?? "no status"))"
-        isLastResort = true
+        reason = .exits("PostgreSQL ended \(exits) times without streaming in between (\(exit ?? "no status"))")
         exits = 0
         exitsBeforeClone = min(exitsBeforeClone * 2, 64)
     }
@@ -112,7 +103,7 @@ package struct Rejoin: Hashable, Sendable {
         lackOfRoom = why
         looksForRoomAt = now + (isOldDataNeeded ? JobBackoff.whileOldDataIsNeeded : JobBackoff.withoutRoom)
         isOldDataNeeded = false
-        if isRequested, !isDamaged, !isDataGone { forgetCopy() }
+        if case .requested? = reason, !isDamaged, !isDataGone { reason = nil }
     }
 
     mutating func needsOldData() {
@@ -145,7 +136,7 @@ package struct Rejoin: Hashable, Sendable {
     }
 
     mutating func noLeader() {
-        if isLastResort { forgetCopy() }
+        if reason?.isLastResort == true { reason = nil }
     }
 
     /// The data was copied, or rewound to the leader of this term.
@@ -153,20 +144,10 @@ package struct Rejoin: Hashable, Sendable {
         if isRewound { rewoundTo = fence }
         lackOfRoom = nil
         isUntriedCopy = !isRewound && fence != nil
-        forgetCopy()
+        reason = nil
         isDamaged = false
         twin = nil
         divergedFrom = nil
-    }
-
-    /// The data need not be copied.
-    private mutating func forgetCopy() {
-        needsClone = nil
-        copiesFromLeader = false
-        isLastResort = false
-        stopsForClone = false
-        isOldDataUseless = false
-        isRequested = false
     }
 
     mutating func noteIncomplete(_ isIncomplete: Bool) {
