@@ -6,7 +6,7 @@ extension HAMachine {
         switch intention {
         case .nothing: false
         case .exit, .leaveRunning, .leave: carryOutExit(intention)
-        case .acquire, .retake, .release, .endTerm, .giveWay, .switchOver, .suspendTerm, .giveUpKey:
+        case .acquire, .retake, .release, .endTerm, .giveWay, .stepDown, .switchOver, .suspendTerm, .giveUpKey:
             carryOutLease(intention)
         case .returnToZone(let candidate): returnToZone(candidate)
         case .canvass: carryOutCanvass(intention)

@@ -45,8 +45,11 @@ public struct HAMachine: Sendable {
         Rule(ask: IdentityRules.standbyBeforePrimary),
         Rule(ask: DemotionRules.startedOnUnfinishedData),
         Rule(ask: LeaseRules.formerName),
+        Rule(ask: StandbyClusterRules.promotedByHand),
         Rule(ask: DemotionRules.writableWithoutLease),
+        Rule(ask: LeaderStall.giveWay),
         Rule(ask: JobRules.running),
+        Rule(ask: UnverifiedTimeline.upstream),
         Rule(ask: RecoveryRules.standstill),
         Rule(ask: ReloadRules.reload),
         Rule(ask: StoreRules.noView),
@@ -97,6 +100,7 @@ public struct HAMachine: Sendable {
             isSettled = !decide()
         }
         noteObstacles()
+        keepStall()
         keepMigration()
         keepExpiry()
         keepReading()

@@ -25,6 +25,7 @@ package struct World: Sendable {
     @Shared package internal(set) var canvass = Canvass()
     @Shared package internal(set) var silence = LeaderSilence()
     var zoneReturn = ZoneReturn()
+    var stall = LeaderStall()
 
     // This member's PostgreSQL.
     @Shared package internal(set) var guardian = GuardState()

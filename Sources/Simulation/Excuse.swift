@@ -39,6 +39,8 @@ package enum Excuse: String, CaseIterable, Sendable {
     case stopDelayed = "an agent that was asked to stop waited for a job, a cut-over or a frozen process"
     case unlistedName = "a renamed member was not listed, so an operator turned failsafe mode off"
     case leaderChangedLate = "the leader key changed after the faults had ended, so the records were judged later"
+    case unattendedStandby = "a standby on a timeline from a promotion by hand had no agent to disconnect it"
+    case noRoomAnywhere = "no member that may lead a standby cluster had room for a copy, so an operator made room"
     case neededMember = "the member that was to stay broken was repaired, because the others may need its data"
     case noHeir = "the primary was not killed at the end, because no other member may lead"
 

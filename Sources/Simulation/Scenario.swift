@@ -233,17 +233,14 @@ package struct Scenario: Sendable {
                 random.pick(FaultKind.acts) ?? .restartByHand, at: random.duration(upTo: last),
                 lasts: random.duration(upTo: scenario.ttl * 3 / 2), target: random.below(scenario.members),
                 choice: random.next())
-            // Should the remote cluster be promoted too within seconds, the followers of this one may stream its timeline
-            // over their own with the same number.
-            let isKnownFault = act.kind == .promoteByHand && isStandbyCluster(seed: scenario.seed)
-            if !isKnownFault { scenario.faults.append(act) }
+            scenario.faults.append(act)
             guard random.percent(50) else { continue }
             // It begins before the act or after it, and may end in the middle of it.
             let begins = max(.zero, act.at + random.duration(upTo: .milliseconds(1500)) - .milliseconds(1000))
             let pause = Fault(
                 .pause, at: begins, lasts: random.duration(upTo: scenario.ttl * 2),
                 target: random.below(scenario.members), choice: random.next())
-            if !isKnownFault { scenario.faults.append(pause) }
+            scenario.faults.append(pause)
         }
         scenario.faults.sort { $0.at < $1.at }
     }

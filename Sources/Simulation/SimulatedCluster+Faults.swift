@@ -359,6 +359,7 @@ extension SimulatedCluster {
         endSessionActs()
         takeBackPause()
         if let broken { leaveBroken(broken) }
+        makeRoomForRemoteData(on: all.filter { $0 !== broken })
         if all.contains(where: { $0.wentBackAt != nil }) {
             after(ttl * 3 + .seconds(15)) { [unowned self] in self.orderFailoverIfNoMemberMayLead() }
         }

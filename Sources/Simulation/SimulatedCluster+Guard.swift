@@ -158,6 +158,8 @@ extension SimulatedCluster {
         guard verdict == MG_REFUSED_CHANGE, node.guardian.deadlines != nil, node.guardian.posture != .stopping,
             node.hasMachine, let fence = node.witness.term, fence != node.guardian.term,
             node.home > node.firstHome || node.movedBy != nil || node.linkSession > 0,
+            // A standby cluster has no healthy primary.
+            remote?.isSupervised != true,
             !isExcused(.paused, if: node.witness.isPaused)
         else { return }
         complain("\(node.name): the guard does not know that the term continues as \(fence) in another store")

@@ -106,6 +106,7 @@ extension SimulatedCluster {
             if node.isServerFrozen || node.isHostPaused { return self.promoteByHand(node) }
             node.postgres.promote(branchNumber: self.newBranch())
             node.postgres.branchByHand = node.postgres.branch
+            self.branchesByHand.insert(node.postgres.branch.number)
             self.tally["standbys promoted by hand", default: 0] += 1
             self.onLine?(
                 "\(node.name): an operator has promoted PostgreSQL to timeline \(node.postgres.branch.timeline)")
@@ -144,7 +145,10 @@ extension SimulatedCluster {
             node.byHand = nil
             return false
         }
-        if isWatchedByNobody(node) { allowForStop(node) }
+        // The leader of a standby cluster keeps its lease after a pause, so its time to be stopped begins only then.
+        let isSpared = remote?.isSupervised == true && node.isUnfenced
+        if isWatchedByNobody(node) || isSpared { allowForStop(node) }
+        if isSpared { return false }
         // The leader key allows no writes in a standby cluster.
         return now < node.byHand?.until ?? now && (remote?.isSupervised == true || !holdsLeaderKey(node))
     }
@@ -158,7 +162,9 @@ extension SimulatedCluster {
     /// Whether nobody can find or stop a server that an operator has started or promoted.
     private func isWatchedByNobody(_ node: SimulatedMember) -> Bool {
         if !node.guardian.isUp || node.isGuardFrozen || node.isHostPaused { return true }
-        return node.hasUnseenServer && (node.machine == nil || node.isFrozen)
+        // The guard does not know that a standby cluster's lease allows no writes. It enforces only the deadline.
+        let isLeftToAgent = remote?.isSupervised == true && node.guardian.deadlines != nil
+        return (node.hasUnseenServer || isLeftToAgent) && (node.machine == nil || node.isFrozen)
     }
 
     private func timeToStop(_ node: SimulatedMember) -> Duration {

@@ -30,6 +30,14 @@ extension SimulatedCluster {
         }
     }
 
+    /// Old data is removed for a copy only while another member serves, so one member that may lead must have room.
+    func makeRoomForRemoteData(on living: [SimulatedMember]) {
+        let fit = living.filter { !$0.settings.tags.isNoFailover && $0.postgres.identifier != nil }
+        guard remote != nil, let first = fit.first, isExcused(.noRoomAnywhere, if: fit.allSatisfy(\.postgres.lacksRoom))
+        else { return }
+        first.postgres.lacksRoom = false
+    }
+
     /// Clients of the remote cluster write.
     package func writeRemotely(_ bytes: UInt64 = 100_000) {
         guard let remote else { return }

@@ -18,6 +18,11 @@ extension SimulatedCluster {
     }
 
     private func stream(_ node: SimulatedMember, _ run: ModelPostgres.Run) -> Bool {
+        if remote != nil, branchesByHand.contains(node.postgres.branch.number),
+            node.machine == nil || node.isFrozen || node.isUnfenced
+        {
+            node.unattendedAt = now
+        }
         guard let upstream = run.upstream, let source = member(upstream), now >= run.nextTryAt, !node.postgres.isCutOff
         else {
             node.postgres.isStreaming = false
@@ -39,6 +44,11 @@ extension SimulatedCluster {
             return false
         }
         if node.postgres.isTwin(of: source.postgres) {
+            // PostgreSQL connects by itself, and cannot replay what it gets. The agent has to repair that when it is back.
+            if isExcused(.unattendedStandby, if: now < node.unattendedAt + node.settings.loopWait * 2) {
+                node.postgres.isStreaming = false
+                return false
+            }
             complain("\(node.name) streams from another timeline with the same number")
         }
         node.postgres.isStreaming = true

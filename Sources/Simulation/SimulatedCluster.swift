@@ -120,6 +120,8 @@ package final class SimulatedCluster {
 
     /// The branch that each timeline number belongs to. No number is used twice.
     var makers: [Timeline: Int] = [:]
+    /// The branches that operators have created by promoting a standby.
+    var branchesByHand: Set<Int> = []
 
     private var queue = EventQueue()
     private var lastBranch = 0

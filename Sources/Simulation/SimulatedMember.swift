@@ -175,6 +175,9 @@ package final class SimulatedMember {
         postgres.isWritable && !isHostDown && !isServerFrozen && !isHostPaused
     }
 
+    /// When this standby was last on a branch from a promotion by hand while its agent could not act.
+    var unattendedAt = Instant.distantPast
+
     /// Whether the agent is being told of such a server.
     var isBeingTold = false
     var isServerUnheard: Bool { hasUnseenServer || isBeingTold }

@@ -3,23 +3,26 @@ import HighAvailability
 import Simulation
 import Testing
 
+/// A cluster whose members all follow a remote one.
+func standbyCluster(
+    _ count: Int = 3, settings change: (inout MachineSettings) -> Void = { _ in }
+) throws -> (SimulatedCluster, leader: String, others: [String]) {
+    let cluster = SimulatedCluster(count) { settings, _ in
+        settings.standbyCluster = RemoteCluster(host: "10.9.9.9", port: "5432")
+        settings.bootstrapConfiguration = settings.bootstrapConfiguration?.merging([
+            "standby_cluster": ["host": "10.9.9.9", "port": 5432]
+        ])
+        change(&settings)
+    }
+    cluster.addRemote()
+    cluster.startAll()
+    try #require(cluster.run(until: { $0.followsRemote($0.all) }, within: .seconds(60)) != nil, "\(cluster.story())")
+    let leader = try #require(cluster.leader)
+    return (cluster, leader, cluster.names.filter { $0 != leader })
+}
+
 /// Clusters that follow another cluster.
 struct StandbyClusterStories {
-    private func standbyCluster(_ count: Int = 3) throws -> (SimulatedCluster, leader: String, others: [String]) {
-        let cluster = SimulatedCluster(count) { settings, _ in
-            settings.standbyCluster = RemoteCluster(host: "10.9.9.9", port: "5432")
-            settings.bootstrapConfiguration = settings.bootstrapConfiguration?.merging([
-                "standby_cluster": ["host": "10.9.9.9", "port": 5432]
-            ])
-        }
-        cluster.addRemote()
-        cluster.startAll()
-        try #require(
-            cluster.run(until: { follows($0) }, within: .seconds(60)) != nil, "\(cluster.story())")
-        let leader = try #require(cluster.leader)
-        return (cluster, leader, cluster.names.filter { $0 != leader })
-    }
-
     private func follows(_ cluster: SimulatedCluster) -> Bool {
         cluster.followsRemote(cluster.all.filter { !$0.isHostDown })
     }
@@ -196,6 +199,19 @@ struct StandbyClusterStories {
         cluster.writeRemotely()
         #expect(cluster.run(until: follows, within: .seconds(180)) != nil, "\(cluster.story())")
         #expect(cluster.saidAnywhere("standbyLeader.rewind"))
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+
+    @Test func `a standby goes back with it although max_timelines_history has dropped the end of its timeline`() throws
+    {
+        let (cluster, _, _) = try standbyCluster { $0.maxTimelinesHistory = 1 }
+        cluster.writeRemotely()
+        cluster.run(for: .seconds(2))
+        cluster.failOverRemotely(losing: 50_000)
+        cluster.writeRemotely()
+        cluster.failOverRemotely()
+        #expect(cluster.run(until: follows, within: .seconds(180)) != nil, "\(cluster.story())")
+        #expect(cluster.store.history?.value.rows.map(\.timeline) == [Timeline(2)])
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 

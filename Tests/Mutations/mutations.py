@@ -577,4 +577,13 @@ MUTATIONS = [
      "        if (lease->frozen) return moved ? MG_REFUSED_FROZEN : MG_UNCHANGED;",
      "        if (!@ && lease->frozen) return moved ? MG_REFUSED_FROZEN : MG_UNCHANGED;",
      "deadlines move while PostgreSQL is being stopped"),
+    ("every-timeline-verified", "HighAvailability/Lineage/Lineage.swift",
+     "-> Bool { timeline.number <= 1 ||", "-> Bool { @ || timeline.number <= 1 ||",
+     "a standby cluster takes a timeline from a promotion by hand for the remote cluster's",
+     Found("--standby --having promoteByHand", by="streams from another timeline")),
+    ("promoted-standby-leader-stays", ["HighAvailability/StandbyCluster/StandbyClusterRules.swift"] * 2,
+     ["        guard world.isPromotedInStandbyCluster,", "        if !sample.isInRecovery { return demote("],
+     ["        guard !@, world.isPromotedInStandbyCluster,", "        if !sample.isInRecovery { return @ ? nil : demote("],
+     "the leader of a standby cluster stays a primary after a promotion by hand",
+     Found("--standby --having promoteByHand", by="can acknowledge in a standby cluster")),
 ]

@@ -9,7 +9,7 @@ enum FollowRules {
     static let divergencePatience: Duration = .seconds(3)
 
     static func rejoin(_ world: World) -> Verdict? {
-        let verdict = comeBack(world)
+        let verdict = comeBack(world).map { UnverifiedTimeline.gate($0, world) }
         guard world.isPaused, RestartRules.wantsStart(world), case .startJob(let job)? = verdict?.intention,
             job.isDataCopy
         else { return verdict }
@@ -160,6 +160,7 @@ enum FollowRules {
                 facts,
                 .stopDiverged(leader.fence))
         }
+        if let verdict = UnverifiedTimeline.diverged(world, leader, facts) { return verdict }
         guard let theirs = world.leaderTimeline else { return nil }
         if sample.timeline > theirs, isLeaderAhead(world, leader.name) {
             return Verdict(

@@ -25,8 +25,11 @@ enum Cascade {
 }
 
 extension World {
-    /// The member to stream from: the one that our tags name, or else the leader.
-    package var wantedUpstream: UpstreamTarget? {
+    /// What to stream from now.
+    package var wantedUpstream: UpstreamTarget? { assignedUpstream.flatMap { mayFollow($0) ? $0 : nil } }
+
+    /// The member to stream from if our data fits its own: the one that our tags name, or else the leader.
+    var assignedUpstream: UpstreamTarget? {
         if settings.tags.isNoStream { return nil }
         if term != nil, isStandbyCluster { return remoteTarget }
         if settings.tags.replicateFrom != nil, let name = Cascade.source(of: me, cascade, leader: view?.leader?.name),

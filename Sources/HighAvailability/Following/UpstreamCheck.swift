@@ -70,6 +70,7 @@ extension HAMachine {
             let due = since + Self.streamPatience
             if world.now < due { return wake(at: due) }
         }
+        if world.unverifiedTimeline != nil, let sample = world.sample { keepTimelineFile(sample) }
         world.server.receiving.check.begin(target)
         let check = world.server.receiving.check
         guard check.inFlight == nil else { return }
@@ -82,7 +83,9 @@ extension HAMachine {
     mutating func upstreamExamined(_ id: EffectID, _ answer: UpstreamAnswer) {
         let asked = world.server.receiving.check.target
         // A former leader that may take writes must not seem silent between two questions.
-        let longest = world.unfencedServer == nil ? .seconds(60) : world.settings.ttl / 4
+        var longest = world.unfencedServer == nil ? .seconds(60) : world.settings.ttl / 4
+        // An upstream that has other data by now must not pass for the one that answered.
+        if world.unverifiedTimeline != nil { longest = min(longest, world.settings.loopWait) }
         guard world.server.receiving.check.answered(id, answer, world.moment, longest: longest) else { return }
         if let asked, answer.isThere {
             world.memory.heardUnfenced(
@@ -102,7 +105,8 @@ extension World {
             guard term != nil, let target = remoteTarget, target.remote?.servers.isEmpty == false else { return nil }
             return target
         }
-        if isStandbyLeader, let target = remoteTarget, target.remote?.servers.isEmpty == false,
+        if isStandbyLeader && remoteTarget?.remote?.servers.isEmpty == false || unverifiedTimeline != nil,
+            let target = isStandbyLeader ? remoteTarget : assignedUpstream,
             !FollowRules.isSame(server.receiving.upstream, target)
         {
             return target

@@ -22,6 +22,8 @@ package enum Intention: Hashable, Sendable {
     case endTerm(StopMode, reason: String)
     /// This primary can acknowledge nothing: another member leads for now.
     case giveWay
+    /// This member cannot lead: it ends its term for this reason, and lets the others go first.
+    case stepDown(String)
     /// Asks for a switchover from this leader to any other member.
     case switchOver
     /// The same to this member of the preferred zone.

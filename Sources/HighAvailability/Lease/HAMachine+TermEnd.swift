@@ -204,6 +204,11 @@ extension HAMachine {
             world.lease.sitOut(until: world.now + world.settings.ttl * 2)
             end(term, "no standby can be reached")
             return true
+        case .stepDown(let reason):
+            guard let term = world.term else { return false }
+            world.lease.sitOut(until: world.now + world.settings.ttl)
+            end(term, reason)
+            return true
         case .switchOver:
             world.upkeep.moved(nextAt: world.now + HostRules.nextMove)
             requestSwitchover(to: nil)

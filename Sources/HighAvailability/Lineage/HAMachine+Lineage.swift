@@ -56,23 +56,46 @@ extension HAMachine {
             // It streams an earlier timeline, so the promotion of the marker has not happened.
             clearMarker()
         }
+        guard (world.lineage.marker?.timeline ?? Timeline(0)) < sample.timeline else { return }
+        if world.isStandbyCluster {
+            if world.streamsRemoteWAL(on: sample.timeline) { markRemote(sample.timeline) }
+            return
+        }
         guard let view = world.view, let leader = view.leader, leader.name != world.me,
-            world.leaderTimeline == sample.timeline, !world.isStandbyCluster,
-            let record = view.promotions.records[sample.timeline], record.fence <= leader.fence,
-            record.isMade || record.leader == leader.name,
-            (world.lineage.marker?.timeline ?? Timeline(0)) < sample.timeline
+            world.leaderTimeline == sample.timeline, let record = view.promotions.records[sample.timeline],
+            record.fence <= leader.fence, record.isMade || record.leader == leader.name
         else { return }
         mark(PromotionMarker(timeline: sample.timeline, origin: record.origin))
     }
 
     /// The data was copied or rewound, so the marker is not about it any more.
-    mutating func noteLineage(ofCopy control: ControlData) {
+    mutating func noteLineage(ofCopy control: ControlData, by job: Job) {
+        var source: UpstreamTarget?
+        switch job {
+        case .rewind where world.unverifiedTimeline == max(control.timeline, control.minimumRecoveryTimeline):
+            // A rewind changes nothing if its source has a timeline with our number by then.
+            return giveUpRewinding(because: "the source has a timeline with the same number as ours")
+        case .rewind(let target), .clone(let target?, _): source = target
+        default: break
+        }
         clearMarker()
         let timeline = world.timeline(of: control)
-        // This distinguishes it from a member that still has the other timeline with this number.
         if world.view?.promotions.records[timeline]?.origin == .remote {
+            // This distinguishes it from a member that still has the other timeline with this number.
             mark(PromotionMarker(timeline: timeline, origin: .remote))
+        } else if let source, world.remoteTarget != nil,
+            source.remote != nil || world.timelineFromRemote(at: source.name) != nil
+        {
+            markRemote(timeline)
         }
+    }
+
+    /// A timeline that came through the remote cluster may be one that this cluster created when it had the primary.
+    private mutating func markRemote(_ timeline: Timeline) {
+        guard !world.lineage.isVerified(timeline), let view = world.view,
+            view.promotions.records[timeline]?.origin ?? .remote == .remote
+        else { return }
+        mark(PromotionMarker(timeline: timeline, origin: .remote))
     }
 
     /// A standby has become a primary, and not by this agent. Another member may create a timeline with the same number:
@@ -116,5 +139,23 @@ extension HAMachine {
             view.promotions.records[timeline]?.leader != world.me
         else { return }
         notePromotionByHand(to: timeline)
+    }
+}
+
+extension World {
+    /// Whether the stream of this standby comes from the remote cluster, directly or through a leader that streams it.
+    /// Another member in between may have another timeline than the leader.
+    fileprivate func streamsRemoteWAL(on timeline: Timeline) -> Bool {
+        if followsRemote { return true }
+        guard case .some(.some(let upstream)) = server.receiving.upstream else { return false }
+        return timelineFromRemote(at: upstream.name) == timeline
+    }
+
+    /// The timeline of a member, if it leads this standby cluster and streams from the remote one.
+    fileprivate func timelineFromRemote(at name: String) -> Timeline? {
+        guard name == view?.leader?.name, let peer = peers[name], peer.role == .standbyLeader, peer.isStreaming else {
+            return nil
+        }
+        return peer.timeline
     }
 }

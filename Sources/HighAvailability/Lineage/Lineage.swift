@@ -72,6 +72,9 @@ package struct Lineage: Hashable, Sendable {
     /// Whether a member of this cluster created this timeline, with an agent or without.
     func isMadeHere(_ timeline: Timeline) -> Bool { origin(of: timeline).map { $0 != .remote } ?? false }
 
+    /// Whether this timeline is known to be an agent's or the remote cluster's. No promotion has created the first one.
+    func isVerified(_ timeline: Timeline) -> Bool { timeline.number <= 1 || origin(of: timeline) ?? .byHand != .byHand }
+
     /// The marker that the store's records call for instead of ours; nil if ours is right.
     ///
     /// Earlier releases stored 0.0 without an origin: for a promotion by hand, and for a timeline that the records call the

@@ -216,7 +216,8 @@ enum RaceRules {
             || world.isTwin(on: timeline)
         {
             if world.remoteTarget != nil, !world.settings.tags.isNoFailover, world.guardian.isReady,
-                let free = world.race?.freeSince, world.now - free >= copierWait, likelySuccessor(world) == nil
+                let free = world.race?.freeSince, world.now - max(free, world.lease.sitOutUntil) >= copierWait,
+                likelySuccessor(world) == nil
             {
                 return Verdict(
                     "race.copier", .action, "taking the leader key, to copy the remote cluster's data", [],
@@ -239,12 +240,10 @@ enum RaceRules {
         {
             return .wait("race.holdBack", "waiting a moment for another member to take over")
         }
-        var upstream = world.remoteTarget
-        if let target = upstream, StandbyClusterRules.isAskedFirst(world, target, timeline) { upstream = nil }
         return Verdict(
             "race.startFirst", .action, "the cluster has no leader: starting as a standby to compete",
             [Fact("timeline", control.timeline), Fact("state", control.state.rawValue)],
-            .startJob(.start(.standby(upstream))))
+            .startJob(.start(.standby(StandbyClusterRules.upstreamAtStart(world, control)))))
     }
 
     /// How long a standby cluster waits for a member with usable data before another one leads and copies the remote

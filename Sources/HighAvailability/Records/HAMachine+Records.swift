@@ -53,7 +53,7 @@ extension HAMachine {
     }
 
     /// The history in the store comes from the primary's own file.
-    private mutating func keepTimelineFile(_ sample: PostgresSample) {
+    mutating func keepTimelineFile(_ sample: PostgresSample) {
         let file = world.server.timelineFile
         guard sample.timeline.number > 1, file.history?.currentTimeline != sample.timeline else { return }
         if world.now < file.nextAt { return wake(at: file.nextAt) }

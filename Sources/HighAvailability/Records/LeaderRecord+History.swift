@@ -3,6 +3,8 @@ import ClusterModel
 /// `/history`: when which member began to lead, and on which timeline. It comes from the primary's own file.
 extension LeaderRecord {
     static func history(_ world: World, _ now: Leading) -> Plan {
+        // The history of a standby cluster is the remote cluster's.
+        if world.unverifiedTimeline != nil, !now.sample.isInRecovery || !world.followsRemote { return .upToDate }
         let timeline = now.sample.timeline
         var promotions = now.view.promotions
         // After the store was emptied, the cluster may go on from before timelines that an earlier leader created.

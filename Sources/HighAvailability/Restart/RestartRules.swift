@@ -11,7 +11,10 @@ enum RestartRules {
         }
         let role: StartRole
         let unseen = world.isLockedOut ? world.server.startedAsStandby : nil
-        if let term = world.term, world.isRunningPrimary || unseen == false && !world.isStandbyCluster {
+        if world.isPromotedInStandbyCluster {
+            // A pause leaves that primary alone, but the agent starts none.
+            role = .standby(nil)
+        } else if let term = world.term, world.isRunningPrimary || unseen == false && !world.isStandbyCluster {
             role = .primary(term.fence)
         } else if world.isRunningStandby || unseen == true {
             if let verdict = VotingRules.leaving(world) { return verdict }

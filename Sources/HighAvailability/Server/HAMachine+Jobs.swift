@@ -188,7 +188,7 @@ extension HAMachine {
             } else {
                 world.bootstrap.reset()
             }
-            noteLineage(ofCopy: control)
+            noteLineage(ofCopy: control, by: job)
             world.logicalSlots.forget()
             world.server.forgetCrash()
             world.server.replaceData(.initialized(control))

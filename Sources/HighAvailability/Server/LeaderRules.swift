@@ -25,12 +25,9 @@ enum LeaderRules {
         return PromotionRules.promote(world, term, sample)
     }
 
-    /// The primary has accepted connections since it started, but none of the agent's: `pg_hba.conf` may not let it in.
-    /// Clients can write, so that is no reason to give way.
+    /// Clients can write, so that the agent cannot log in is no reason to give way.
     private static func locked(_ world: World, _ term: Term) -> Verdict? {
-        guard world.server.isJustStarted, world.server.mayAcknowledge, world.server.samples.refusals >= 3 else {
-            return nil
-        }
+        guard world.isPrimaryUnseen else { return nil }
         return Verdict(
             "primary.unseen", .warning,
             "leading, although PostgreSQL has not answered the agent since its start: does pg_hba.conf let it log in?",
@@ -40,7 +37,9 @@ enum LeaderRules {
     /// PostgreSQL is down: crash recovery in place, or a start as a standby and then a promotion.
     static func restart(_ world: World, _ term: Term, _ data: DataDirectoryFacts) -> Verdict? {
         guard case .initialized(let control) = data else { return nil }
-        if world.isStandbyCluster { return StandbyClusterRules.start(world, term, control) }
+        if world.isStandbyCluster {
+            return UnverifiedTimeline.gate(StandbyClusterRules.start(world, term, control), world)
+        }
         if world.rejoin.isDamaged, let why = world.rejoin.needsClone {
             return Verdict(
                 "primary.damaged", .warning, "releasing the leader key, because our data must be copied again: \(why)",

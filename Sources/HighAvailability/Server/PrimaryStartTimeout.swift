@@ -89,12 +89,15 @@ enum PrimaryStartTimeout {
                     ],
                     .release)
             }
-            if world.jobs.failures >= 3 {
-                return Verdict(
-                    "primary.crashLoop", .warning,
-                    "PostgreSQL failed to start \(world.jobs.failures) times: giving way to \(successor)",
-                    facts + [Fact("failure", world.jobs.lastFailure), Fact("successor", successor)], .release)
-            }
+        }
+        // A standby that does not start has not crashed, and keeps the cluster without a primary all the same.
+        if world.jobs.failures >= 3, world.server.crashedSince != nil || world.jobs.failedState == .startFailed,
+            let successor
+        {
+            return Verdict(
+                "primary.crashLoop", .warning,
+                "PostgreSQL failed to start \(world.jobs.failures) times: giving way to \(successor)",
+                facts + [Fact("failure", world.jobs.lastFailure), Fact("successor", successor)], .release)
         }
         return nil
     }

@@ -24,6 +24,15 @@ enum StandbyClusterRules {
         return follow(world, term, sample)
     }
 
+    /// The leader key of a standby cluster allows no writes, and the guard cannot know that. Unlike a primary that is to
+    /// follow another site, this one has no reason to wait for the remote cluster, or for the store.
+    static func promotedByHand(_ world: World) -> Verdict? {
+        guard world.isPromotedInStandbyCluster, !world.isPaused else { return nil }
+        return Verdict(
+            "fence.byHand", .warning, "stopping the primary that another program has promoted: standby_cluster is set",
+            [Fact("timeline", world.dataTimeline)], .stopServer(.immediate))
+    }
+
     // MARK: - The cluster becomes a standby cluster
 
     private static func demote(_ world: World, _ term: Term, _ sample: PostgresSample) -> Verdict? {
@@ -88,7 +97,10 @@ enum StandbyClusterRules {
                 .stopTwin(sample.timeline))
         case .fits?, nil: break
         }
-        if !isFollowing, relation == nil, isAskedFirst(world, wanted, sample.timeline) {
+        if !isFollowing,
+            relation == nil && world.lineage.isMadeHere(sample.timeline) && !remote.servers.isEmpty
+                || !world.mayFollow(wanted)
+        {
             var why = ""
             if let trouble = world.server.receiving.check.answer(of: wanted)?.trouble { why = ": \(trouble)" }
             return Verdict(
@@ -135,10 +147,16 @@ enum StandbyClusterRules {
                 + "promoted", [Fact("fence", term.fence)])
     }
 
-    /// Whether to ask the remote cluster before following it. One of our members created this timeline, so the remote
-    /// cluster may have created a different one with the same number.
-    static func isAskedFirst(_ world: World, _ target: UpstreamTarget, _ timeline: Timeline) -> Bool {
-        world.lineage.isMadeHere(timeline) && target.remote?.servers.isEmpty == false
+    /// Whether to ask the remote cluster before following it. One of our members created this timeline, or may have, so the
+    /// remote cluster may have created a different one with the same number.
+    private static func isAskedFirst(_ world: World, _ target: UpstreamTarget, _ timeline: Timeline) -> Bool {
+        (world.lineage.isMadeHere(timeline) || !world.lineage.isVerified(timeline))
+            && target.remote?.servers.isEmpty == false
+    }
+
+    /// The remote cluster, for a standby that is started while no member leads; nil if it has to be asked first.
+    static func upstreamAtStart(_ world: World, _ control: ControlData) -> UpstreamTarget? {
+        world.remoteTarget.flatMap { isAskedFirst(world, $0, world.timeline(of: control)) ? nil : $0 }
     }
 
     /// How our data relates to the remote cluster's, by its last answer; nil if that is not known.
@@ -147,6 +165,14 @@ enum StandbyClusterRules {
         guard case .facts(let theirs)? = check.answer(of: target), let asked = check.asked,
             theirs.systemIdentifier == world.systemIdentifier
         else { return nil }
+        // The histories do not differ if both timelines began at the same position.
+        let isDisowned =
+            world.view?.promotions.records[asked.timeline]?.origin == .remote && world.sample?.receiver == nil
+        if world.unverifiedTimeline == asked.timeline, isDisowned || world.lineage.origin(of: asked.timeline) == .byHand
+        {
+            let why = "a promotion in this cluster created our timeline \(asked.timeline)"
+            return theirs.timeline < asked.timeline ? .diverged(why) : .twin(why)
+        }
         let own = world.server.timelineFile.history.flatMap { $0.currentTimeline == asked.timeline ? $0 : nil }
         let isMadeHere = world.isRunningPrimary || world.lineage.isMadeHere(asked.timeline)
         return DataRelation(
@@ -164,15 +190,7 @@ enum StandbyClusterRules {
         // A rewind that fails is followed by a copy. Only a PostgreSQL that does not start is a reason to give way at once.
         let isHealing =
             world.rejoin.needsClone != nil || world.rejoin.twin != nil || world.rejoin.divergedFrom == term.fence
-        if world.jobs.failures >= (isHealing ? 8 : 3), let successor = RaceRules.likelySuccessor(world) {
-            return Verdict(
-                "standbyLeader.giveWay", .warning,
-                "PostgreSQL failed \(world.jobs.failures) times: giving way to \(successor)", facts, .release)
-        }
-        if let why = world.rejoin.lackOfRoom, let successor = RaceRules.likelySuccessor(world) {
-            return Verdict(
-                "standbyLeader.giveWay", .warning, "\(why): giving way to \(successor)", facts, .release)
-        }
+        if let verdict = giveWay(world, isHealing: isHealing, facts) { return verdict }
         if world.jobs.failures >= 3, !isHealing, RaceRules.wasPrimary(world),
             isAskedFirst(world, target, world.timeline(of: control)), world.rejoin.rewoundTo != term.fence
         {
@@ -215,6 +233,35 @@ enum StandbyClusterRules {
             .startJob(.start(.standby(target))))
     }
 
+    /// This leader cannot get a running standby. Each change of leader resets what is counted here, so it has tried.
+    private static func giveWay(_ world: World, isHealing: Bool, _ facts: [Fact]) -> Verdict? {
+        let why: String
+        if let lack = world.rejoin.lackOfRoom,
+            world.now < world.rejoin.looksForRoomAt || RaceRules.likelySuccessor(world) != nil
+        {
+            why = lack
+        } else if let useless = world.jobs.uselessBackup {
+            why = useless
+        } else if world.jobs.failures >= (isHealing ? 8 : 3) {
+            why = "PostgreSQL failed \(world.jobs.failures) times"
+        } else {
+            return nil
+        }
+        return successor(world).map {
+            Verdict("standbyLeader.giveWay", .warning, "\(why): giving way to \($0)", facts, .stepDown(why))
+        }
+    }
+
+    /// A member that could lead instead. Its PostgreSQL may be down and wait for ours: as the leader it gets the remote
+    /// cluster's data, however old or diverged its own is.
+    static func successor(_ world: World) -> String? {
+        RaceRules.likelySuccessor(world)
+            ?? world.peers.all.filter { peer in
+                peer.name != world.me && !world.peers.isUnreachable(peer.name) && !peer.tags.isNoFailover
+                    && !peer.watchdogFailed && peer.systemIdentifier == world.systemIdentifier
+            }.map(\.name).min()
+    }
+
     private static func clone(_ world: World, _ target: UpstreamTarget, _ why: String, _ facts: [Fact]) -> Verdict {
         BootstrapRules.copyHindrance(world, target)
             ?? Verdict(
@@ -234,6 +281,11 @@ extension World {
     /// effect. As long as one of them says so, no member is promoted.
     var isStandbyCluster: Bool {
         settings.standbyCluster != nil || ClusterMode.isStandbyCluster(configurationInForce)
+    }
+
+    /// Whether this member of a standby cluster runs as a primary because another program has promoted it.
+    var isPromotedInStandbyCluster: Bool {
+        isRunningPrimary && remoteTarget != nil && dataTimeline.flatMap(lineage.origin(of:)) == .byHand
     }
 
     /// Whether this member leads a standby cluster with a running standby.

@@ -18,7 +18,7 @@ enum StoreRules {
         return Verdict(
             "store.readOnly", .action, "the store does not answer: starting as a standby, to serve reads",
             [Fact("timeline", control.timeline), Fact("trouble", world.store.trouble)],
-            .startJob(.start(.standby(world.remoteTarget)))
+            .startJob(.start(.standby(StandbyClusterRules.upstreamAtStart(world, control))))
         )
     }
 }

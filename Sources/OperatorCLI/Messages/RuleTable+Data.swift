@@ -86,6 +86,9 @@ extension RuleTable {
         follow.upstream follow.noStream
         This standby changes where it streams from.
 
+        follow.unverified
+        In a standby cluster, this standby's timeline may come from a promotion by hand. It streams again after its history was compared with its upstream's.
+
         follow.notStreaming follow.stale
         This standby receives no WAL.
         If that lasts, read PostgreSQL's log. Check the replication user and `pg_hba`.

@@ -54,7 +54,7 @@ extension RuleTable {
         Start a listed member. If all of them are down, `matriarch failover --candidate` takes effect after one `ttl` without a leader.
 
         fence.byHand fence.dataInWork
-        The agent stops a PostgreSQL that another program has started when it must not run.
+        The agent stops a PostgreSQL that another program has started or promoted when it must not run.
         Disable PostgreSQL's own service. Use `matriarch pause` before you work by hand.
 
         fence.foreignSession

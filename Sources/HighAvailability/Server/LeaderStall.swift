@@ -1,0 +1,64 @@
+import ClusterModel
+
+/// A member holds the leader key, and its PostgreSQL is not what the cluster needs: the primary, or in a standby cluster a
+/// running standby.
+///
+/// Many steps lie between the key and that state, and any of them can hang or fail again and again. Most have their own
+/// reasons to give way early. This is the limit for all of them together.
+struct LeaderStall: Hashable, Sendable {
+    /// Since when it has been so; nil if it is not.
+    private(set) var since: Instant?
+
+    /// The least time for all steps. `primary_start_timeout: 0` is about crash recovery only.
+    static let leastPatience: Duration = .seconds(30)
+
+    mutating func note(isStalled: Bool, at now: Instant) {
+        since = isStalled ? since ?? now : nil
+    }
+
+    static func limit(_ world: World) -> Duration {
+        max(world.settings.primaryStartTimeout, leastPatience)
+            + (world.isStandbyCluster ? UnverifiedTimeline.leavingTime(world) : .zero)
+    }
+
+    static func giveWay(_ world: World) -> Verdict? {
+        guard let since = world.stall.since, world.now - since > limit(world), world.isStalled, let term = world.term,
+            let successor = world.isStandbyCluster
+                ? StandbyClusterRules.successor(world) : RaceRules.likelySuccessor(world)
+        else { return nil }
+        let (rule, role): (RuleCode, String) =
+            world.isStandbyCluster ? ("standbyLeader.giveWay", "a running standby") : ("primary.giveWay", "the primary")
+        return Verdict(
+            rule, .warning,
+            "PostgreSQL has not become \(role) within \(limit(world).milliseconds / 1000) s: giving way to \(successor)",
+            [
+                Fact("fence", term.fence), Fact("since_ms", milliseconds: world.now - since),
+                Fact("job", world.job?.job.name), Fact("failure", world.jobs.lastFailure),
+            ], .stepDown("PostgreSQL has not become \(role)"))
+    }
+}
+
+extension HAMachine {
+    mutating func keepStall() {
+        world.stall.note(isStalled: world.isStalled, at: world.now)
+        if let since = world.stall.since { wake(at: since + LeaderStall.limit(world) + .milliseconds(1)) }
+    }
+}
+
+extension World {
+    fileprivate var isStalled: Bool {
+        guard term != nil, !isRunningPrimary, !isStandbyLeader, !isPaused, handover == nil, !isMakingCluster,
+            !isPrimaryUnseen
+        else { return false }
+        switch job?.job {
+        // These have limits that an operator has chosen.
+        case .start(.primary)?, .restart(.primary)?, .promote?, .prePromote?: return false
+        // These take as long as the data is large.
+        case .clone?, .rewind?: return false
+        default: return true
+        }
+    }
+
+    /// The primary has accepted connections since it started, but none of the agent's: `pg_hba.conf` may not let it in.
+    var isPrimaryUnseen: Bool { server.isJustStarted && server.mayAcknowledge && server.samples.refusals >= 3 }
+}

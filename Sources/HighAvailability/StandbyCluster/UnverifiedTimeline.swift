@@ -1,0 +1,121 @@
+import ClusterModel
+
+/// A member of a standby cluster is on a timeline that may not be the remote cluster's.
+///
+/// A standby that is promoted by hand takes the next timeline number, and the standbys attached to it follow it there within
+/// milliseconds. The remote cluster takes the same number at its next failover. So a timeline counts as the remote cluster's
+/// only once it was seen to come from there (`HAMachine.noteLineage`). Until then:
+///
+/// - a standby whose stream ends leaves its upstream, which may come back with other data;
+/// - it gets an upstream again only after their histories were compared;
+/// - its own data is replaced only after the standbys attached to it have had the time to leave.
+enum UnverifiedTimeline {
+    /// How long a standby has to connect to an upstream that was found to fit. By then that upstream has been asked again.
+    static let connectionTime = HAMachine.streamPatience + .seconds(1)
+
+    /// How long the comparison waits for this member's own PostgreSQL, and for its history file.
+    static let patience: Duration = .seconds(10)
+
+    /// How long the other members take to notice that this server is down, and to leave it.
+    static func leavingTime(_ world: World) -> Duration { world.settings.loopWait + connectionTime + .seconds(1) }
+
+    /// PostgreSQL connects again by itself, so this cannot wait for the store or for a leader.
+    static func upstream(_ world: World) -> Verdict? {
+        guard let timeline = world.unverifiedTimeline, world.isServerUp, !world.server.mayAcknowledge, !world.isPaused,
+            world.now >= world.jobs.nextAt
+        else { return nil }
+        let current = world.server.receiving.upstream
+        let facts = [Fact("timeline", timeline)]
+        guard world.sample != nil else {
+            // After a rewind, PostgreSQL answers only once it has received WAL.
+            guard current == .some(nil), world.lineage.origin(of: timeline) != .byHand,
+                let since = world.server.samples.silentSince, world.now - since > patience,
+                let target = world.assignedUpstream
+            else { return nil }
+            return Verdict(
+                "follow.upstream", .action, "following \(target.name)", facts + [Fact("upstream", target.name)],
+                .startJob(.follow(target)))
+        }
+        switch current {
+        case .some(nil): return nil
+        case .some(let target?): if world.mayFollow(target) { return nil }
+        case nil: if world.sample?.receiver?.status == "streaming" { return nil }
+        }
+        return Verdict(
+            "follow.unverified", .action,
+            "disconnecting from the upstream until timeline \(timeline) is known to be the remote cluster's", facts,
+            .startJob(.follow(nil)))
+    }
+
+    /// A follower's data does not fit that of a leader which streams from the remote cluster.
+    static func diverged(_ world: World, _ leader: ClusterView.Leader, _ facts: [Fact]) -> Verdict? {
+        guard world.unverifiedTimeline != nil, world.peers[leader.name]?.isStreaming == true,
+            let target = world.assignedUpstream
+        else { return nil }
+        switch StandbyClusterRules.relation(world, target) {
+        case .diverged(let why)?:
+            return Verdict(
+                "follow.diverged", .warning, "stopping PostgreSQL to rejoin \(target.name): \(why)", facts,
+                .stopDiverged(leader.fence))
+        case .twin(let why)?:
+            return Verdict(
+                "follow.twin", .warning, "stopping PostgreSQL to copy its data again: \(why)", facts,
+                .copyAgain(why, isBehind: false))
+        case .fits?, nil: return nil
+        }
+    }
+
+    /// Replaces a verdict that would rewind or copy the data too early.
+    static func gate(_ verdict: Verdict, _ world: World) -> Verdict {
+        guard case .startJob(let job) = verdict.intention, job.isDataCopy, let timeline = world.unverifiedTimeline,
+            let since = world.server.downSince, world.now - since < leavingTime(world)
+        else { return verdict }
+        return .wait(
+            "rejoin.wait", "waiting until standbys that may have received timeline \(timeline) have disconnected",
+            [Fact("timeline", timeline)])
+    }
+}
+
+extension World {
+    /// The timeline of our data, if this is a standby cluster and nothing shows that an agent or the remote cluster created
+    /// it. A remote cluster that is only an archive cannot be asked, so nothing is verified then.
+    var unverifiedTimeline: Timeline? {
+        guard settings.standbyCluster?.servers.isEmpty == false, remoteTarget != nil, let timeline = dataTimeline,
+            !lineage.isVerified(timeline)
+        else { return nil }
+        return timeline
+    }
+
+    /// Whether this standby was told to stream from the remote cluster.
+    var followsRemote: Bool { server.receiving.upstream.flatMap { $0?.remote } != nil }
+
+    /// Whether PostgreSQL may have this upstream, as far as our timeline is concerned.
+    func mayFollow(_ target: UpstreamTarget) -> Bool {
+        guard let timeline = unverifiedTimeline else { return true }
+        // The followers take what their leader streams for the remote cluster's.
+        if term != nil, target.remote == nil { return false }
+        guard let sample, lineage.origin(of: timeline) != .byHand else { return false }
+        let receiving = server.receiving
+        if FollowRules.isSame(receiving.upstream, target),
+            target.remote != nil || sample.receiver?.status == "streaming"
+                || now - receiving.upstreamSince < UnverifiedTimeline.connectionTime
+        {
+            return true
+        }
+        switch receiving.check.answer(of: target) {
+        case nil, .silent?: return false
+        // It may allow streaming all the same.
+        case .refuses?: return true
+        case .facts(let theirs)?:
+            // PostgreSQL itself refuses another cluster's WAL.
+            if theirs.systemIdentifier != systemIdentifier { return true }
+            let isRead =
+                server.timelineFile.history?.currentTimeline == timeline
+                || receiving.notStreamingSince.map { now - $0 > UnverifiedTimeline.patience } == true
+            // A member that is behind us may get the other timeline with our number next.
+            return isRead && receiving.check.asked?.timeline == timeline
+                && (target.remote != nil || theirs.timeline >= timeline)
+                && StandbyClusterRules.relation(self, target) == .fits
+        }
+    }
+}

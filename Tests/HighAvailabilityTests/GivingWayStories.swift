@@ -1,0 +1,67 @@
+import ClusterModel
+import Testing
+
+@testable import HighAvailability
+@testable import Simulation
+
+/// A member that holds the leader key and cannot lead gives it up.
+struct GivingWayStories {
+    /// Kills the leader's host, and returns the member that has just taken the leader key.
+    private func heir(of leader: String, in cluster: SimulatedCluster) throws -> SimulatedMember {
+        cluster.killHost(cluster[leader])
+        try #require(cluster.run(until: { $0.leader != nil && $0.leader != leader }, within: .seconds(30)) != nil)
+        return cluster[try #require(cluster.leader)]
+    }
+
+    @Test func `a new leader whose standby ends before its promotion, and does not start again`() throws {
+        let (cluster, leader, _) = try calmCluster(ttl: .seconds(6))
+        let node = try heir(of: leader, in: cluster)
+        node.postgres.startFailures = 1000
+        cluster.crashPostgres(node)
+        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
+        #expect(cluster.said(node.name, "primary.crashLoop"), "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+
+    @Test func `a new leader whose standby never finishes starting`() throws {
+        let (cluster, leader, _) = try calmCluster(ttl: .seconds(6)) { settings, _ in
+            settings.primaryStartTimeout = .seconds(40)
+        }
+        let node = try heir(of: leader, in: cluster)
+        node.postgres.startTakes = .seconds(3600)
+        cluster.crashPostgres(node)
+        cluster.run(for: .seconds(35))
+        #expect(cluster.leader == node.name, "\(cluster.story())")
+        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
+        #expect(cluster.said(node.name, "primary.giveWay"), "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+
+    @Test func `it keeps the key if no other member could lead`() throws {
+        let (cluster, leader, _) = try calmCluster(2, ttl: .seconds(6)) { settings, _ in
+            settings.primaryStartTimeout = .seconds(40)
+        }
+        let node = try heir(of: leader, in: cluster)
+        let terms = cluster.store.terms.count
+        node.postgres.startTakes = .seconds(100)
+        cluster.crashPostgres(node)
+        #expect(cluster.run(until: { $0.primary == node.name }, within: .seconds(120)) != nil, "\(cluster.story())")
+        #expect(cluster.store.terms.count == terms, "\(cluster.story())")
+    }
+
+    @Test func `a standby leader without room for a copy, while all others wait for its data`() throws {
+        let (cluster, leader, others) = try standbyCluster { $0.removesOldDataForRoom = true }
+        cluster[leader].postgres.rewindEnd = .failed("it failed")
+        cluster[leader].postgres.lacksRoom = true
+        cluster.writeRemotely()
+        cluster.run(for: .seconds(2))
+        cluster.failOverRemotely(losing: 50_000)
+        try #require(cluster.run(until: { $0.said(leader, "standbyLeader.rewind") }, within: .seconds(30)) != nil)
+        for name in others { cluster.ask(name, .reinitialize(force: false, fromLeader: false)) }
+        try #require(cluster.run(until: { $0.said(leader, "clone.keepOldData") }, within: .seconds(30)) != nil)
+        try #require(cluster.all.allSatisfy { $0.postgres.run == nil }, "\(cluster.story())")
+        #expect(cluster.run(until: { $0.followsRemote($0.all) }, within: .seconds(60)) != nil, "\(cluster.story())")
+        #expect(cluster.leader != leader)
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+}
