@@ -508,7 +508,7 @@ MUTATIONS = [
      ["view.status?.unfenced ?? world.leaderInPause", "        guard world.memory.lastHolder == nil, "],
      ["(@ ? nil : view.status?.unfenced) ?? world.leaderInPause", "        guard !@, world.memory.lastHolder == nil, "],
      "an agent that restarts in a pause forgets the unfenced leader",
-     Found("schedules --only 'restarts in a pause'", by="without a guard since a pause", at=0, ci=True)),
+     Found("schedules --only 'restarts in a pause'", by="two members acknowledge", at=0, ci=True)),
     ("restored-standby-leads", ACKNOWLEDGED,
      "            !world.has(acknowledged.toLead(world.me), of: acknowledged)",
      "            !@, !world.has(acknowledged.toLead(world.me), of: acknowledged)",
