@@ -13,7 +13,7 @@ extension HAMachine {
         case .endSilentTerm: carryOutTakeover(intention)
         case .startJob, .cancelJob, .abandonJob, .leaveOut, .refuseRestart, .copySlots, .stopServer:
             carryOutJob(intention)
-        case .stopDiverged, .copyAgain, .demote, .stopTwin, .disown, .shun: carryOutRejoin(intention)
+        case .stopDiverged, .copyAgain, .demote, .stopTwin, .stopPromoted, .disown, .shun: carryOutRejoin(intention)
         case .registerAgain, .beginInitialize, .finishBootstrap, .registerBootstrap, .undoBootstrap:
             carryOutBootstrap(intention)
         case .beginRace, .askPeers, .yield: carryOutRace(intention)

@@ -153,6 +153,8 @@ extension SimulatedCluster {
 
     package func thaw(_ node: SimulatedMember) {
         guard node.isFrozen else { return }
+        // Only the agent stops a standby leader that was promoted by hand. Its server may have been frozen too.
+        if remote?.isSupervised == true { allowForStop(node) }
         node.isFrozen = false
         awaken(node)
     }
@@ -288,7 +290,7 @@ extension SimulatedCluster {
 
     package func resumeHost(_ node: SimulatedMember) {
         guard node.isHostPaused else { return }
-        if node.hasUnseenServer { allowForStop(node) }
+        if node.hasUnseenServer || remote?.isSupervised == true { allowForStop(node) }
         node.isHostPaused = false
         // The guard runs again after a few milliseconds, and the backends may be faster.
         after(.milliseconds(4)) { [unowned self, unowned node] in

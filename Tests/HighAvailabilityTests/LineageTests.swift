@@ -66,6 +66,9 @@ struct LineageTests {
             testDescription: "by hand, and the cluster is on the remote cluster's", origin: .byHand,
             records: [3: .remote], isStandbyCluster: true, isTwin: true),
         .init(
+            testDescription: "by hand, and the number is only kept for the remote cluster", origin: .byHand,
+            records: [3: Record(leader: RemoteCluster.name, fence: .none)], leaderTimeline: 2, isStandbyCluster: true),
+        .init(
             testDescription: "the remote cluster's, as recorded", origin: .remote, records: [3: .remote],
             isStandbyCluster: true),
         .init(testDescription: "the remote cluster's, after this cluster was promoted", origin: .remote),

@@ -29,7 +29,7 @@ struct UnverifiedTimelineStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)\n\(cluster.story())")
     }
 
-    @Test(arguments: [Failover.afterMoreWrites, .afterRewind], [true, false])
+    @Test(arguments: Failover.allCases, [true, false])
     func `no member streams one timeline over the other`(_ failover: Failover, isLeader: Bool) throws {
         let (cluster, leader, others) = try standbyCluster()
         let name = isLeader ? leader : others[0]

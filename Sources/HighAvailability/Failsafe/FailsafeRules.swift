@@ -66,7 +66,7 @@ enum FailsafeRules {
         }
         return Verdict(
             "failsafe.follow", .action, "starting as a standby while the leader goes on in failsafe mode", facts,
-            .startJob(.start(.standby(target))))
+            .startJob(.start(.standby(target.flatMap { world.mayFollow($0) ? $0 : nil }))))
     }
 
     /// A member that the key `failsafe` does not list was not asked for a grant, and must not lead.
@@ -163,7 +163,8 @@ enum FailsafeRules {
             return Verdict(
                 "store.oldLeader", .action,
                 "the store has gone back to an older state, and its leader key is outdated: starting as a standby",
-                facts + [Fact("timeline", control.timeline)], .startJob(.start(.standby(world.remoteTarget))))
+                facts + [Fact("timeline", control.timeline)],
+                .startJob(.start(.standby(StandbyClusterRules.upstreamAtStart(world, control)))))
         }
         return .wait(
             "store.oldLeader",

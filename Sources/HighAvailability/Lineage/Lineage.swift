@@ -122,6 +122,8 @@ package struct Lineage: Hashable, Sendable {
             if isBeside { return true }
         }
         guard let record = view.promotions.records[marker.timeline], record.origin != origin else { return false }
+        // The remote cluster may not have used the number yet. Then a rewind is enough.
+        if origin == .byHand, record.origin == .remote, !record.isMade { return false }
         if record.origin == .remote || origin == .remote {
             // The change of sites may be taken back before any data was copied. Then the first leader's data counts.
             return cluster.isStandbyCluster || cluster.isLedByOther

@@ -48,7 +48,7 @@ enum RaceRules {
         }
         // PostgreSQL would end at its promotion.
         if let verdict = RestartRules.raised(world) { return verdict }
-        if let why = unfit(world, sample, view) { return why }
+        if let why = StandbyClusterRules.stopToCopy(world, sample) ?? unfit(world, sample, view) { return why }
 
         if let request = view.failover, let verdict = requested(world, request, sample, free) { return verdict }
         if let verdict = behindPublished(world, sample, view) { return verdict }
@@ -215,10 +215,7 @@ enum RaceRules {
         if world.rejoin.needsClone != nil || world.rejoin.twin != nil && world.isStandbyCluster
             || world.isTwin(on: timeline)
         {
-            if world.remoteTarget != nil, !world.settings.tags.isNoFailover, world.guardian.isReady,
-                let free = world.race?.freeSince, world.now - max(free, world.lease.sitOutUntil) >= copierWait,
-                likelySuccessor(world) == nil
-            {
+            if StandbyClusterRules.mayLeadToCopy(world) {
                 return Verdict(
                     "race.copier", .action, "taking the leader key, to copy the remote cluster's data", [],
                     .acquire(settling: world.view?.failover, systemIdentifier: nil))

@@ -24,8 +24,14 @@ extension HAMachine {
             noteTwin(timeline)
             start(.stop(.fast))
             return false
+        case .stopPromoted(let timeline):
+            // The stop ends the term. The next leader may be on this timeline, and the remote cluster's may begin at the
+            // same position, so that only the record tells them apart.
+            if world.view?.promotions.records[timeline]?.origin != .remote { disown(timeline, isMade: false) }
+            stopServer(.immediate)
+            return false
         case .disown(let timeline):
-            disown(timeline)
+            disown(timeline, isMade: true)
             return false
         case .shun(let name):
             world.server.receiving.shun(name, under: world.view?.leader?.fence)
@@ -79,12 +85,14 @@ extension HAMachine {
         emit(.persistTwin(timeline))
     }
 
-    private mutating func disown(_ timeline: Timeline) {
+    /// - Parameter isMade: whether the remote cluster is known to have a timeline with this number.
+    private mutating func disown(_ timeline: Timeline, isMade: Bool) {
         guard let view = world.view, let term = world.term, !world.store.isCommitting(.record(.history)),
             world.now >= world.upkeep.nextAt
         else { return wake(at: world.upkeep.nextAt) }
         var promotions = view.promotions
         promotions.records[timeline] = .remote
+        promotions.records[timeline]?.isMade = isMade
         commit(ClusterChange(if: world.leaderIsOurs(term.fence), [.putPromotions(promotions)]), .record(.history))
     }
 }

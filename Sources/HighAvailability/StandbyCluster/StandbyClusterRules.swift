@@ -27,10 +27,10 @@ enum StandbyClusterRules {
     /// The leader key of a standby cluster allows no writes, and the guard cannot know that. Unlike a primary that is to
     /// follow another site, this one has no reason to wait for the remote cluster, or for the store.
     static func promotedByHand(_ world: World) -> Verdict? {
-        guard world.isPromotedInStandbyCluster, !world.isPaused else { return nil }
+        guard world.isPromotedInStandbyCluster, !world.isPaused, let timeline = world.dataTimeline else { return nil }
         return Verdict(
             "fence.byHand", .warning, "stopping the primary that another program has promoted: standby_cluster is set",
-            [Fact("timeline", world.dataTimeline)], .stopServer(.immediate))
+            [Fact("timeline", timeline)], .stopPromoted(timeline))
     }
 
     // MARK: - The cluster becomes a standby cluster
@@ -177,6 +177,30 @@ enum StandbyClusterRules {
         let isMadeHere = world.isRunningPrimary || world.lineage.isMadeHere(asked.timeline)
         return DataRelation(
             timeline: asked.timeline, isMadeHere: isMadeHere, position: asked.position, history: own, to: theirs)
+    }
+
+    // MARK: - No member leads
+
+    /// Whether a member whose data has to be replaced may take the leader key, to copy the remote cluster's data. Members
+    /// with usable data go first, but one that seems able to lead may have a reason of its own not to.
+    static func mayLeadToCopy(_ world: World) -> Bool {
+        guard world.remoteTarget != nil, !world.settings.tags.isNoFailover, world.guardian.isReady,
+            let free = world.race?.freeSince
+        else { return false }
+        let waited: Duration = world.now - max(free, world.lease.sitOutUntil)
+        let patience: Duration =
+            RaceRules.likelySuccessor(world) == nil ? RaceRules.copierWait : RaceRules.copierWait * 3
+        return waited >= patience
+    }
+
+    /// Only a member whose PostgreSQL is down takes the leader key for a copy.
+    static func stopToCopy(_ world: World, _ sample: PostgresSample) -> Verdict? {
+        guard mayLeadToCopy(world), world.rejoin.needsClone != nil || world.isTwin(on: sample.timeline),
+            world.now >= world.jobs.nextAt
+        else { return nil }
+        return Verdict(
+            "race.copier", .action, "stopping PostgreSQL to copy the remote cluster's data, because no member leads",
+            [Fact("timeline", sample.timeline)], .startJob(.stop(.fast)))
     }
 
     // MARK: - PostgreSQL is down
