@@ -1,8 +1,8 @@
 import ClusterModel
-import Simulation
 import Testing
 
 @testable import HighAvailability
+@testable import Simulation
 
 /// The record of a leader whose guard is suspended.
 struct UnfencedStories {
