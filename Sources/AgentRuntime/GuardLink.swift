@@ -321,8 +321,19 @@ final class GuardLink: Sendable {
                         kill(process.processID, mode == .fast ? SIGINT : SIGQUIT)
                     }
                 }
+                await replaceStalledGuard()
             }
         }
+    }
+
+    /// Only the guard reports that PostgreSQL has ended. One that does not answer is killed once it has nothing left to
+    /// stop, and the next guard reports it.
+    private func replaceStalledGuard() async {
+        guard let client, (try? await client.status()) == nil, await search.lookIfEnded() != nil else { return }
+        let pid = client.latestStatus.pid
+        guard pid > 1, client.isAlive else { return }
+        logger.warning("the guard does not answer, and PostgreSQL has ended: killing the guard")
+        kill(pid, SIGKILL)
     }
 
     func close() {

@@ -7,6 +7,7 @@ extension SimulatedCluster {
     typealias Later = (Duration, @escaping () -> Void) -> Void
 
     func stopServer(_ node: SimulatedMember, _ mode: StopMode) {
+        if mode == .immediate, node.isGuardFrozen { replaceStalledGuard(node, node.instance) }
         guard let started = node.postgres.run?.started else { return }
         if mode == .fast { return cleanStop(node) {} }
         // A stopped process ignores SIGQUIT, so the guard sends SIGKILL later.
@@ -17,6 +18,14 @@ extension SimulatedCluster {
             } else if !node.isServerFrozen {
                 self.crash(node, exit: "ended by signal 3")
             }
+        }
+    }
+
+    /// The agent kills a guard that does not answer an order to stop PostgreSQL, once PostgreSQL has ended.
+    private func replaceStalledGuard(_ node: SimulatedMember, _ instance: Int) {
+        at(now + .milliseconds(2500)) { [unowned self, unowned node] in
+            guard node.instance == instance, node.isGuardFrozen else { return }
+            if node.postgres.run == nil, !node.isFrozen, !node.isHostPaused { self.killGuard(node) }
         }
     }
 
