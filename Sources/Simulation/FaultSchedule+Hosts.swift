@@ -33,7 +33,8 @@ extension FaultSchedule.Stage {
 extension FaultSchedule {
     static let hosts = [
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
-        unlistedStandby, shortHistory, strictLeaderIsCutOff, leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL,
+        hangingRestart, hangingCandidate, unlistedStandby, shortHistory, strictLeaderIsCutOff, leaderLosesItsGuard,
+        standbyGuardIsFrozen, mistakenTTL,
     ]
 
     private static let restartInPause = FaultSchedule(
@@ -60,6 +61,16 @@ extension FaultSchedule {
         stage.wait(100 + stage.placing * 9000)
         stage.cluster.killAgent(stage.old)
         stage.waitForService(otherThan: stage.old, within: 40_000)
+    }
+
+    private static let hangingRestart = FaultSchedule(
+        name: "host: the leader's PostgreSQL crashes, and its restart waits for a disk", mode: .off, placings: 1
+    ) { stage in
+        stage.configure { settings, _ in settings.primaryStartTimeout = .seconds(10) }
+        stage.wait(100)
+        stage.cluster.setStateDisk(of: stage.old, .hanging)
+        stage.cluster.crashPostgres(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 50_000)
     }
 
     private static let restoredStandby = FaultSchedule(
@@ -135,6 +146,17 @@ extension FaultSchedule {
         default: cluster.killHost(stage.old)
         }
         stage.waitForWrites(within: .seconds(45))
+    }
+
+    private static let hangingCandidate = FaultSchedule(
+        name: "host: the only standby's disk hangs, and the leader reboots", members: 2, mode: .on, placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.setStateDisk(of: stage.others[0], .hanging)
+        cluster.killHost(stage.old)
+        stage.wait("the standby takes the key", within: .seconds(40)) { $0.leader == stage.others[0].name }
+        cluster.startHost(stage.old)
+        stage.waitForWrites(within: .seconds(30))
     }
 
     private static let unlistedStandby = FaultSchedule(

@@ -39,6 +39,9 @@ final class LastingRun {
         write()
         let (victim, over) = cluster.schedule(fault)
         while cluster.violations.isEmpty, cluster.step(until: over) {}
+        // An agent that was asked to stop may exit later than its trigger ends. It is started again, too.
+        cluster.isHealed = true
+        cluster.startAll()
         if writesReturn() { return }
         if cluster.excusesBlockedCommits() { return }
         guard cluster.orderFailoverIfNoMemberMayLead() else {

@@ -68,6 +68,14 @@ enum DemotionRules {
 
     // MARK: - After the lease
 
+    /// Whether a start as the primary that has not launched PostgreSQL yet can no longer do so, because the guard refuses it
+    /// after the term's deadline. Such a job may never end: it opens the log in `state_dir`, whose disk may hang.
+    static func isStartTooLate(_ world: World) -> Bool {
+        guard world.job != nil, case .ending(let term, _) = world.lease.phase else { return false }
+        return !world.isServerUp && world.now >= term.deadlines.end && world.guardian.isReady
+            && world.guardian.isWithin(term.deadlines)
+    }
+
     /// The term is over: PostgreSQL stops first, and then the leader key is released.
     static func ending(_ world: World) -> Verdict? {
         guard case .ending(let term, let reason) = world.lease.phase else { return nil }

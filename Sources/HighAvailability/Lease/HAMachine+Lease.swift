@@ -12,6 +12,7 @@ extension HAMachine {
         if let verdict = DemotionRules.expired(world) { return carryOut(verdict) }
         if let term = world.term, !term.isFrozen { wake(at: world.deadlines(of: term).finish) }
         if let verdict = DemotionRules.unproven(world) { carryOut(verdict) }
+        if DemotionRules.isStartTooLate(world) { world.server.allowWrites(false) }
         if world.now < world.lease.nextTryAt { wake(at: world.lease.nextTryAt) }
         renew()
     }

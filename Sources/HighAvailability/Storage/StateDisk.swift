@@ -4,6 +4,8 @@ import ClusterModel
 package struct StateDisk: Hashable, Sendable {
     /// A write that takes longer counts as hanging.
     static let patience: Duration = .seconds(5)
+    /// How much longer a member that holds the leader key waits for it, if no other member is ready to take over.
+    static let lastPatience: Duration = .seconds(10)
 
     /// When each write began that has not ended.
     private var writes: [EffectID: Instant] = [:]
@@ -50,7 +52,7 @@ extension HAMachine {
     }
 
     mutating func keepStateDisk() {
-        if let at = world.stateDisk.hangsAt { wake(at: at) }
+        if let at = world.stateDisk.hangsAt { wake(at: world.now < at ? at : at + StateDisk.lastPatience) }
         if world.stateDisk.hasFailed { probeStateDirectory() }
         let trouble = world.stateDisk.trouble(at: world.now)
         guard world.stateDisk.report(trouble) else { return }
@@ -65,7 +67,9 @@ extension World {
     /// Why this standby cannot write the marker of a promotion; nil if it can, or needs none.
     var stateDiskTrouble: String? {
         guard isRunningStandby, !isStandbyCluster, let trouble = stateDisk.trouble(at: now) else { return nil }
-        // A slow disk is better than no leader.
-        return term != nil && !stateDisk.hasFailed && RaceRules.likelySuccessor(self) == nil ? nil : trouble
+        guard term != nil, !stateDisk.hasFailed, RaceRules.likelySuccessor(self) == nil else { return trouble }
+        // A slow disk is better than no leader. But a former primary does not start while this member holds the key.
+        let hasWaited = stateDisk.hangsAt.map { now >= $0 + StateDisk.lastPatience } == true
+        return hasWaited && otherMembers.contains { !$0.tags.isNoFailover } ? trouble : nil
     }
 }
