@@ -22,6 +22,40 @@ extension FaultSchedule {
             stage.wait("the leader stops", within: .seconds(35)) { _ in !stage.old.canAcknowledge }
         },
         FaultSchedule(
+            name: "synchronous_mode is turned off and on, and the leader is lost with its synchronous standby",
+            mode: .on,
+            placings: 1
+        ) { stage in
+            let cluster = stage.cluster
+            cluster.change(synchronousMode: .off)
+            stage.wait("no standby is synchronous", within: .seconds(30)) { _ in stage.voters.isEmpty }
+            cluster.change(synchronousMode: .on)
+            stage.wait("a standby is synchronous", within: .seconds(30)) { _ in !stage.voters.isEmpty }
+            for member in stage.bystanders { member.postgres.isReplicationHeld = true }
+            stage.wait(30)
+            for member in stage.voters + [stage.old] { cluster.killHost(member) }
+            stage.wait(45_000)
+        },
+        FaultSchedule(
+            name: "a late request for a grant reaches a member that is taking the leader key", members: 2, mode: .off,
+            hasFailsafe: true, placings: 1
+        ) { stage in
+            let (cluster, old, other) = (stage.cluster, stage.old, stage.others[0])
+            let request = GrantRequest(
+                name: old.name, apiURL: old.apiURL, lasts: cluster.ttl, fence: cluster.store.leaderTerm)
+            cluster.fault = { _, effect in
+                guard case .store(_, .commit(_, let change)) = effect, change.writes.contains(.acquireLeader) else {
+                    return nil
+                }
+                return .late(.seconds(1))
+            }
+            cluster.killAgent(old)
+            stage.wait("the standby asks for the leader key", within: .seconds(45)) { _ in other.witness.claim != nil }
+            cluster.requestGrants(
+                old, EffectID(0), [PeerAddress(name: other.name, apiURL: other.apiURL)], request, .seconds(1))
+            stage.waitForService(otherThan: old, within: 5000)
+        },
+        FaultSchedule(
             name: "the only member that is left has a name that /failsafe does not list", members: 2, mode: .off,
             hasFailsafe: true, placings: 1
         ) { stage in
