@@ -15,7 +15,7 @@ extension SimulatedCluster {
         if left == 1, !isHealed { restartAgent(node, resume: node.handled % 4 != 0) }
     }
 
-    func restartAgent(_ node: SimulatedMember, resume: Bool = true) {
+    package func restartAgent(_ node: SimulatedMember, resume: Bool = true) {
         guard node.hasMachine else { return }
         onLine?("the agent of \(node.name) is restarted")
         killAgent(node)
