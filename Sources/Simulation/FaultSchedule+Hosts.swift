@@ -235,6 +235,8 @@ extension FaultSchedule {
         name: "host: ttl is far too long, and is corrected", members: 2, mode: .off, hasFailsafe: true, placings: 1
     ) { stage in
         let cluster = stage.cluster
+        // The members answer a request for grants before the store has moved the key.
+        cluster.storeDelay = .milliseconds(20)
         cluster.begin(Fault(.mistakenTTL, at: .zero, lasts: .seconds(20), target: 0))
         if cluster.run(until: { _ in !stage.old.canAcknowledge }, within: .seconds(60)) != nil {
             cluster.complain("\(stage.old.name) stops because ttl has changed")

@@ -138,6 +138,8 @@ extension HAMachine {
         let isTaken = !world.settings.requiresGuard
         world.store.editChange { $0.align(term.deadlines, isTaken: isTaken) }
         world.lease.move(to: allowed)
+        // By the shorter lease the last renewal would be overdue, and failsafe mode would cancel the change.
+        world.failsafe.proved(at: sent)
         emit(.shorten(term.fence, allowed))
     }
 
