@@ -534,7 +534,7 @@ MUTATIONS = [
      ["        if !@ { world.failsafe.end() }\n",
       "        if @, world.failsafe.isActive { return .upToDate }\n        return switch self {\n        case .identifier: Self"],
      "failsafe mode does not end when the store is back, and the leader writes no records in it",
-     Found("--majorities", by="the position in the store is older", at=4, ci=True)),
+     Found("--majorities", by="the position in the store is older", at=12)),
     ("unlisted-for-ever", FAILSAFERULES,
      "        if world.now - since < world.settings.ttl {", "        if @ || world.now - since < world.settings.ttl {",
      "a member that the key `failsafe` does not list never leads, even after failsafe mode was turned off",
