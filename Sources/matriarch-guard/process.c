@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
@@ -303,6 +304,8 @@ __attribute__((noreturn)) static void become_postgres(
         if (dup2(output, STDOUT_FILENO) < 0 || dup2(output, STDERR_FILENO) < 0) fail(channel, "dup2");
     }
     if (directory && directory[0] && chdir(directory) != 0) fail(channel, "chdir");
+    // Wait until the guard has read this process's start time.
+    for (char nothing; read(channel, &nothing, 1) < 0 && errno == EINTR;) {}
     execve(executable, arguments, environment);
     fail(channel, "execve");
     _exit(127);
@@ -312,8 +315,8 @@ enum start_result process_start(
     const char *executable, const char *directory, const char *log, char *const *arguments, char *const *environment,
     int64_t until, char *reason, size_t capacity) {
     int channel[2];
-    if (pipe2(channel, O_CLOEXEC) != 0) {
-        snprintf(reason, capacity, "pipe: %s", strerror(errno));
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) != 0) {
+        snprintf(reason, capacity, "socketpair: %s", strerror(errno));
         return START_FAILED;
     }
     pid_t child = fork();
@@ -325,6 +328,9 @@ enum start_result process_start(
         snprintf(reason, capacity, "fork: %s", strerror(code));
         return START_FAILED;
     }
+    // Before the child may call execve: during that call, a reader of /proc/PID/stat waits, and so perhaps for a disk.
+    uint64_t start_time = mg_start_time(child);
+    shutdown(channel[0], SHUT_WR);
     // No server is running yet, so this may wait briefly, but not for a slow disk.
     struct failure failure;
     ssize_t length = 0;
@@ -345,6 +351,6 @@ enum start_result process_start(
     guard.postmaster.pid = child;
     guard.postmaster.pidfd = -1;
     guard.postmaster.adopted = false;
-    guard.postmaster.start_time = mg_start_time(child);
+    guard.postmaster.start_time = start_time;
     return STARTED;
 }
