@@ -9,6 +9,9 @@
 #define OWN_END_GRACE (50 * MILLISECOND)
 #define LEFTOVER_GRACE (150 * MILLISECOND)
 #define UNDATED_KILL (500 * MILLISECOND)
+// How long after a grace period pg_control may still answer, and how often it is asked meanwhile.
+#define ANSWER_GRACE SECOND
+#define ANSWER_INTERVAL (20 * MILLISECOND)
 #define LONGEST_TERM (3600 * SECOND)
 
 bool mg_rules_enforce(const struct mg_rules *rules) {
@@ -145,7 +148,11 @@ static const char *why_stop(
         // Whatever is not known to be a standby may accept writes in a moment.
         if (passed && event->control != MG_CONTROL_STANDBY) return "the deadline has passed";
         if (in_production(rules, event, true)) return "the lease was not renewed in time";
-        if (event->control == MG_CONTROL_NO_ANSWER) return "it has no lease, and pg_control cannot be read in time";
+        if (event->control == MG_CONTROL_NO_ANSWER) {
+            // No term is armed here. One late answer is no reason to stop what may be a standby.
+            if (now - rules->grace_until < ANSWER_GRACE) return NULL;
+            return "it has no lease, and pg_control cannot be read in time";
+        }
         // Replicas are not enforced, so nothing is stopped.
         rules->mode = MG_MODE_REPLICA;
         if (rules->lease.armed) end_term(rules, orders, now, rules->lease.term);
@@ -440,6 +447,8 @@ int64_t mg_rules_next(const struct mg_rules *rules, int64_t now) {
         bool hurries = rules->control_suspect || (now < rules->alert_until && mg_rules_poll_control(rules));
         if (hurries) next = earlier(next, rules->control_next);
         if (rules->grace_until > now) next = earlier(next, rules->grace_until);
+        bool has_grace = rules->mode == MG_MODE_RESUMED || rules->mode == MG_MODE_ADOPTED;
+        if (has_grace && !rules->lease.armed && now >= rules->grace_until) next = earlier(next, now + ANSWER_INTERVAL);
         if (rules->leaving_until > now) next = earlier(next, rules->leaving_until);
     }
     if ((rules->stopping || rules->life == MG_LEFTOVERS) && rules->kill_at > now) next = earlier(next, rules->kill_at);

@@ -17,10 +17,13 @@
 #define SUCCESSOR_PATIENCE (500 * MILLISECOND)
 
 static struct data_facts latest;
+// "standby.signal" was removed while this server ran, as PostgreSQL does just before it accepts writes.
+static bool has_left_standby;
 
 void control_forget(void) {
     reader_stop();
     memset(&latest, 0, sizeof latest);
+    has_left_standby = false;
 }
 
 // After a crash of a primary, the file says "in production" until the startup process writes to it. So while the bytes
@@ -43,7 +46,9 @@ enum mg_control control_read(void) {
     bool is_current = reader_ask(&latest, false, CONTROL_PATIENCE);
     enum mg_control state = state_of(&latest.control);
     // A primary does not become a standby while it runs, so this answer counts even if it came late.
-    return is_current || state == MG_CONTROL_PRODUCTION ? state : MG_CONTROL_NO_ANSWER;
+    if (is_current || state == MG_CONTROL_PRODUCTION) return state;
+    // Without an answer, the server counts as promoted if the kernel has reported the last step of a promotion.
+    return has_left_standby ? MG_CONTROL_PRODUCTION : MG_CONTROL_NO_ANSWER;
 }
 
 pid_t control_successor(void) {
@@ -62,7 +67,10 @@ void control_hear(int64_t now) {
             const struct inotify_event *event = (const struct inotify_event *)(buffer + at);
             at += (ssize_t)(sizeof *event + event->len);
             if (event->len == 0) continue;
-            if (strcmp(event->name, "promote") != 0 && strcmp(event->name, "standby.signal") != 0) continue;
+            bool is_standby_signal = strcmp(event->name, "standby.signal") == 0;
+            if (!is_standby_signal && strcmp(event->name, "promote") != 0) continue;
+            if (is_standby_signal && event->wd == guard.watch && guard.rules.life == MG_RUNNING)
+                has_left_standby = event->mask & IN_DELETE;
             orders_take((struct mg_event){.kind = MG_EVENT_ALERT, .now = now});
         }
     }

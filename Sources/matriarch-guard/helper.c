@@ -19,6 +19,12 @@
 #define DESCRIPTORS 64
 // How long a stop may be delayed by one question. The guard's own timer allows 50 ms.
 #define SHORTEST_WAIT (20 * MILLISECOND)
+// A reader that owes an answer for this long is replaced. The time doubles with each replacement, so that a slow disk can
+// still answer.
+#define FIRST_OVERDUE (750 * MILLISECOND)
+#define LONGEST_OVERDUE (12 * SECOND)
+// No reader is replaced while this many dismissed helpers have not ended.
+#define MOST_DISMISSED 4
 
 static struct {
     pid_t pid;  // 0: free
@@ -124,6 +130,7 @@ enum errand_result errand_run(void (*work)(struct errand *), struct errand *erra
 
 static struct helper reader;
 static int64_t asked_at;  // 0: no question is open
+static int64_t overdue_after = FIRST_OVERDUE;
 
 __attribute__((noreturn)) static void answer_questions(void) {
     end_with_guard();
@@ -143,13 +150,32 @@ static bool start_reader(void) {
     return result == HELPER_STARTED;
 }
 
-void reader_stop(void) {
+static void dismiss_reader(void) {
     helper_dismiss(&reader);
     asked_at = 0;
 }
 
+void reader_stop(void) {
+    dismiss_reader();
+    overdue_after = FIRST_OVERDUE;
+}
+
+// The process may be stuck although the disk is not. If it is the disk, the last reader stays, and answers when the disk does.
+static void dismiss_overdue_reader(void) {
+    if (asked_at == 0 || mg_boottime() - asked_at < overdue_after || mg_wait_readable(reader.channel, 0) > 0) return;
+    helper_reap();
+    int dismissed = 0;
+    for (int i = 0; i < HELPERS; i++) dismissed += helpers[i].is_dismissed;
+    if (dismissed >= MOST_DISMISSED) return;
+    if (overdue_after == FIRST_OVERDUE)
+        note("pg_control cannot be read in time: replacing guard-reader process %d", (int)reader.pid);
+    overdue_after = earlier(2 * overdue_after, LONGEST_OVERDUE);
+    dismiss_reader();
+}
+
 bool reader_ask(struct data_facts *facts, bool wants_successor, int64_t patience) {
     int64_t limit = helper_limit(patience);
+    dismiss_overdue_reader();
     // Twice, if the answer to an earlier question comes first.
     for (;;) {
         if (reader.pid == 0 && !start_reader()) return false;
@@ -161,7 +187,11 @@ bool reader_ask(struct data_facts *facts, bool wants_successor, int64_t patience
         if (mg_wait_readable(reader.channel, earlier(limit, asked_at + patience)) <= 0) return false;
         asked_at = 0;
         bool has_answered = recv(reader.channel, facts, sizeof *facts, MSG_DONTWAIT) == (ssize_t)sizeof *facts;
-        if (!has_answered) reader_stop();
+        if (!has_answered) dismiss_reader();
+        if (has_answered && is_new && overdue_after != FIRST_OVERDUE) {
+            note("pg_control can be read in time again");
+            overdue_after = FIRST_OVERDUE;
+        }
         if (is_new) return has_answered;
     }
 }

@@ -103,7 +103,27 @@ struct HangingDiskTests {
             let stopping = try await reports.wait {
                 $0 == .stopping("it has no lease, and pg_control cannot be read in time")
             }
-            #expect(stopping - resumed >= .seconds(1) && stopping - resumed < .seconds(1) + slack)
+            // The guard asks again for one more second.
+            #expect(stopping - resumed >= .seconds(2) && stopping - resumed < .seconds(2) + slack)
+            try await reports.wait { $0 == .silent }
+        }
+    }
+
+    @Test func `a standby whose pg_control hangs keeps running until it loses its signal file`() async throws {
+        try await GuardedServer.with(standby: true) { server in
+            let client = try await server.connect()
+            let reports = Reports(client)
+            _ = try await client.start(server.startRequest(.replica))
+            try await server.answers()
+            try await hang(server.data + "/global/pg_control")
+            try await waitUntil("the reader is replaced") {
+                let log = try? await Shell.run("cat \(server.state)/guard.log")
+                return log?.contains("replacing guard-reader") == true
+            }
+            let stop = GuardReport.stopping("it is a primary without a lease")
+            #expect(!reports.all.contains { $0 == stop })
+            try await Shell.run("rm \(server.data)/standby.signal")
+            try await reports.wait { $0 == stop }
             try await reports.wait { $0 == .silent }
         }
     }
