@@ -23,7 +23,7 @@ extension SimulatedMember {
 extension SimulatedCluster {
     /// Whether a strict mode makes commits wait because no member that can lead has a suitable standby. Counts the excuse.
     func excusesBlockedCommits() -> Bool {
-        guard let settings = all.first?.settings.synchronous, settings.isOn, settings.isStrict || settings.isZoneStrict
+        guard let settings = all.first?.settings.synchronous, settings.isOn, settings.isStrict
         else { return false }
         let hasPair = all.contains { primary in
             (primary.canLead && !primary.settings.tags.isNoSync || primary.canAcknowledge && primary.isPresent)

@@ -136,7 +136,7 @@ extension World {
     /// A strict server that was started to acknowledge nothing leaves the others their chance until it does. One that may go on
     /// alone would do so later because of that.
     func leadsAloneFirst(after sync: SyncState) -> Bool {
-        isSynchronous && !(neverCommitsAlone && synchrony.acknowledgement.isBlocked && sync.admits(me))
+        isSynchronous && !(settings.synchronous.isStrict && synchrony.acknowledgement.isBlocked && sync.admits(me))
     }
 }
 

@@ -46,7 +46,7 @@ enum PromotionRules {
             }
             // Without strict mode the old value costs no commit, because `sync` will name this member alone.
             if let sample = world.sample, world.needsStandbyNames(sample),
-                world.neverCommitsAlone || world.synchrony.failures == 0
+                world.settings.synchronous.isStrict || world.synchrony.failures == 0
             {
                 if world.synchrony.failures > 5 {
                     return Verdict(

@@ -117,7 +117,7 @@ enum VotingRules {
     static func blocked(_ world: World, _ term: Term) -> Verdict? {
         guard let since = world.synchrony.blockedSince, world.now - since > blockedPatience, let view = world.view,
             world.now - world.synchrony.gaveWayAt > nextGivingWay,
-            world.settings.synchronous.isStrict || world.settings.synchronous.isZoneStrict
+            world.settings.synchronous.isStrict
         else { return nil }
         // Commits wait for another zone, and this member is not the one that is cut off.
         if world.settings.synchronous.isZoneStrict, world.sample?.senders.isEmpty == false { return nil }

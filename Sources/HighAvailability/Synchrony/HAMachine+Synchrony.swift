@@ -200,9 +200,6 @@ extension World {
         }
     }
 
-    /// Whether commits on this member wait if there is no standby, from the moment at which it becomes the primary.
-    var neverCommitsAlone: Bool { settings.synchronous.isStrict || needsOtherZone }
-
     /// The setting with which a standby runs, and is promoted.
     ///
     /// One that acknowledges nothing until the first standby is there leaves the others their chance to lead, should this
@@ -210,14 +207,14 @@ extension World {
     /// would find that commits wait.
     var standbyNames: SynchronousNames? {
         guard settings.synchronous.isOn else { return nil }
-        guard neverCommitsAlone || mayTakeOver else { return .noStandby }
+        guard settings.synchronous.isStrict || mayTakeOver else { return .noStandby }
         return race?.freeSince == nil && candidacy.call == nil ? .blocking : firstStandbys ?? .blocking
     }
 
     /// The members that will follow this one if it wins the race. As a primary it completes commits as soon as one of them
     /// streams, without another step of its agent.
     private var firstStandbys: SynchronousNames? {
-        guard mayTakeOver, !neverCommitsAlone, synchrony.isEffective, let view else { return nil }
+        guard mayTakeOver, !settings.synchronous.isStrict, synchrony.isEffective, let view else { return nil }
         let following = view.members.filter { member in
             member.name != me && member.name != endedLeader && member.name != candidacy.call?.leader
                 && member.state == .running && !member.tags.isNoSync
@@ -269,7 +266,7 @@ extension World {
             let voters = Set(election.standbys + syncInForce.standbys)
             names = SynchronousNames(voters.count, of: voters.map(knownLogin(of:)))
         }
-        return names.number == 0 && neverCommitsAlone || breaksZoneRule(names) ? .blocking : names
+        return names.number == 0 && settings.synchronous.isStrict || breaksZoneRule(names) ? .blocking : names
     }
 
     /// Whether commits on the leader may wait for this standby.

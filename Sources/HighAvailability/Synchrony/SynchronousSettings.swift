@@ -13,7 +13,10 @@ public struct SynchronousSettings: Hashable, Sendable {
     /// `synchronous_mode_strict`: without a standby, commits wait instead of being acknowledged by the primary alone.
     public var isStrict: Bool
     /// `synchronous_zone_strict`: standbys in the leader's zone are not enough, even if there are no others.
-    public var isZoneStrict = false
+    /// It implies ``isStrict``.
+    public var isZoneStrict = false {
+        didSet { if isZoneStrict { isStrict = true } }
+    }
     /// `synchronous_node_count`: for how many standbys a commit waits.
     public var count: Int
     /// `maximum_lag_on_syncnode`: how many bytes a synchronous standby may be behind the furthest one; nil: any number.

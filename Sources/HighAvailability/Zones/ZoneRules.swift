@@ -42,12 +42,9 @@ extension World {
         return ours != theirs
     }
 
-    /// Whether each commit on this member must reach another zone.
-    var needsOtherZone: Bool { settings.synchronous.isZoneStrict && settings.tags.zone != nil }
-
     /// Whether a commit that must reach another zone might be acknowledged without it.
     func breaksZoneRule(_ names: SynchronousNames) -> Bool {
-        guard needsOtherZone else { return false }
+        guard settings.synchronous.isZoneStrict, settings.tags.zone != nil else { return false }
         let far = otherMembers.filter { isElsewhere(tags(of: $0)) }.map { SynchronousNames.fold($0.name) }
         return names.folded.count { !far.contains(StandbyLogin.memberName($0)) } >= names.number
     }
