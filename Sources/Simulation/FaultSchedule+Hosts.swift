@@ -207,7 +207,7 @@ extension FaultSchedule {
         }
         stage.wait(5000)
         for standby in stage.others { stage.cluster.cut(standby, from: [stage.old], oneWay: stage.placing >= 2) }
-        stage.waitForWrites(within: .seconds(45))
+        stage.waitForWrites(within: stage.cluster.ttl + .seconds(20))
     }
 
     private static let leaderLosesItsGuard = FaultSchedule(

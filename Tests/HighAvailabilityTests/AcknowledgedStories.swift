@@ -109,6 +109,17 @@ struct AcknowledgedStories {
         #expect(cluster.storeCopy.members[others[0]]?.value.keptFromLeadingBy == [])
     }
 
+    @Test func `a strict leader whose standbys are both lost stays the primary`() throws {
+        let (cluster, old, others) = try calmCluster { settings, _ in
+            settings.synchronous = SynchronousSettings(mode: .quorum, isStrict: true, count: 2)
+            settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
+        }
+        let run = cluster[old].postgres.run
+        for name in others { cluster.killHost(cluster[name]) }
+        cluster.run(for: .seconds(90))
+        #expect(cluster[old].postgres.run == run, "\(cluster.story())")
+    }
+
     /// A server that restarts ends at the last complete record, and would seem to have lost the rest.
     @Test(
         arguments: [(0x300_2000, 0x300_1F10, 0x300_1F10), (0x300_2010, 0x300_1F10, 0x300_2010)]

@@ -561,7 +561,7 @@ MUTATIONS = [
      "a standby whose timeline is no longer in the store's history never notices that it has diverged",
      Found("schedules --only 'max_timelines_history'", by="not whole", at=0)),
     ("strict-leader-stays", VOTING,
-     "        guard others.count > 1,", "        guard !@, others.count > 1,",
+     "        guard others.count > (areAlive", "        guard !@, others.count > (areAlive",
      "a strict leader that reaches no standby keeps the leader key",
      Found("schedules --only 'strict leader is cut off'", by="clients can write", at=0)),
     ("hanging-start-keeps-key", DEMOTION,

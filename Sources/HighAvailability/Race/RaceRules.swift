@@ -59,7 +59,7 @@ enum RaceRules {
     static func unfit(_ world: World, _ sample: PostgresSample, _ view: ClusterView) -> Verdict? {
         if world.now < world.lease.sitOutUntil {
             return .wait(
-                "race.sitOut", "not competing for a while after a failed promotion",
+                "race.sitOut", "not competing for a while, because this member has just failed to lead",
                 [Fact("for_ms", milliseconds: world.lease.sitOutUntil - world.now)])
         }
         if world.settings.tags.isNoFailover {

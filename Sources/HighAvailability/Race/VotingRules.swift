@@ -122,18 +122,24 @@ enum VotingRules {
         // Commits wait for another zone, and this member is not the one that is cut off.
         if world.settings.synchronous.isZoneStrict, world.sample?.senders.isEmpty == false { return nil }
         // The network may fail in one direction only. A member may be down because it cannot rewind to this one.
+        // A host that is lost is unreachable too, and only the expiry of its key tells the difference.
+        let areAlive = view.requestedAt >= keysExpire(after: since, world)
         let others = view.members.filter { member in
-            member.name != world.me
+            member.name != world.me && (areAlive || member.state == .running)
                 && (world.peers.isUnreachable(member.name) || world.peers[member.name]?.silentTerm == term.fence)
         }
         // One of them leads, and it needs a standby of its own. One is enough, whatever `synchronous_node_count` is.
-        guard others.count > 1, others.contains(where: { !$0.tags.isNoFailover })
+        guard others.count > (areAlive ? 1 : max(1, world.settings.synchronous.count)),
+            others.contains(where: { !$0.tags.isNoFailover })
         else { return nil }
         return Verdict(
             "sync.giveWay", .warning,
             "no standby can be reached, so no commit can be acknowledged: giving way to a member that can lead",
             [Fact("others", .array(others.map { .string($0.name) })), Fact("fence", term.fence)], .giveWay)
     }
+
+    /// When the store has removed the keys of members that were lost at this time.
+    static func keysExpire(after lost: Instant, _ world: World) -> Instant { lost + world.settings.ttl + .seconds(3) }
 
     /// A synchronous standby that is about to stop asks the leader not to wait for it any more. Otherwise commits would
     /// wait until it is back.

@@ -13,6 +13,11 @@ extension HAMachine {
             }
             return
         }
+        if let since = world.synchrony.blockedSince, world.store.reads.membersAt == nil {
+            // The store does not notify about the members' keys.
+            let expiry = VotingRules.keysExpire(after: since, world)
+            if world.store.reads.sentAt < expiry { world.store.reads.wantMembers(at: expiry) }
+        }
         noteOverride(leading.sample)
         tellSharedLogins(leading)
         switch world.synchronousStep(leading) {
