@@ -109,7 +109,9 @@ final class GuardLink: Sendable {
                 logger.error("\(error)")
                 if isFirst {
                     isFirst = false
-                    await onFirst(await search.look())
+                    let facts = await search.look()
+                    state.withLock { $0.told = facts.running }
+                    await onFirst(facts)
                 } else if state.withLock({ $0.told != nil }), let facts = await search.lookIfEnded() {
                     // PostgreSQL has ended with the last guard. A leader must know that to release its key.
                     state.withLock { $0.told = nil }
