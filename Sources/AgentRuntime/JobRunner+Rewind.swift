@@ -90,7 +90,7 @@ extension JobRunner {
             return isUnreachable ? .failed(why) : .needsClone(why)
         }
         do throws(PostgresError) {
-            return try await finishRewind(source, facts, restoreCommand)
+            return try await finishRewind(source, facts, restoreCommand, before: control)
         } catch {
             return .damaged("the rewound data cannot be examined: \(error)")
         }
@@ -98,11 +98,16 @@ extension JobRunner {
 
     /// Whether everything is there that recovery needs.
     private func finishRewind(
-        _ source: UpstreamTarget, _ facts: RemoteServer.Facts, _ restoreCommand: String?
+        _ source: UpstreamTarget, _ facts: RemoteServer.Facts, _ restoreCommand: String?, before: ControlData
     ) async throws(PostgresError) -> JobEnd {
         let directory = layout.dataDirectory
         guard let rewound = try await ControlFile.load(dataDirectory: directory)?.data else {
             return .damaged("pg_rewind left no control file")
+        }
+        // Crash recovery ends with a checkpoint record that no other server has. If that lies before the end of the timeline,
+        // as in a snapshot of a former primary, pg_rewind takes it for common history and changes nothing.
+        if rewound.state == .shutDown, before.state != .shutDown {
+            return .damaged("crash recovery has written WAL at a position where \(source.name) has other WAL")
         }
         // What another restore_command can fetch is not known.
         let archive = ArchiveSetup(setup).flatMap { $0.restoreCommand == restoreCommand ? try? $0.archive() : nil }
