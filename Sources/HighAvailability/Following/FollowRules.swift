@@ -185,7 +185,7 @@ enum FollowRules {
             let peer = world.peers.answer(of: leader.name, since: max(since, sample.takenAt)),
             peer.timeline == theirs,
             let position = peer.position, let replayed = sample.replayLSN,
-            replayed > position
+            replayed > position, !isContradictedByUpstream(replayed, leader, world)
         {
             return Verdict(
                 "follow.diverged", .warning, "our WAL goes beyond the leader's: stopping to rejoin",
@@ -204,6 +204,17 @@ enum FollowRules {
                 facts + [Fact("timeline_end", end)], .stopDiverged(leader.fence))
         }
         return nil
+    }
+
+    /// While the leader's PostgreSQL does not answer, its agent reports the position of an old sample. So the server itself
+    /// must confirm that it has less.
+    private static func isContradictedByUpstream(_ replayed: LSN, _ leader: ClusterView.Leader, _ world: World) -> Bool
+    {
+        guard case .some(.some(let upstream)) = world.server.receiving.upstream, upstream.name == leader.name else {
+            return false
+        }
+        guard case .facts(let theirs)? = world.server.receiving.check.answer(of: upstream) else { return true }
+        return theirs.position >= replayed
     }
 
     /// Where a timeline ended according to the upstream's own history file, because `max_timelines_history` may have removed
