@@ -272,7 +272,12 @@ extension Agent {
         runner.shutDown = { yield(.shutDown(id, $0)) }
         runner.hasAskedHooks = hasAskedHooks
         hasAskedHooks = false
+        let judged = machine.world.control
         jobTasks[id] = Task { [runner] in
+            if case .start(.primary) = job, let judged, await self.reportsOtherData(than: judged) {
+                yield(.jobEnded(id, .failed("the data directory has changed since PostgreSQL stopped")))
+                return self.forget(id)
+            }
             if case .clone = job { await self.cleaning?.value }
             if job.isDataCopy { await self.recordsAreWritten() }
             let end = await runner.run(job)
@@ -296,6 +301,18 @@ extension Agent {
             try? await Task.sleep(for: limit)
             yield(.jobEnded(id, .failed("not done after \(limit.seconds) s")))
         }
+    }
+
+    /// An operator may have restored a backup since the machine was told what is in the data directory. Tells it if so.
+    private func reportsOtherData(than judged: ControlData) async -> Bool {
+        guard machine.world.settings.synchronous.isOn else { return false }
+        let (directory, state) = (inForce.layout.dataDirectory, self.state)
+        let facts = await blocking { DataFacts.look(directory, state) }
+        guard case .initialized(let now) = facts, !machine.world.isServerUp,
+            (now.checkpoint, now.timeline, now.state) != (judged.checkpoint, judged.timeline, judged.state)
+        else { return false }
+        yield(.server(.down(facts, exit: nil)))
+        return true
     }
 
     private static let longestReload: Duration = .seconds(30)

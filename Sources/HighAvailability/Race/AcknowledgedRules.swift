@@ -6,6 +6,9 @@ import ClusterModel
 /// has published. An operator who orders a failover accepts the loss, and the acquisition lowers the position. Therefore the
 /// holder of the leader key is never below it.
 enum AcknowledgedRules {
+    /// How long a standby that has just started may read its own WAL before operators are told.
+    private static let readingPatience: Duration = .seconds(10)
+
     /// Replaces a verdict that would take the leader key with the reason not to.
     static func gate(_ verdict: Verdict?, _ world: World) -> Verdict? {
         guard case .acquire? = verdict?.intention else { return verdict }
@@ -17,8 +20,16 @@ enum AcknowledgedRules {
         guard let facts = shortfall(world), let sample = world.sample,
             !VotingRules.isOrdered(world, world.view?.failover)
         else { return nil }
-        guard sample.hasReadOwnWAL, sample.takenAt >= world.race?.began ?? .distantPast else {
+        let began = world.race?.began ?? .distantPast
+        if sample.takenAt < began || !sample.hasReadOwnWAL && world.now - began < readingPatience {
             return .wait("race.measuring", "waiting for our own position", facts)
+        }
+        guard sample.hasReadOwnWAL else {
+            return Verdict(
+                "race.lacksCommits", .warning,
+                "not competing to be the leader yet: PostgreSQL has not replayed its WAL up to the acknowledged commits. If "
+                    + "recovery_min_apply_delay or a paused replay holds it up, run "
+                    + "`matriarch failover --candidate \(world.me)`", facts)
         }
         return Verdict(
             "race.lacksCommits", .warning,
@@ -33,6 +44,9 @@ enum AcknowledgedRules {
             // The new timeline is this member's own work.
             sample.isInRecovery || sample.timeline <= world.acknowledged?.timeline ?? sample.timeline
         else { return nil }
+        if !sample.hasReadOwnWAL, world.now - term.since < readingPatience {
+            return .wait("race.measuring", "waiting for our own position", facts)
+        }
         return Verdict(
             "primary.lacksCommits", .warning,
             "giving up the leader key: this member lacks WAL that was acknowledged, as after a restore from a backup",
@@ -48,7 +62,8 @@ enum AcknowledgedRules {
         let needed = acknowledged.toLead(world.me)
         if control.checkpoint >= needed { return true }
         if control.state == .shutDown { return false }
-        // After a crash, pg_control does not tell where the WAL ends. In a pause no standby is promoted.
+        // After a crash, pg_control does not tell where the WAL ends. In a pause, only an operator starts a server
+        // that this agent has not seen.
         return world.confirmations.reached.map { $0 >= needed } ?? world.isPaused
     }
 

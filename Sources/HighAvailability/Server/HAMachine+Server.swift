@@ -53,6 +53,7 @@ extension HAMachine {
         if case .initialized(let control) = data, world.isRunningStandby, control.isPrimary {
             notePromotionByHand(to: max(control.timeline, control.minimumRecoveryTimeline))
         }
+        if !wasUp, data != world.dataDirectory { world.confirmations.forgetServer() }
         world.server.ended(data, exit: exit, mayReturn: mayReturn, at: world.now)
         world.promotion.forgetCheckpoint()
         if case .initialized(let control) = data { dropMarker(ifUnusedIn: control) }

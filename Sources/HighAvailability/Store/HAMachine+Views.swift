@@ -105,6 +105,7 @@ extension HAMachine {
 
     private mutating func notePause(_ view: ClusterView) {
         guard world.memory.notePause(view.isPaused, at: world.now) else { return }
+        if !view.isPaused, !world.isServerUp { world.confirmations.forgetServer() }
         // Nobody was asked during the pause.
         if !view.isPaused { world.memory.waitAnew(at: world.now) }
         record(

@@ -37,6 +37,11 @@ package struct Confirmations: Hashable, Sendable {
         acknowledged = max(acknowledged ?? .zero, positions[written.number - 1])
     }
 
+    /// The data may have been replaced while PostgreSQL was down.
+    mutating func forgetServer() {
+        self = Confirmations()
+    }
+
     /// Only the end of a WAL record counts, because a server that restarts discards an incomplete one. WAL is flushed and
     /// sent up to the end of either a record or a page, and replayed up to the end of a record.
     private mutating func raise(_ name: String, to flushed: LSN, replayed: LSN? = nil) {
