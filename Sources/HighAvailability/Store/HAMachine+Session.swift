@@ -33,6 +33,8 @@ extension HAMachine {
         case .sessionChanged(let facts): sessionChanged(facts)
         case .changed: world.store.reads.want()
         case .connected:
+            // A renewal that was lost with the last connection would delay the next term until it times out.
+            if world.term == nil, world.store.trouble != nil { world.store.renewals.forget() }
             world.store.reads.want(at: world.now)
             world.store.renewals.due(at: world.now)
             world.publication.due(at: world.now)
