@@ -33,7 +33,8 @@ extension FaultSchedule.Stage {
 extension FaultSchedule {
     static let hosts = [
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
-        hangingRestart, hangingCandidate, unlistedStandby, shortHistory, strictLeaderIsCutOff, leaderLosesItsGuard,
+        hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
+        leaderLosesItsGuard,
         standbyGuardIsFrozen, mistakenTTL,
     ]
 
@@ -173,6 +174,22 @@ extension FaultSchedule {
         stage.wait(40_000)
         if !cluster.orderFailoverIfNoMemberMayLead() { cluster.complain("a member leads that the list lacks") }
         stage.waitForWrites(within: .seconds(45))
+    }
+
+    private static let unreachableRewindSource = FaultSchedule(
+        name: "host: a former primary cannot reach the leader to rewind, and that leader is lost", members: 2,
+        mode: .off, placings: 1
+    ) { stage in
+        let (cluster, second) = (stage.cluster, stage.others[0])
+        cluster.killHost(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 40_000)
+        cluster.cut(second, from: [stage.old], oneWay: false)
+        cluster.startHost(stage.old)
+        stage.wait("it gives up rewinding", within: .seconds(30)) { $0.said(stage.old.name, "rejoin.giveUpRewind") }
+        cluster.killHost(second)
+        stage.wait(35_000)
+        cluster.orderFailoverIfNoMemberMayLead()
+        stage.waitForWrites(within: .seconds(30))
     }
 
     private static let shortHistory = FaultSchedule(

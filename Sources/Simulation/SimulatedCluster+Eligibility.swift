@@ -26,10 +26,11 @@ extension SimulatedCluster {
         guard let settings = all.first?.settings.synchronous, settings.isOn, settings.isStrict
         else { return false }
         let hasPair = all.contains { primary in
-            (primary.canLead && !primary.settings.tags.isNoSync || primary.canAcknowledge && primary.isPresent)
+            (primary.canLead && !primary.settings.tags.isNoSync && !isBehindCheckedTimeline(primary)
+                || primary.canAcknowledge && primary.isPresent)
                 && all.contains { standby in
                     standby !== primary && standby.canFollow && reachable(standby, primary)
-                        && !standby.settings.tags.isNoSync
+                        && !standby.settings.tags.isNoSync && !cascades(standby, past: primary)
                         && (!settings.isZoneStrict || standby.settings.tags.zone != primary.settings.tags.zone)
                 }
         }
@@ -60,11 +61,7 @@ extension SimulatedCluster {
             let bound = Set(answering.filter { $0.stateDisk.condition == .working }.map(\.name))
             if let last = list.majorityLeader, last != node.name, !list.isBlocked(by: bound) { return .noMajority }
         }
-        if node.settings.checkTimeline, let made = store.history?.value.rows.last?.timeline,
-            node.postgres.branch.timeline <= made
-        {
-            return .behindPublishedPosition
-        }
+        if isBehindCheckedTimeline(node) { return .behindPublishedPosition }
         guard ClusterMode(configuration: store.configuration?.value).isSynchronous, let sync = store.sync?.value,
             let last = sync.leader.flatMap(member)
         else { return lagsTooMuch(node) ? .behindPublishedPosition : nil }
@@ -80,6 +77,17 @@ extension SimulatedCluster {
         // A member that `/sync` names alone has to undo that if it never became the primary, unless its agent cannot.
         let mayHaveCommits = last === lastPrimary || !last.isPresent || last.wentBackAt != nil
         return mayHaveCommits || last.canLead || !sync.standbys.isEmpty ? .onlyHolderOfCommitsIsGone : nil
+    }
+
+    /// Whether `replicatefrom` makes a standby stream from another running member than this primary.
+    private func cascades(_ standby: SimulatedMember, past primary: SimulatedMember) -> Bool {
+        guard let source = standby.settings.tags.replicateFrom.flatMap(member), source !== primary else { return false }
+        return source.isPresent && source.postgres.run != nil
+    }
+
+    private func isBehindCheckedTimeline(_ node: SimulatedMember) -> Bool {
+        guard node.settings.checkTimeline, let ended = store.history?.value.rows.last?.timeline else { return false }
+        return node.postgres.branch.timeline <= ended
     }
 
     private func lagsTooMuch(_ node: SimulatedMember) -> Bool {

@@ -139,6 +139,11 @@ package struct Rejoin: Hashable, Sendable {
         if reason?.isLastResort == true { reason = nil }
     }
 
+    /// A rewind that failed without changing the data is no reason not to compete: the leader may only have been unreachable.
+    mutating func forgetFailedRewind() {
+        if case .notRewound? = reason, !isDamaged { reason = nil }
+    }
+
     /// The data was copied, or rewound to the leader of this term.
     mutating func replaced(rewoundTo fence: Fence?, isRewound: Bool) {
         if isRewound { rewoundTo = fence }

@@ -158,6 +158,8 @@ extension HAMachine {
         // The leader may have gone on for a while after it was suspected.
         if world.succession.noteFree(at: world.now) { _ = perform(.askPeers) }
         world.rejoin.noLeader()
+        // The remote cluster is still there, and the data still differs from it.
+        if !world.isStandbyCluster { world.rejoin.forgetFailedRewind() }
         noteUnfencedLeader()
         if let sample = world.sample { noteUnknownUpstream(sample) }
     }
