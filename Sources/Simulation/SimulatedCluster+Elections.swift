@@ -90,7 +90,9 @@ extension SimulatedCluster {
         }
         if node.postgres.run?.isPrimary == true, node.byHand == nil {
             let last = store.terms.dropLast().last { $0.name == old.name || $0.name == node.name }
-            if !isExcused(.outdatedSync, if: last?.name != old.name && exchangedAt != .distantPast) {
+            // A strict primary leaves `/sync` as it was until it has a standby.
+            let isSuccessor = last?.name == node.name && sync.standbys.contains(node.name)
+            if !isSuccessor, !isExcused(.outdatedSync, if: last?.name != old.name && exchangedAt != .distantPast) {
                 complain("\(node.name) leads again as the primary that it was, although \(old.name) has replaced it")
             }
         }
