@@ -201,7 +201,9 @@ enum BootstrapRules {
         }
         let isCopiedDirectly =
             world.rejoin.copiesFromLeader || world.rejoin.isUntriedCopy && !world.isStandbyCluster
-        if !offering.isEmpty, !world.rejoin.copiesFromLeader {
+        // Those members may be unreachable from here, so after several failures the leader is tried as well.
+        let triesLeader = world.jobs.failures > 3 && isLeaderServing(world) && (world.random >> 32) % 2 == 0
+        if !offering.isEmpty, !world.rejoin.copiesFromLeader, !triesLeader {
             let chosen = offering[Int(world.random % UInt64(offering.count))]
             var target = UpstreamTarget(name: chosen.name, connURL: chosen.connURL ?? "", fence: leader.fence)
             target.isCopiedDirectly = isCopiedDirectly
