@@ -84,16 +84,22 @@ package struct Grants: Hashable, Sendable {
 
     /// The leader gives its grant back. Returns whether another leader's still binds this member.
     mutating func giveBack(at now: Instant) -> Bool {
-        for (id, waiting) in pending {
-            pending[id] = PendingGrant(request: waiting.request, answer: .refused("Taken back"))
-        }
+        refusePending()
         guard now < othersUntil else { return false }
         record.holder = ""
         record.until = othersUntil
         return true
     }
 
+    /// A grant that is still being written will not be on disk for long.
+    private mutating func refusePending() {
+        for (id, waiting) in pending {
+            pending[id] = PendingGrant(request: waiting.request, answer: .refused("Taken back"))
+        }
+    }
+
     mutating func forget() {
+        refusePending()
         slots = [:]
         (record.holder, record.until, record.lasts, record.round, record.instance) = ("", .distantPast, .zero, 0, 0)
     }
