@@ -49,7 +49,9 @@ struct Recovery {
             }
             return !cluster.violations.isEmpty
         }
-        if !(wait() || cluster.turnFailsafeOffIfUnlisted(living) && wait()) {
+        // If half of the members were renamed, no candidate finds a majority of the list either.
+        func waitWithOperator() -> Bool { wait() || cluster.orderFailoverIfNoMemberMayLead() && wait() }
+        if !(wait() || cluster.turnFailsafeOffIfUnlisted(living) && waitWithOperator()) {
             cluster.complain("\(what): not healthy within \(bound.milliseconds) ms of virtual time")
         }
         return cluster.violations.isEmpty
