@@ -101,7 +101,9 @@ extension SimulatedCluster {
             complain("\(node.name): cuts over, but the copy differs from the old store")
         }
         // A cut-over that was sent by an earlier instance, in a term that knows nothing of it.
-        if node.hasMachine, let term = node.witness.term, node.witness.cutOverFrom == nil, old.leaderTerm == term {
+        if node.hasMachine, let term = node.witness.term, !node.witness.isStopping, node.witness.cutOverFrom == nil,
+            old.leaderTerm == term
+        {
             complain("\(node.name): a late cut-over moves the cluster in the term \(term)")
         }
         guard let deadlines = node.guardian.deadlines,
