@@ -70,6 +70,11 @@ extension World {
         sample?.timeline ?? (control ?? server.controlBeforeStart).map(timeline(of:))
     }
 
+    /// The timeline of the running server. After a restart, a standby may report that of its last restartpoint.
+    func reachedTimeline(_ sample: PostgresSample) -> Timeline {
+        max(sample.timeline, lineage.marker?.timeline ?? sample.timeline)
+    }
+
     /// The timeline on which the data is. Until the first checkpoint after a promotion, `pg_control` names the one
     /// before; a standby may have gone beyond the timeline of its last restartpoint.
     package func timeline(of control: ControlData) -> Timeline {

@@ -96,6 +96,8 @@ extension SimulatedCluster {
     }
 
     private func lagsTooMuch(_ node: SimulatedMember) -> Bool {
-        (store.status?.value.optime ?? .zero).bytes(aheadOf: node.postgres.lsn) > node.settings.maximumLagOnFailover
+        let end = store.history?.value.rows.last { $0.timeline == node.postgres.branch.timeline }?.switchLSN
+        return (store.status?.value.optime ?? .zero).bytes(aheadOf: min(node.postgres.lsn, end ?? node.postgres.lsn))
+            > node.settings.maximumLagOnFailover
     }
 }

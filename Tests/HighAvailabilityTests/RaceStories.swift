@@ -5,6 +5,22 @@ import Testing
 @testable import HighAvailability
 
 struct RaceStories {
+    @Test func `WAL beyond the end of its timeline does not make a former primary recent enough`() throws {
+        let (cluster, old, others) = try calmCluster(2, ttl: .seconds(5)) { settings, _ in
+            settings.loopWait = .seconds(1)
+        }
+        let (former, second) = (cluster[old], cluster[others[0]])
+        cluster.killHost(former)
+        former.postgres.lsn = LSN(former.postgres.lsn.bytes + 9_000_000)
+        try #require(cluster.run(until: { $0.primary == second.name }, within: .seconds(30)) != nil)
+        cluster.clientsWrite(8_000_000)
+        cluster.run(for: .seconds(5))
+        cluster.killHost(second)
+        cluster.startHost(former)
+        cluster.run(for: .seconds(30))
+        #expect(cluster.primary == nil && cluster.said(old, "race.lag"), "\(cluster.story())")
+    }
+
     @Test func `the member with more WAL goes first`() throws {
         let (cluster, old, others) = try calmCluster(ttl: .seconds(3))
         cluster[others[0]].postgres.isReplicationHeld = true

@@ -144,9 +144,7 @@ extension World {
     fileprivate func has(_ needed: LSN, of acknowledged: AcknowledgedPosition) -> Bool {
         guard let sample else { return false }
         guard sample.timeline > acknowledged.timeline else {
-            // After a restart, a standby may report the timeline of its last restartpoint.
-            let streamed = max(sample.timeline, lineage.marker?.timeline ?? sample.timeline)
-            return streamed >= acknowledged.timeline && sample.position >= needed
+            return reachedTimeline(sample) >= acknowledged.timeline && sample.position >= needed
         }
         // The leader that created our timeline was elected by these rules. A promotion in a pause is an operator's order.
         if !isOnUnknownTimeline || isPaused && isRunningPrimary { return true }

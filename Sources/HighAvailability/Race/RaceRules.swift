@@ -283,7 +283,9 @@ enum RaceRules {
                 [Fact("timeline", sample.timeline), Fact("cluster_timeline", current)])
         }
         guard let published = view.status?.optime else { return nil }
-        let lag = published.bytes(aheadOf: sample.position)
+        // WAL beyond the end of our timeline is not the cluster's, and makes up for nothing.
+        let shared = min(sample.position, world.end(of: world.reachedTimeline(sample)) ?? sample.position)
+        let lag = published.bytes(aheadOf: shared)
         // A synchronous standby that has what was acknowledged may lead, however much the leader had written besides.
         let isElected = world.acknowledged != nil && VotingRules.isVoter(world.me, world.syncInForce)
         if lag > world.settings.maximumLagOnFailover, !isElected {
