@@ -96,6 +96,8 @@ extension World {
         if term != nil, target.remote == nil { return false }
         guard let sample, lineage.origin(of: timeline) != .byHand else { return false }
         let receiving = server.receiving
+        // An agent that has started in a pause has not chosen the upstream, and keeps the one that works.
+        if isPaused, receiving.upstream == nil, sample.receiver?.status == "streaming" { return true }
         if FollowRules.isSame(receiving.upstream, target),
             target.remote != nil || sample.receiver?.status == "streaming"
                 || now - receiving.upstreamSince < UnverifiedTimeline.connectionTime
