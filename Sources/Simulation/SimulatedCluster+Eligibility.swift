@@ -25,10 +25,11 @@ extension SimulatedCluster {
     func excusesBlockedCommits() -> Bool {
         guard let settings = all.first?.settings.synchronous, settings.isOn, settings.isStrict
         else { return false }
-        // A leader gives way only if it is cut off from all other members.
+        // A leader gives way only if it is cut off from all other members, and one of them may lead.
         let connected = all.first { primary in
             primary.canAcknowledge && holdsLeaderKey(primary)
-                && all.contains { $0 !== primary && $0.isPresent && reachable($0, primary) }
+                && (store.sync?.value == SyncState(leader: primary.name)
+                    || all.contains { $0 !== primary && $0.isPresent && reachable($0, primary) })
         }
         let hasPair = (connected.map { [$0] } ?? all).contains { primary in
             (primary.canLead && !primary.settings.tags.isNoSync && !isBehindCheckedTimeline(primary)

@@ -109,16 +109,16 @@ enum VotingRules {
 
     /// How long a primary waits for its standbys before it gives way.
     static let blockedPatience: Duration = .seconds(5)
-    /// How long it does not give way again: the others may have the same trouble.
-    static let nextGivingWay: Duration = .seconds(300)
 
     /// In strict mode a primary without standbys takes no writes. If it is only cut off from members that reach the store,
     /// one of them can do better.
     static func blocked(_ world: World, _ term: Term) -> Verdict? {
         guard let since = world.synchrony.blockedSince, world.now - since > blockedPatience, let view = world.view,
-            world.now - world.synchrony.gaveWayAt > nextGivingWay,
+            world.now > world.synchrony.nextGivingWayAt,
             world.settings.synchronous.isStrict
         else { return nil }
+        // No other member may lead.
+        if world.syncInForce == SyncState(leader: world.me) { return nil }
         // Commits wait for another zone, and this member is not the one that is cut off.
         if world.settings.synchronous.isZoneStrict, world.sample?.senders.isEmpty == false { return nil }
         // The network may fail in one direction only. A member may be down because it cannot rewind to this one.

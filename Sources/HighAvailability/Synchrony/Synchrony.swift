@@ -43,8 +43,9 @@ package struct Synchrony: Hashable, Sendable {
     private(set) var advancedAt: Instant = .distantPast
     /// Whether the store was asked since then.
     private(set) var hasAskedStore = false
-    /// When this member last gave way because of that.
-    private(set) var gaveWayAt: Instant = .distantPast
+    /// When this member may give way again because of that. The pause grows, because the others may have the same trouble.
+    private(set) var nextGivingWayAt: Instant = .distantPast
+    private var givingWayPause: Duration = .zero
     /// Since when this standby has asked the leader not to wait for it; nil: it has not.
     private(set) var leavingSince: Instant?
     /// The members whose names another server has, too, and since when.
@@ -304,7 +305,9 @@ package struct Synchrony: Hashable, Sendable {
     }
 
     mutating func gaveWay(at now: Instant) {
-        gaveWayAt = now
+        let longest = Duration.seconds(300)
+        givingWayPause = now > nextGivingWayAt + longest ? .seconds(20) : min(givingWayPause * 2, longest)
+        nextGivingWayAt = now + givingWayPause
         blockedSince = nil
     }
 
