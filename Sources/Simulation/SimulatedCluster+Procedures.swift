@@ -54,7 +54,8 @@ extension SimulatedCluster {
     /// Tells an agent what it measures on its host: the free space, and whether the watchdog works.
     func reportHost(of node: SimulatedMember) {
         if node.settings.minimumFreeSpace > 0 {
-            let bytes = node.isShortOfSpace ? node.settings.minimumFreeSpace / 2 : node.settings.minimumFreeSpace * 10
+            let least = min(node.settings.minimumFreeSpace, 1 << 56)
+            let bytes = node.isShortOfSpace ? least / 2 : least * 10
             deliverInOrder(node, .diskMeasured([FreeSpace(path: "/data", bytes: bytes, holdsWAL: true)]))
         }
         if node.settings.requiresWatchdog {
