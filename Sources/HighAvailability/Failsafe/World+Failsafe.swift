@@ -82,6 +82,21 @@ extension World {
         rollback.loss == nil && view?.failsafe?[me] != nil && view?.majorityLeader == nil
     }
 
+    /// What a leader writes to the key `failsafe` when it releases the leader key; nil if the list can stay.
+    ///
+    /// This leader has stopped, so the next one need not ask any member to turn away from it. A standby leader whose
+    /// PostgreSQL never ran has not kept the list up to date, and the member to which it gives way must be listed.
+    var failsafeListToLeave: FailsafeList? {
+        guard let view, let stored = view.failsafeList else { return nil }
+        var list = stored.majorityLeader == me ? stored.unanimous : stored
+        if isStandbyCluster, isFailsafeOn, migration == nil {
+            for member in view.members where list.members[member.name] == nil {
+                list.members[member.name] = member.apiURL
+            }
+        }
+        return list == stored ? nil : list
+    }
+
     /// The key `failsafe`, if no member leads and it does not list this one.
     var listsWithoutUs: [FailsafeList] {
         guard let view, view.leader == nil, let listed = view.failsafe, !listed.isEmpty, listed[me] == nil else {

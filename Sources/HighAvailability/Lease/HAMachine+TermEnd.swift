@@ -128,8 +128,7 @@ extension HAMachine {
             noteRestoring(former)
             heirs = former
         }
-        // This leader has stopped, so the next one need not ask any member to turn away from it.
-        let list = world.view?.failsafeList.flatMap { $0.majorityLeader == world.me && hasLed ? $0.unanimous : nil }
+        let list = hasLed ? world.failsafeListToLeave : nil
         guard heirs != nil || !writes.isEmpty || list != nil, let view = world.view else {
             return send(.release(newID()))
         }
