@@ -188,7 +188,11 @@ extension HAMachine {
             emit(armed(moved))
         case .unresolved: world.lease.keep(proof: deadlines)
         case .proving(let fence, _):
-            guard world.now < deadlines.finish else { return }
+            // Through a ZooKeeper follower a renewal proves an earlier one, which is old after a long time without a leader.
+            // A term that began with it would end before the next renewal.
+            guard world.now < deadlines.finish, let facts = world.store.facts,
+                sent + interval(facts) * 3 / 2 < deadlines.finish
+            else { return }
             begin(Term(fence: fence, deadlines: deadlines, since: world.now))
         case .none, .acquiring:
             guard world.candidacy.call != nil else { break }
