@@ -95,6 +95,7 @@ final class GuardLink: Sendable {
                 try await tellWatchdog(client)
                 let now = try await client.status()
                 if let ended = now.endedTerm { events(.guardEnded(ended)) }
+                if let term = now.term { events(.guardKnows(term)) }
                 events(
                     .guardReady(
                         isAdopting: now.isAdopted, isPaused: now.mode == .paused,

@@ -34,6 +34,7 @@ extension HAMachine {
             world.store.guardRefused(why)
             if isNews { record("guard.refused", .warning, "the guard refused: \(why)") }
         case .guardEnded(let fence): world.guardian.end(fence)
+        case .guardKnows(let fence): world.memory.heard(of: fence)
         case .guardStopping(let why):
             record("guard.stopping", .warning, "the guard stops PostgreSQL: \(why)")
             // Whatever term it enforced is over for it.

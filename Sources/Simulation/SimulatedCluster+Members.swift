@@ -62,6 +62,7 @@ extension SimulatedCluster {
         let guardian = node.guardian
         guard guardian.isUp else { return }
         let armed = node.postgres.run != nil && guardian.deadlines != nil ? guardian.term : nil
+        if let term = guardian.term { deliverInOrder(node, .guardKnows(term), after: .milliseconds(1)) }
         if let ended = guardian.endedTerm { deliverInOrder(node, .guardEnded(ended), after: .milliseconds(2)) }
         deliverInOrder(
             node,

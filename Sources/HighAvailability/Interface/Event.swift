@@ -248,6 +248,9 @@ public enum Event: Hashable, Sendable {
     /// From this connection to a store; see ``StoreEvent``.
     case store(StoreLinkID, StoreEvent)
 
+    /// The newest term that a guard has been given. It refuses older ones, also if `state_dir` and the store have lost this
+    /// one. Comes before `guardReady`.
+    case guardKnows(Fence)
     /// A guard is connected, and ready to start or watch a server. `isPaused`: an earlier instance left it suspended.
     /// `armed`: the term whose deadline it enforces. `isPromoting`: it has given the running server the promote signal.
     /// Comes after `guardEnded`, if there is such a term.
