@@ -221,7 +221,7 @@ extension SimulatedCluster {
         sample?.takenAt = node.local(now)
         sample?.slots = slots(of: node)
         sample?.synchronousNames = node.postgres.standbyNames.text
-        if node.postgres.run?.isPrimary == true { sample?.senders = senders(of: node) }
+        sample?.senders = senders(of: node)
         deliver(node, sample.map(Event.sample) ?? .sampleFailed("it does not answer"), after: delay)
     }
 

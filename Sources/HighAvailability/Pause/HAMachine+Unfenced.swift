@@ -43,9 +43,7 @@ extension HAMachine {
     mutating func noteUnknownUpstream(_ sample: PostgresSample) {
         guard world.memory.lastHolder == nil, world.memory.unfenced == nil, !world.isStandbyCluster,
             let view = world.view, view.leader == nil, view.status?.unfenced == nil, sample.isInRecovery,
-            let upstream = sample.upstream,
-            let address = HostAddress(
-                (upstream.host.contains(":") ? "[\(upstream.host)]" : upstream.host) + ":\(upstream.port)"),
+            let address = sample.upstreamAddress,
             !view.members.contains(where: { $0.connURL.flatMap { ServiceURL($0) }?.address == address })
         else { return }
         let server = UnfencedLeader(name: "\(address)", connURL: "postgres://\(address)/postgres", apiURL: nil)

@@ -66,11 +66,7 @@ extension World {
         guard name != me else { return nil }
         let asked = race?.since ?? .distantPast
         if let peer = peers[name], isHarmless(peer), peer.askedAt >= asked { return nil }
-        let isStreaming =
-            sample?.receiver?.status == "streaming" && settings.tags.replicateFrom == nil
-            || peers.all.contains {
-                $0.isStreaming && $0.tags.replicateFrom == nil && !peers.isUnreachable($0.name)
-            }
+        if attachedStandbys.contains(name) { return nil }
         let answer = unfencedServer.flatMap { server.receiving.check.answer(of: $0) }
         if let answer, isForeign(answer) { return nil }
         if holder.isOnlyUpstream, case .facts(let facts)? = answer, facts.isInRecovery == true { return nil }
@@ -78,7 +74,29 @@ extension World {
         guard case .silent? = answer else { return name }
         if holder.isOnlyUpstream { return nil }
         let isAgentGone = peers.isUnreachable(name) || holder.leader.apiURL == nil
-        return now - holder.heardAt >= settings.ttl && isAgentGone && !isStreaming ? nil : name
+        return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: name) ? nil : name
+    }
+
+    /// The members that stream from this member's PostgreSQL.
+    private var attachedStandbys: Set<String> {
+        let streaming = sample?.senders.filter { $0.state == "streaming" } ?? []
+        return Set(streaming.map { StandbyLogin.memberName($0.applicationName) })
+    }
+
+    /// Whether a standby may still stream from this member. A stream that is known to have another source does not count.
+    private func mayStream(from name: String) -> Bool {
+        if let sample, sample.receiver?.status == "streaming", settings.tags.replicateFrom == nil {
+            let found = sample.upstreamAddress.flatMap { address in
+                view?.members.first { $0.connURL.flatMap { ServiceURL($0) }?.address == address }
+            }
+            let source = found?.name ?? server.receiving.upstream.flatMap { $0?.name }
+            if source ?? name == name { return true }
+        }
+        let attached = attachedStandbys
+        return peers.all.contains {
+            $0.isStreaming && $0.tags.replicateFrom == nil && !peers.isUnreachable($0.name)
+                && !attached.contains($0.name)
+        }
     }
 
     /// Its PostgreSQL, to be asked whether it is there.
@@ -95,5 +113,12 @@ extension World {
         return memory.leftBehind.map {
             "\($0) lost the leader key during a pause, and has not answered since. If its PostgreSQL still runs, it accepts writes too: stop it there"
         }
+    }
+}
+
+extension PostgresSample {
+    /// The address of the server from which this standby is set to stream.
+    var upstreamAddress: HostAddress? {
+        upstream.flatMap { HostAddress(($0.host.contains(":") ? "[\($0.host)]" : $0.host) + ":\($0.port)") }
     }
 }
