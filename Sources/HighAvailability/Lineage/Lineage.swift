@@ -11,6 +11,7 @@ package struct Lineage: Hashable, Sendable {
         var leaderTimeline: Timeline?
         var isLedByOther: Bool
         var isStandbyCluster: Bool
+        var me = ""
     }
 
     /// The origin of our timeline, or of one before it; nil if none is known.
@@ -121,7 +122,14 @@ package struct Lineage: Hashable, Sendable {
             }
             if isBeside { return true }
         }
-        guard let record = view.promotions.records[marker.timeline], record.origin != origin else { return false }
+        guard let record = view.promotions.records[marker.timeline] else {
+            // Two promotions by hand at the same position have the same history. The cluster has gone on from the other one.
+            guard isStray(timeline, in: cluster), cluster.isLedByOther, let rows = view.history?.rows,
+                let index = rows.firstIndex(where: { $0.timeline == timeline })
+            else { return false }
+            return index == 0 || rows[index - 1].newLeader != cluster.me
+        }
+        if record.origin == origin { return false }
         // The remote cluster may not have used the number yet. Then a rewind is enough.
         if origin == .byHand, record.origin == .remote, !record.isMade { return false }
         if record.origin == .remote || origin == .remote {
@@ -142,10 +150,12 @@ package struct Lineage: Hashable, Sendable {
     }
 
     /// Whether this timeline was created by hand, and the leader may be creating one with the same number. The leader
-    /// cannot leave that number out, because the store has no record of it.
+    /// cannot leave that number out, because the store has no record of it. A leader on a later timeline may have had one
+    /// with that number too, which shows once the store has its history.
     func mayBeTwin(on timeline: Timeline, in cluster: Cluster) -> Bool {
-        isStray(timeline, in: cluster) && cluster.view.promotions.records[timeline] == nil
-            && cluster.leaderTimeline ?? timeline == timeline
+        guard isStray(timeline, in: cluster), cluster.view.promotions.records[timeline] == nil else { return false }
+        let theirs = cluster.leaderTimeline ?? timeline
+        return theirs == timeline || theirs > timeline && cluster.view.currentTimeline != theirs
     }
 }
 
@@ -153,7 +163,8 @@ extension World {
     private var cluster: Lineage.Cluster? {
         view.map {
             Lineage.Cluster(
-                view: $0, leaderTimeline: leaderTimeline, isLedByOther: isLedByOther, isStandbyCluster: isStandbyCluster
+                view: $0, leaderTimeline: leaderTimeline, isLedByOther: isLedByOther,
+                isStandbyCluster: isStandbyCluster, me: me
             )
         }
     }
