@@ -33,6 +33,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     case unknownTerm = "the store had lost a term of which the next leader had never been told"
     case lostPromotionRecord = "the store had lost the record of a promotion"
     case forgottenCluster = "no agent knew the cluster that the store had lost, so an operator ordered a failover"
+    case forgottenSync = "the store and the last primary's agent had both lost /sync, so an operator ordered a failover"
 
     // MARK: Recovery
 
@@ -41,6 +42,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     case leaderChangedLate = "the leader key changed after the faults had ended, so the records were judged later"
     case unattendedStandby = "a standby on a timeline from a promotion by hand had no agent to disconnect it"
     case noRoomAnywhere = "no member that may lead a standby cluster had room for a copy, so an operator made room"
+    case noRoomOnAwaitedStandby = "a standby for which commits wait had no room for a copy, so an operator made room"
     case neededMember = "the member that was to stay broken was repaired, because the others may need its data"
     case noHeir = "the primary was not killed at the end, because no other member may lead"
 

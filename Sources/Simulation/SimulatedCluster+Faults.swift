@@ -363,6 +363,7 @@ extension SimulatedCluster {
         if all.contains(where: { $0.wentBackAt != nil }) {
             after(ttl * 3 + .seconds(15)) { [unowned self] in self.orderFailoverIfNoMemberMayLead() }
         }
+        makeRoomOnAwaitedStandbys()
         for member in all where member !== broken {
             member.answersLate = .zero
             member.wallOffset = .zero

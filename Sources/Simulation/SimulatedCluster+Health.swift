@@ -11,7 +11,7 @@ extension SimulatedCluster {
     func isHealthy(_ living: [SimulatedMember]) -> Bool {
         if remote != nil { return followsRemote(living) }
         guard let key = store.leader?.value, let primary = member(key.name), primary.canAcknowledge, primary.hasMachine,
-            key.session == primary.session, primary.witness.term == store.leaderTerm
+            key.session == primary.session, primary.witness.term?.number == store.leaderTerm?.number
         else { return false }
         for member in living {
             guard member.hasMachine, member.home == ruling, store.members[member.name] != nil else { return false }

@@ -51,9 +51,24 @@ extension SimulatedCluster {
             PostgresSample.Sender(
                 applicationName: standby.login, flushLSN: standby.postgres.lsn, replayLSN: standby.postgres.lsn)
         }
-            + strangers.map {
+            + (node.postgres.run?.isPrimary == true ? strangers : []).map {
                 PostgresSample.Sender(applicationName: $0, flushLSN: node.postgres.lsn, replayLSN: node.postgres.lsn)
             }
+    }
+
+    /// A synchronous standby keeps its old data, and in a strict mode it stays synchronous until another can take its place.
+    func makeRoomOnAwaitedStandbys() {
+        let named = all.filter { store.sync?.value.standbys.contains($0.name) == true }
+        for node in named where node.postgres.lacksRoom && node.settings.synchronous.isStrict {
+            guard isExcused(.noRoomOnAwaitedStandby, if: !node.postgres.isStreaming) else { continue }
+            node.postgres.lacksRoom = false
+            // The agent looks for room only now and then, and its message recommends this command.
+            after(ttl * 2) { [unowned self, unowned node] in
+                if node.postgres.run == nil, node.job == nil {
+                    self.ask(node.name, .reinitialize(force: false, fromLeader: false))
+                }
+            }
+        }
     }
 
     private func standbys(of node: SimulatedMember) -> [SimulatedMember] {

@@ -16,6 +16,10 @@ struct Witness {
     private(set) var isLeaderPaused = false
     /// Whether it has read the cluster's system identifier in the store.
     private(set) var hasSeenCluster = false
+    /// When it last lost its connection to the store. An answer to an earlier request may be outdated.
+    private var disconnectedAt = Instant.distantPast
+    /// When it was started, by its own clock.
+    private(set) var startedAt = Instant.distantPast
     /// Whether the last sample of its PostgreSQL showed a standby.
     private(set) var hasSeenStandby = false
     /// When the last grant that another member has given it expires, by its own clock.
@@ -44,10 +48,12 @@ struct Witness {
     mutating func note(_ event: Event, home: Int, at now: Instant) {
         switch event {
         case .started(let start):
+            startedAt = now
             if case .record(let record)? = start.grants { grants = record }
             newestTerm = max(grants?.newestFence ?? .none, start.marker?.fence ?? .none)
             isPaused = start.cachedConfiguration?["pause"]?.flag == true
         case .store(let link, .view(_, let view)) where link.store == home: note(view)
+        case .store(let link, .disconnected) where link.store == home: disconnectedAt = now
         case .store(_, .committed(let id, _)), .store(_, .exchanged(let id, _, _)):
             if claim?.id == id { claim?.isAnswered = true }
         case .sample(let sample): hasSeenStandby = sample.isInRecovery
@@ -58,7 +64,7 @@ struct Witness {
 
     private mutating func note(_ view: ClusterView) {
         if view.configuration != nil { isPaused = view.isPaused }
-        if view.systemIdentifier != nil { hasSeenCluster = true }
+        if view.systemIdentifier != nil, view.requestedAt >= disconnectedAt { hasSeenCluster = true }
         guard let leader = view.leader else { return }
         newestTerm = max(newestTerm, leader.fence)
         isLeaderPaused = view.member(leader.name)?.isPaused == true
