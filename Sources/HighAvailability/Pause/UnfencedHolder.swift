@@ -66,10 +66,15 @@ extension World {
         guard name != me else { return nil }
         let asked = race?.since ?? .distantPast
         if let peer = peers[name], isHarmless(peer), peer.askedAt >= asked { return nil }
-        if attachedStandbys.contains(name) { return nil }
         let answer = unfencedServer.flatMap { server.receiving.check.answer(of: $0) }
         if let answer, isForeign(answer) { return nil }
-        if holder.isOnlyUpstream, case .facts(let facts)? = answer, facts.isInRecovery == true { return nil }
+        // A server in recovery may be in the middle of its promotion, unless it streams. The name of a stream alone proves
+        // nothing, because a standby of another cluster may use it.
+        if case .facts(let facts)? = answer, facts.isInRecovery == true,
+            holder.isOnlyUpstream || attachedStandbys.contains(name)
+        {
+            return nil
+        }
         // It has been asked, and was silent.
         guard case .silent? = answer else { return name }
         if holder.isOnlyUpstream { return nil }
