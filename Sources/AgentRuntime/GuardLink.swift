@@ -95,12 +95,11 @@ final class GuardLink: Sendable {
                 try await tellWatchdog(client)
                 let now = try await client.status()
                 if let ended = now.endedTerm { events(.guardEnded(ended)) }
-                if let term = now.term { events(.guardKnows(term)) }
                 events(
                     .guardReady(
                         isAdopting: now.isAdopted, isPaused: now.mode == .paused,
                         armed: now.postmaster != nil && !now.isStopping && now.quit != nil ? now.term : nil,
-                        isPromoting: now.postmaster != nil && now.mode == .promoting))
+                        isPromoting: now.postmaster != nil && now.mode == .promoting, newest: now.term))
                 await withTaskCancellationHandler {
                     await listen(client)
                 } onCancel: {

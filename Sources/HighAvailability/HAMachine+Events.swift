@@ -20,7 +20,8 @@ extension HAMachine {
             world.moves.prepare(id, store: store)
         case .notPrepared: world.moves.endPreparing()
 
-        case .guardReady(let isAdopting, let isPaused, let armed, let isPromoting):
+        case .guardReady(let isAdopting, let isPaused, let armed, let isPromoting, let newest):
+            if let newest { world.memory.heard(of: newest) }
             guardReady(isAdopting: isAdopting, isPaused: isPaused, armed: armed, isPromoting: isPromoting)
         case .guardArmed(let fence):
             world.guardian.arm(fence)
@@ -34,7 +35,6 @@ extension HAMachine {
             world.store.guardRefused(why)
             if isNews { record("guard.refused", .warning, "the guard refused: \(why)") }
         case .guardEnded(let fence): world.guardian.end(fence)
-        case .guardKnows(let fence): world.memory.heard(of: fence)
         case .guardStopping(let why):
             record("guard.stopping", .warning, "the guard stops PostgreSQL: \(why)")
             // Whatever term it enforced is over for it.

@@ -248,13 +248,12 @@ public enum Event: Hashable, Sendable {
     /// From this connection to a store; see ``StoreEvent``.
     case store(StoreLinkID, StoreEvent)
 
-    /// The newest term that a guard has been given. It refuses older ones, also if `state_dir` and the store have lost this
-    /// one. Comes before `guardReady`.
-    case guardKnows(Fence)
     /// A guard is connected, and ready to start or watch a server. `isPaused`: an earlier instance left it suspended.
     /// `armed`: the term whose deadline it enforces. `isPromoting`: it has given the running server the promote signal.
+    /// `newest`: the last term that it was given. It refuses older ones, also if `state_dir` and the store have lost that one.
     /// Comes after `guardEnded`, if there is such a term.
-    case guardReady(isAdopting: Bool, isPaused: Bool = false, armed: Fence? = nil, isPromoting: Bool = false)
+    case guardReady(
+        isAdopting: Bool, isPaused: Bool = false, armed: Fence? = nil, isPromoting: Bool = false, newest: Fence? = nil)
     /// The guard refused to change what it enforces, and why.
     case postureRefused(GuardPosture, String)
     /// The guard enforces what it was told.
