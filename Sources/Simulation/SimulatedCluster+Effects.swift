@@ -150,7 +150,7 @@ extension SimulatedCluster {
         case .closeSession(let abandon): endSession(node, place, abandon)
         case .checkServer: break
         case .read(let id, let scope):
-            if number == node.home, node.session == nil {
+            if sender == link(node, node.home), node.session == nil {
                 return deliver(
                     node, .store(sender, .viewFailed(id, "no server answers")), after: .milliseconds(200))
             }
