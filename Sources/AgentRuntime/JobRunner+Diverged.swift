@@ -74,6 +74,9 @@ extension JobRunner {
     func keep(diverged old: OldData, past leader: TimelineAncestry?) async {
         let diverged = self.diverged
         let size = await blocking { old.size() }
+        let state = self.state
+        // Two timelines with the same number may have the same history too, which then does not show what is lost.
+        let isTwin = await blocking { !state.lines(of: .twin).isEmpty }
         do throws(PostgresError) {
             let (control, wal) = try await onDisk { () throws(PostgresError) in
                 let control = try ControlFile.read(dataDirectory: old.path)?.data
@@ -83,7 +86,7 @@ extension JobRunner {
             var transactions: Int?
             if let wal {
                 transactions = await countTransactions(wal, in: old.path)
-            } else if leader != nil, [.inArchiveRecovery, .shutDownInRecovery].contains(control?.state) {
+            } else if leader != nil, !isTwin, [.inArchiveRecovery, .shutDownInRecovery].contains(control?.state) {
                 // A standby that only lagged behind, or a copy that never streamed.
                 transactions = 0
             }
