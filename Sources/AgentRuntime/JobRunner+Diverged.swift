@@ -75,8 +75,7 @@ extension JobRunner {
         let diverged = self.diverged
         let size = await blocking { old.size() }
         let state = self.state
-        // Two timelines with the same number may have the same history too, which then does not show what is lost.
-        let isTwin = await blocking { !state.lines(of: .twin).isEmpty }
+        let (marker, isKnownTwin) = await blocking { (state.marker(), !state.lines(of: .twin).isEmpty) }
         do throws(PostgresError) {
             let (control, wal) = try await onDisk { () throws(PostgresError) in
                 let control = try ControlFile.read(dataDirectory: old.path)?.data
@@ -84,9 +83,13 @@ extension JobRunner {
                 return (control, try DivergedWAL.find(dataDirectory: old.path, leader: leader))
             }
             var transactions: Int?
+            // Two timelines with the same number may have the same history too. Then they differ before the fork that it shows.
+            let timeline = control.map { max($0.timeline, $0.minimumRecoveryTimeline) }
+            let mayBeTwin = isKnownTwin || marker?.origin == .byHand && marker?.timeline == timeline
             if let wal {
-                transactions = await countTransactions(wal, in: old.path)
-            } else if leader != nil, !isTwin, [.inArchiveRecovery, .shutDownInRecovery].contains(control?.state) {
+                let isForkKnown = !mayBeTwin || wal.history.steps.contains { wal.fork <= $0.switchpoint }
+                if isForkKnown { transactions = await countTransactions(wal, in: old.path) }
+            } else if leader != nil, !mayBeTwin, [.inArchiveRecovery, .shutDownInRecovery].contains(control?.state) {
                 // A standby that only lagged behind, or a copy that never streamed.
                 transactions = 0
             }
