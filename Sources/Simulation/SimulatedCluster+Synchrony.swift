@@ -51,7 +51,7 @@ extension SimulatedCluster {
             PostgresSample.Sender(
                 applicationName: standby.login, flushLSN: standby.postgres.lsn, replayLSN: standby.postgres.lsn)
         }
-            + (node.postgres.run?.isPrimary == true ? strangers : []).map {
+            + strangers.map {
                 PostgresSample.Sender(applicationName: $0, flushLSN: node.postgres.lsn, replayLSN: node.postgres.lsn)
             }
     }

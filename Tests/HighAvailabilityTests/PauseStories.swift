@@ -175,6 +175,18 @@ struct PauseStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
+    @Test func `a foreign standby with the last leader's name does not end the wait`() throws {
+        let (cluster, leader, others) = try paused()
+        cluster.strangers = [leader]
+        cluster.killAgent(cluster[leader])
+        cluster.run(for: .seconds(10))
+        pause(cluster, false)
+        cluster.run(for: .seconds(60))
+        #expect(cluster.leader == nil && cluster.primary == leader, "\(cluster.story())")
+        #expect(others.allSatisfy { cluster.said($0, "race.unfencedHolder") })
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+
     @Test func `the leader's host dies during a pause: another member leads soon after it`() throws {
         let (cluster, leader, others) = try paused()
         cluster.killHost(cluster[leader])
