@@ -35,8 +35,19 @@ extension FaultSchedule {
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
         hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
         leaderLosesItsGuard,
-        standbyGuardIsFrozen, mistakenTTL,
+        standbyGuardIsFrozen, mistakenTTL, lateCutOver,
     ]
+
+    private static let lateCutOver = FaultSchedule(
+        name: "host: the leader's agent restarts while its cut-over is delayed", mode: .off, placings: 1
+    ) { stage in
+        stage.cluster.cutOverTrial = Fault(.lateCutOver, at: .zero, lasts: .seconds(2), target: 0)
+        stage.cluster.requestsOutliveConnections = true
+        stage.cluster.migrate()
+        stage.wait("the cut-over is sent", within: .seconds(30)) { $0.cutOverTrial == nil }
+        stage.wait(5000)
+        stage.waitForWrites(within: .seconds(60))
+    }
 
     private static let restartInPause = FaultSchedule(
         name: "host: a standby's agent restarts in a pause while the leader's agent is down", mode: .off, placings: 2

@@ -218,7 +218,8 @@ extension SimulatedCluster {
         let begun = now
         after(delay) { [unowned self, unowned node] in
             // The old servers have ended, so the new ones never receive what was sent to them.
-            guard self.answers(node, number), node.connections[place] == connection, begun >= self.requestsCountFrom
+            guard self.answers(node, number), begun >= self.requestsCountFrom,
+                node.connections[place] == connection || self.requestsOutliveConnections
             else {
                 self.deliver(node, event(.unknown("connection lost")), after: .milliseconds(500))
                 return

@@ -109,6 +109,8 @@ package final class SimulatedCluster {
         [:]
     /// When the store's data was last replaced.
     var exchangedAt = Instant.distantPast
+    /// Whether a delayed transaction still takes effect after its session was resumed on another connection.
+    var requestsOutliveConnections = false
     /// Requests sent before this instant went to servers that no longer exist.
     var requestsCountFrom = Instant.distantPast
     /// The previous list of members in the store.
