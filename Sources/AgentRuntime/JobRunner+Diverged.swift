@@ -21,9 +21,12 @@ extension JobRunner {
     func keepDivergedWAL(past leader: TimelineAncestry, isLinked: Bool = false) async -> Bool {
         let diverged = self.diverged
         let directory = layout.dataDirectory
+        let twin = await possibleTwin()
         do throws(PostgresError) {
             let found = try await onDisk { () throws(PostgresError) -> DivergedWAL? in
-                guard let wal = try DivergedWAL.find(dataDirectory: directory, leader: leader) else { return nil }
+                guard let wal = try DivergedWAL.find(dataDirectory: directory, leader: leader, twin: twin) else {
+                    return nil
+                }
                 let isKept = try diverged.list().contains {
                     $0.directory == nil && $0.timeline == wal.history.timeline && $0.fork == wal.fork
                 }
@@ -74,22 +77,17 @@ extension JobRunner {
     func keep(diverged old: OldData, past leader: TimelineAncestry?) async {
         let diverged = self.diverged
         let size = await blocking { old.size() }
-        let state = self.state
-        let (marker, isKnownTwin) = await blocking { (state.marker(), !state.lines(of: .twin).isEmpty) }
+        let twin = await possibleTwin()
         do throws(PostgresError) {
             let (control, wal) = try await onDisk { () throws(PostgresError) in
                 let control = try ControlFile.read(dataDirectory: old.path)?.data
                 guard let leader else { return (control, DivergedWAL?.none) }
-                return (control, try DivergedWAL.find(dataDirectory: old.path, leader: leader))
+                return (control, try DivergedWAL.find(dataDirectory: old.path, leader: leader, twin: twin))
             }
             var transactions: Int?
-            // Two timelines with the same number may have the same history too. Then they differ before the fork that it shows.
-            let timeline = control.map { max($0.timeline, $0.minimumRecoveryTimeline) }
-            let mayBeTwin = isKnownTwin || marker?.origin == .byHand && marker?.timeline == timeline
             if let wal {
-                let isForkKnown = !mayBeTwin || wal.history.steps.contains { wal.fork <= $0.switchpoint }
-                if isForkKnown { transactions = await countTransactions(wal, in: old.path) }
-            } else if leader != nil, !mayBeTwin, [.inArchiveRecovery, .shutDownInRecovery].contains(control?.state) {
+                transactions = await countTransactions(wal, in: old.path)
+            } else if leader != nil, [.inArchiveRecovery, .shutDownInRecovery].contains(control?.state) {
                 // A standby that only lagged behind, or a copy that never streamed.
                 transactions = 0
             }
@@ -109,6 +107,15 @@ extension JobRunner {
             logger.warning(
                 "the old data (\(size >> 20) MB) is kept in \(old.path); remove it when you no longer need it: \(old.removal) (\(error))"
             )
+        }
+    }
+
+    /// The timeline of our data whose number the leader's history may have from another promotion.
+    private func possibleTwin() async -> Timeline? {
+        let state = self.state
+        return await blocking {
+            let known = state.lines(of: .twin).first.flatMap { Timeline(text: $0) }
+            return known ?? state.marker().flatMap { $0.origin == .byHand ? $0.timeline : nil }
         }
     }
 

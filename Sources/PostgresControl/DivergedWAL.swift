@@ -22,16 +22,19 @@ public struct DivergedWAL: Hashable, Sendable {
 
     /// Looks for it in the data of a server that is down; nil if there is none.
     ///
-    /// - Parameter leader: the history of the server that the others follow.
+    /// - Parameters:
+    ///   - leader: the history of the server that the others follow.
+    ///   - twin: a timeline whose number another promotion has used too. Their histories may be equal, so all of it counts.
     public static func find(
-        dataDirectory: String, leader: TimelineAncestry
+        dataDirectory: String, leader: TimelineAncestry, twin: Timeline? = nil
     ) throws(PostgresError) -> DivergedWAL? {
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory) else { return nil }
         let timeline = max(control.timeline, control.minimumRecoveryTimeline)
         let history =
             try TimelineAncestry.read(dataDirectory: dataDirectory, timeline: timeline)?.ancestry
             ?? TimelineAncestry(timeline: timeline)
-        guard let fork = history.fork(from: leader) else { return nil }
+        let twinStart = twin == timeline ? history.steps.last?.switchpoint : nil
+        guard let fork = [history.fork(from: leader), twinStart].compactMap(\.self).min() else { return nil }
         let size = UInt64(geometry.walSegmentSize)
         let wal = dataDirectory + "/pg_wal"
         let own = Set(history.steps.map(\.timeline) + [timeline])
