@@ -40,7 +40,8 @@ extension HAMachine {
     private func situation(_ view: ClusterView, _ sample: PostgresSample) -> SlotPlan.Situation {
         var members = view.members.filter { $0.name != world.me }.map { member in
             SlotPlan.Situation.Peer(
-                name: member.name, tags: member.tags, position: world.position(of: member, on: sample.timeline))
+                name: member.name, tags: member.tags, position: world.position(of: member, on: sample.timeline),
+                isRunning: member.state == .running)
         }
         members.append(.init(name: world.me, tags: world.settings.tags))
         return SlotPlan.Situation(

@@ -14,6 +14,7 @@ struct SlotPlan: Hashable, Sendable {
             var tags = Tags()
             /// The furthest WAL that it is known to have, on our timeline.
             var position: LSN?
+            var isRunning = true
         }
 
         var me: String
@@ -121,8 +122,11 @@ extension SlotPlan.Situation {
         guard member.tags.replicateFrom != nil else { return isPrimary }
         var sources: [String: String?] = [:]
         for member in members { sources[member.name] = .some(member.tags.replicateFrom) }
-        return Cascade.source(of: member.name, sources, leader: leader).map { $0 == me && member.name != leader }
-            ?? isPrimary
+        // While its source is down, a member streams from the leader.
+        guard let source = Cascade.source(of: member.name, sources, leader: leader),
+            members.contains(where: { $0.name == source && $0.isRunning })
+        else { return isPrimary }
+        return source == me && member.name != leader
     }
 
     /// Whether a slot has to be made again: it has lost its WAL, or keeps old rows for a standby that streams from
