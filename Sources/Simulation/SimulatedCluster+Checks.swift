@@ -78,7 +78,7 @@ extension SimulatedCluster {
         complain("\(member.name): releases the leader key while it can acknowledge writes")
     }
 
-    /// A leader that is told that its lease has expired stops PostgreSQL, unless other members allow it to go on.
+    /// When the store reports that the lease has expired, the leader stops PostgreSQL, unless it has grants.
     func judgeLostLease(_ member: SimulatedMember) {
         let witness = member.witness
         guard witness.term != nil, !witness.isStopping, member.canAcknowledge, !holdsLeaderKey(member),

@@ -46,7 +46,7 @@ extension SimulatedCluster {
     /// An operator gives `ttl` in milliseconds, and corrects it later.
     func beginMistakenTTL(_ fault: Fault) {
         let usual = ttl
-        // The agent's configuration limits it before the machine is told.
+        // The agent's configuration limits it before the state machine receives it.
         change(ttl: min(.seconds(30_000), LeaseDeadlines.longestLifetime))
         after(fault.lasts) { [unowned self] in self.change(ttl: usual) }
     }

@@ -72,7 +72,7 @@ extension SimulatedCluster {
         }
     }
 
-    /// Writes a record whose outcome the machine is told.
+    /// Writes a record, and reports the outcome to the state machine.
     func persist(
         _ node: SimulatedMember, _ id: EffectID, _ fault: Mishap?, delay: Duration = .zero,
         _ change: @escaping (SimulatedMember) -> Void

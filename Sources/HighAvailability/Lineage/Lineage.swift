@@ -3,7 +3,7 @@ package import ClusterModel
 /// Where the timeline of this member's data comes from.
 ///
 /// PostgreSQL knows a timeline only by its number, and streams one over another that has the same. The marker names the
-/// origin of ours. It is kept in `state_dir`, and compared with the store's records of promotions.
+/// origin of the local one. It is kept in `state_dir`, and compared with the store's records of promotions.
 package struct Lineage: Hashable, Sendable {
     /// What a member knows of the cluster with which it compares its data.
     struct Cluster {
@@ -76,7 +76,7 @@ package struct Lineage: Hashable, Sendable {
     /// Whether this timeline is known to be an agent's or the remote cluster's. No promotion has created the first one.
     func isVerified(_ timeline: Timeline) -> Bool { timeline.number <= 1 || origin(of: timeline) ?? .byHand != .byHand }
 
-    /// The marker that the store's records call for instead of ours; nil if ours is right.
+    /// The corrected marker according to the store's records; nil if the local marker is correct.
     ///
     /// Earlier releases stored 0.0 without an origin: for a promotion by hand, and for a timeline that the records call the
     /// remote cluster's. They never used it for another timeline of the remote cluster, so the record decides.
