@@ -19,12 +19,13 @@
 
         private static let starting = Task { try await started() }
 
-        static func started() async throws -> EncryptedEnsemble {
+        static func started(syncLimit: Int = 50) async throws -> EncryptedEnsemble {
             let certificates = try TestCertificates()
             let server = try certificates.make("server")
             let client = try certificates.make("member")
             let encryption = ZooKeeperServer.Encryption(authority: certificates.authority, pair: server.both)
-            let ensemble = try await ZooKeeperEnsemble.started(tick: 200, encryption: encryption)
+            let ensemble = try await ZooKeeperEnsemble.started(
+                tick: 200, syncLimit: syncLimit, extra: longSessions, encryption: encryption)
             return EncryptedEnsemble(certificates: certificates, client: client, ensemble: ensemble)
         }
 
@@ -150,7 +151,7 @@
             }
 
             @Test func aFrozenServerIsLeftForOneThatAnswersThroughTLS() async throws {
-                let encrypted = try await EncryptedEnsemble.started()
+                let encrypted = try await EncryptedEnsemble.started(syncLimit: 5)
                 let ensemble = encrypted.ensemble
                 defer { ensemble.stop() }
                 let store = try encrypted.open(ensemble.secureAddresses, root: root())

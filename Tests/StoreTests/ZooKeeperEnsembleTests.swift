@@ -139,7 +139,7 @@
         }
 
         @Test func aFrozenServerIsLeftForOneThatAnswers() async throws {
-            let ensemble = try await ZooKeeperEnsemble.started(tick: 500)
+            let ensemble = try await ZooKeeperEnsemble.started(tick: 500, syncLimit: 5)
             defer { ensemble.stop() }
             let store = openZooKeeper(ensemble.addresses, root: "/service/demo/") { $0.tick = .milliseconds(500) }
             let session = try await session(store, lifetime: .seconds(9))

@@ -9,7 +9,7 @@
     @testable import ZooKeeperStore
 
     /// By itself ZooKeeper grants twenty ticks at most, which is less than cases in no hurry ask for.
-    private let longSessions = ["maxSessionTimeout=60000"]
+    let longSessions = ["maxSessionTimeout=60000"]
 
     /// A server for the cases that do not damage it. It ends with the test process.
     actor SharedZooKeeper {
@@ -55,7 +55,7 @@
         func ensemble() async throws -> ZooKeeperEnsemble {
             let task =
                 starting
-                ?? Task { try await ZooKeeperEnsemble.started(tick: 100, syncLimit: 50, extra: longSessions) }
+                ?? Task { try await ZooKeeperEnsemble.started(tick: 100, extra: longSessions) }
             starting = task
             return try await task.value
         }

@@ -22,8 +22,11 @@ package final class ZooKeeperEnsemble: Sendable {
     }
 
     /// An ensemble of three, started and serving.
+    ///
+    /// - Parameter syncLimit: a server that is held up for so many ticks leaves the quorum, and disconnects its clients. A busy
+    ///   machine can hold one up for a second, so only tests that freeze the leader use a low value.
     package static func started(
-        tick: Int = 200, syncLimit: Int = 5, extra: [String] = [], observers: Int = 0,
+        tick: Int = 200, syncLimit: Int = 50, extra: [String] = [], observers: Int = 0,
         encryption: ZooKeeperServer.Encryption? = nil, properties: [String] = []
     ) async throws -> ZooKeeperEnsemble {
         let ensemble = try ZooKeeperEnsemble(
