@@ -83,6 +83,7 @@ package struct ModelPostgres {
     package var startTakes: Duration = .milliseconds(100)
     package var stopTakes: Duration = .milliseconds(50)
     package var promoteTakes: Duration = .milliseconds(80)
+    var cloneTakes: Duration = .milliseconds(500)
     package var startFailures = 0
     var promotionFailure: PromotionFailure?
     package var scriptFailures = 0

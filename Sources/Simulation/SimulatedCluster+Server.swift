@@ -126,7 +126,7 @@ extension SimulatedCluster {
                 node.postgres = self.fresh(node.postgres)
                 self.end(node, id, .done)
             }
-        case .clone(let target, _): runCopy(node, id, target, .milliseconds(500), isRewind: false, later)
+        case .clone(let target, _): runCopy(node, id, target, node.postgres.cloneTakes, isRewind: false, later)
         case .rewind(let target): runCopy(node, id, target, .milliseconds(300), isRewind: true, later)
         case .start(let role): runStart(node, id, role, later)
         case .stop(let mode):

@@ -49,6 +49,27 @@ struct GivingWayStories {
         #expect(cluster.store.terms.count == terms, "\(cluster.story())")
     }
 
+    @Test(arguments: [false, true]) func `a standby leader whose copy hangs, but not one whose copy is slow`(
+        advances: Bool
+    ) throws {
+        let (cluster, leader, _) = try standbyCluster { $0.primaryStartTimeout = .seconds(40) }
+        let node = cluster[leader]
+        node.postgres.rewindEnd = .failed("it failed")
+        node.postgres.cloneTakes = .seconds(3600)
+        cluster.writeRemotely()
+        cluster.run(for: .seconds(2))
+        cluster.failOverRemotely(losing: 50_000)
+        try #require(cluster.run(until: { $0.said(leader, "standbyLeader.clone") }, within: .seconds(60)) != nil)
+        let copy = try #require(node.job?.id)
+        for step in 1...30 {
+            cluster.deliver(
+                node, .jobProgress(copy, ["step": "copying", "done_bytes": .integer(advances ? Int64(step) : 1)]))
+            cluster.run(for: .seconds(5))
+        }
+        #expect((cluster.leader == leader) == advances, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+
     @Test func `a standby leader without room for a copy, while all others wait for its data`() throws {
         let (cluster, leader, others) = try standbyCluster { $0.removesOldDataForRoom = true }
         cluster[leader].postgres.rewindEnd = .failed("it failed")

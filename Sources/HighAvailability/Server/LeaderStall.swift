@@ -53,8 +53,8 @@ extension World {
         switch job?.job {
         // These have limits that an operator has chosen.
         case .start(.primary)?, .restart(.primary)?, .promote?, .prePromote?: return false
-        // These take as long as the data is large.
-        case .clone?, .rewind?: return false
+        // These take as long as the data is large, so only the time without progress counts.
+        case .clone?, .rewind?: return job.map { now - ($0.advancedAt ?? $0.since) > LeaderStall.leastPatience } == true
         default: return true
         }
     }

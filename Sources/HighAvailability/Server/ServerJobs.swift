@@ -8,6 +8,8 @@ package struct RunningJob: Hashable, Sendable {
     package var progress: JSONObject?
     /// When it last reported progress. Some jobs never do.
     package var progressedAt: Instant?
+    /// When it last reported another step, or more bytes.
+    package fileprivate(set) var advancedAt: Instant?
     /// Since when it has been told to end.
     package private(set) var cancelledAt: Instant?
     package var isCancelling: Bool { cancelledAt != nil }
@@ -49,6 +51,9 @@ package struct ServerJobs: Hashable, Sendable {
 
     mutating func note(_ progress: JSONObject, of id: EffectID, at now: Instant) {
         guard running?.id == id else { return }
+        if ["step", "done_bytes"].contains(where: { progress[$0] != running?.progress?[$0] }) {
+            running?.advancedAt = now
+        }
         running?.progress = progress
         running?.progressedAt = now
     }
