@@ -180,9 +180,9 @@ extension World {
     /// A renewal from before the term with which the term may begin: there is time left for the next one.
     var usableProof: LeaseDeadlines? {
         guard let proof = lease.earlyProof, let facts = store.facts else { return nil }
-        // Through a ZooKeeper follower, a renewal that is sent at once may not extend the lease.
-        let needed = facts.renewalInterval * (facts.intervalsBehind > 0 ? 3 : 1) / 2
-        return now + needed < proof.finish ? proof : nil
+        // Through a ZooKeeper follower, to which a session can move at any time, a renewal that is sent at once may not
+        // extend the lease.
+        return now + facts.renewalInterval * 3 / 2 < proof.finish ? proof : nil
     }
 
     /// Whether this member does not take up this term again, although it may still hold the leader key.
