@@ -45,7 +45,7 @@ extension SimulatedCluster {
         }
         let exemptions: [(applies: Bool, excuse: Excuse)] = [
             (isNamed, .orderedFailover), (store.configuration?.value["pause"]?.bool == true, .lagInPause),
-            (node.isBoundBySync && sync.standbys.contains(node.name), .lagOfSynchronousStandby),
+            (node.isBoundBySync && !sync.isEmpty && sync.admits(node.name), .lagOfSynchronousStandby),
             (node.postgres.run?.isPrimary == true, .lagOfPrimary),
         ]
         let exemption = exemptions.first(where: \.applies)?.excuse

@@ -74,7 +74,7 @@ extension SimulatedCluster {
         // Only a restore can leave all members that may lead below the published position.
         let isRestored = all.contains { $0.wentBackAt != nil }
         if isRestored, !hasPublishedWAL(node) { return .behindPublishedPosition }
-        if last === node { return lagsTooMuch(node) ? .behindPublishedPosition : nil }
+        if last === node { return nil }
         let votes = answering.count { voter in
             voter !== node && voter.isPresent && voter.postgres.run != nil && sync.standbys.contains(voter.name)
                 && (!isRestored || hasPublishedWAL(voter, toLead: false))

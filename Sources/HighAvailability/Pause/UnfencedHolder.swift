@@ -56,6 +56,9 @@ extension World {
         return !status.isPaused && status.askedAt >= memory.resumedAt
     }
 
+    /// The present name of the leader that lost its key during a pause; nil if there is none.
+    var unfencedName: String? { memory.unfenced.flatMap { $0.isOnlyUpstream ? nil : presentName(of: $0.name) } }
+
     /// The former leader that this member must wait for before it competes, if there is one.
     ///
     /// With synchronous replication there is none: its commits need a standby that has left its stream. Otherwise it is

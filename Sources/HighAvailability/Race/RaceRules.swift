@@ -33,7 +33,7 @@ enum RaceRules {
             if view.failover?.candidate != nil, let verdict = VotingRules.letGo(world) { return verdict }
             return PauseRules.noLeader(world, view)
         }
-        if let verdict = unregistered(world, view) { return verdict }
+        if let verdict = RegistrationRules.unregistered(world, view) { return verdict }
         // A server that is down is started in any case, because it can serve reads.
         if world.isServerUp, let refusal = HostRules.refusal(world) { return refusal }
         guard let race = world.race, let free = race.freeSince else {
@@ -107,98 +107,6 @@ enum RaceRules {
         return nil
     }
 
-    /// The store does not know the cluster. Its primary registers it.
-    private static func unregistered(_ world: World, _ view: ClusterView) -> Verdict? {
-        // Other members may have led after a former primary. It would take the cluster back to a time before them.
-        let ahead = world.control.flatMap { newerTimeline(world, than: world.timeline(of: $0)) }
-        switch view.initialize {
-        case .identifier: return nil
-        case .inProgress where world.bootstrap.version == nil:
-            return .wait(
-                "bootstrap.wait",
-                "waiting for the member that bootstraps; if it died, delete the key 'initialize' in the store")
-        // The store has lost the cluster, and we remember it. Members that have started since do not, and wait until it
-        // is registered.
-        case .absent where !world.isRunningPrimary && (!wasPrimary(world) || ahead != nil):
-            guard let identifier = world.systemIdentifier,
-                identifier == world.rollback.loss?.before.systemIdentifier
-            else { break }
-            if let verdict = MigrationRules.elsewhere(world) { return verdict }
-            return Verdict(
-                "store.register", .action, "registering the cluster again, because the store has lost it",
-                [Fact("system_identifier", identifier)], .registerAgain(identifier))
-        case .absent, .inProgress, .invalid: break
-        }
-        guard let identifier = world.systemIdentifier else { return nil }
-        if let verdict = MigrationRules.elsewhere(world) { return verdict }
-        guard wasPrimary(world) else {
-            if world.isStandbyCluster, world.isRunningStandby {
-                return Verdict(
-                    "adopt.standbyCluster", .action,
-                    "registering this existing standby cluster and taking the leader key",
-                    [Fact("system_identifier", identifier)], .acquire(settling: nil, systemIdentifier: identifier))
-            }
-            // No member knows how many others there are, and how much they have. An operator does.
-            if let request = view.failover, request.candidate == world.me, request.scheduledAt == nil,
-                world.isRunningStandby
-            {
-                return Verdict(
-                    "adopt.candidate", .action,
-                    "registering this existing cluster and taking the leader key as requested",
-                    [Fact("system_identifier", identifier)],
-                    .acquire(settling: request, systemIdentifier: identifier))
-            }
-            if case .down(let facts) = world.server.phase, let verdict = whileDown(world, facts) { return verdict }
-            return Verdict(
-                "adopt.waitForPrimary", .warning,
-                "the cluster is not registered in the store: waiting for its primary. If that is gone for good, run "
-                    + "`matriarch failover --candidate` with the standby that has the latest data",
-                [Fact("system_identifier", identifier)])
-        }
-        if let ahead {
-            return Verdict(
-                "adopt.behind", .warning,
-                "the cluster is not registered in the store, and \(ahead.name) is on a newer timeline: "
-                    + "waiting until another member registers it. If none does, run `matriarch failover --candidate` "
-                    + "with the member that has the latest data",
-                [
-                    Fact("system_identifier", identifier), Fact("timeline", world.dataTimeline),
-                    Fact("ahead", ahead.name), Fact("its_timeline", ahead.timeline),
-                ])
-        }
-        if !world.isRunningPrimary, let control = world.control,
-            let primary = runningPrimary(world, notBefore: world.timeline(of: control))
-        {
-            return Verdict(
-                "adopt.livePrimary", .warning,
-                "the cluster is not registered in the store, and \(primary) says that it is a running primary: "
-                    + "waiting until that member registers it",
-                [Fact("system_identifier", identifier), Fact("primary", primary)])
-        }
-        return Verdict(
-            "adopt.register", .action, "registering this existing cluster and taking the leader key",
-            [Fact("system_identifier", identifier)], .acquire(settling: nil, systemIdentifier: identifier))
-    }
-
-    /// A member that answers, and reports a running primary on a timeline not older than ours.
-    private static func runningPrimary(_ world: World, notBefore timeline: Timeline) -> String? {
-        world.peers.all.filter { peer in
-            // After a rename, this member answers at the address of its former name.
-            peer.name != world.me && !world.peers.isUnreachable(peer.name)
-                && peer.systemIdentifier == world.systemIdentifier && peer.isInRecovery == false
-                && peer.state == .running && !peer.isSilent
-                && peer.timeline.map { $0 >= timeline } == true
-        }.map(\.name).min()
-    }
-
-    /// A member that answers, and reports a newer timeline.
-    private static func newerTimeline(_ world: World, than timeline: Timeline) -> PeerStatus? {
-        world.peers.all.filter { peer in
-            !world.peers.isUnreachable(peer.name) && peer.systemIdentifier == world.systemIdentifier
-                && world.timeline(of: peer).map { $0 > timeline } == true
-        }.min { $0.name < $1.name }
-    }
-
     /// Whether the server or the data here is a primary's.
     static func wasPrimary(_ world: World) -> Bool {
         guard let control = world.control else { return world.isRunningPrimary }
@@ -206,7 +114,7 @@ enum RaceRules {
     }
 
     /// PostgreSQL is down. It starts as a standby first, because a race needs its position.
-    private static func whileDown(_ world: World, _ facts: DataDirectoryFacts) -> Verdict? {
+    static func whileDown(_ world: World, _ facts: DataDirectoryFacts) -> Verdict? {
         guard case .initialized(let control) = facts else { return nil }
         if world.now < world.jobs.nextAt {
             return .wait("job.backoff", "waiting before the next attempt", [Fact("failure", world.jobs.lastFailure)])
@@ -286,9 +194,8 @@ enum RaceRules {
         // WAL beyond the end of our timeline is not the cluster's, and makes up for nothing.
         let shared = min(sample.position, world.end(of: world.reachedTimeline(sample)) ?? sample.position)
         let lag = published.bytes(aheadOf: shared)
-        // A synchronous standby that has what was acknowledged may lead, however much the leader had written besides.
-        let isElected = world.acknowledged != nil && VotingRules.isVoter(world.me, world.syncInForce)
-        if lag > world.settings.maximumLagOnFailover, !isElected {
+        // A member that `sync` names, and that has what was acknowledged, may lead however much was written besides.
+        if lag > world.settings.maximumLagOnFailover, world.acknowledged == nil {
             return .wait(
                 "race.lag", "not competing to be the leader: too far behind the leader's last known position",
                 [
@@ -341,10 +248,13 @@ enum RaceRules {
                 "race.asking", "waiting for the other members' positions",
                 facts + [Fact("patience_ms", milliseconds: patience)])
         }
-        for peer in heard
-        where peer.isInRecovery == false && peer.state == .running && !peer.isSilent && peer.name != world.endedLeader {
-            let member = world.otherMembers.first { $0.name == peer.name }
-            if member?.tags.isNoFailover == true || peer.watchdogFailed { continue }
+        for peer in heard where isLivePrimary(peer, world) {
+            // Once enough voters have left the primary of a pause to elect this member, it completes no commit.
+            if peer.name == world.unfencedName, world.syncInForce.quorum > 0, world.hasLetGo,
+                VotingRules.isVoter(world.me, world.syncInForce)
+            {
+                continue
+            }
             // A leader with a guard has stopped before its lease can pass to another member, and an earlier answer of
             // it may be out of date. If it still answers as the primary afterwards, it leads by grants in a store that
             // went back.
@@ -369,6 +279,12 @@ enum RaceRules {
         return Verdict(
             "race.acquire", .action, "taking the leader key: no eligible member is ahead", facts,
             .acquire(settling: view.failover, systemIdentifier: nil))
+    }
+
+    /// Whether a member says that it is a running primary, and may take the leader key as such.
+    static func isLivePrimary(_ peer: PeerStatus, _ world: World) -> Bool {
+        peer.isInRecovery == false && peer.state == .running && !peer.isSilent && peer.name != world.endedLeader
+            && !peer.watchdogFailed && world.otherMembers.first { $0.name == peer.name }?.tags.isNoFailover != true
     }
 
     /// Orders members that have the same data.

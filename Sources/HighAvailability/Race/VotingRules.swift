@@ -14,11 +14,21 @@ enum VotingRules {
         guard states.contains(where: { ($0.quorum > 0 || $0.ended != nil) && isVoter(world.me, $0) }),
             world.isRunningStandby,
             !world.hasLetGo,
-            world.job == nil, world.now >= world.jobs.nextAt, world.server.receiving.upstream != .some(nil)
+            world.job == nil, world.now >= world.jobs.nextAt, world.server.receiving.upstream != .some(nil),
+            !staysWithPrimaryOfPause(world)
         else { return nil }
         return Verdict(
             "race.letGo", .action, "leaving the last leader's stream, so that our vote counts", [],
             .startJob(.follow(nil)))
+    }
+
+    /// A leader that lost its key during a pause is not replaced while it answers as the primary. Its commits need the voters.
+    private static func staysWithPrimaryOfPause(_ world: World) -> Bool {
+        guard let name = world.unfencedName, world.view?.failover?.candidate == nil, !world.peers.isUnreachable(name),
+            let race = world.race
+        else { return false }
+        guard let peer = world.peers[name] else { return world.now - race.began < RaceRules.answerWait }
+        return RaceRules.isLivePrimary(peer, world)
     }
 
     /// Replaces a verdict that would take the leader key without enough votes.

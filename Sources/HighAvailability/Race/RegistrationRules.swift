@@ -1,0 +1,97 @@
+import ClusterModel
+
+/// The store does not know the cluster, and no member leads. The primary registers the cluster.
+enum RegistrationRules {
+    static func unregistered(_ world: World, _ view: ClusterView) -> Verdict? {
+        // Other members may have led after a former primary. It would take the cluster back to a time before them.
+        let ahead = world.control.flatMap { newerTimeline(world, than: world.timeline(of: $0)) }
+        switch view.initialize {
+        case .identifier: return nil
+        case .inProgress where world.bootstrap.version == nil:
+            return .wait(
+                "bootstrap.wait",
+                "waiting for the member that bootstraps; if it died, delete the key 'initialize' in the store")
+        // The store has lost the cluster, and we remember it. Members that have started since do not, and wait until it
+        // is registered.
+        case .absent where !world.isRunningPrimary && (!RaceRules.wasPrimary(world) || ahead != nil):
+            guard let identifier = world.systemIdentifier,
+                identifier == world.rollback.loss?.before.systemIdentifier
+            else { break }
+            if let verdict = MigrationRules.elsewhere(world) { return verdict }
+            return Verdict(
+                "store.register", .action, "registering the cluster again, because the store has lost it",
+                [Fact("system_identifier", identifier)], .registerAgain(identifier))
+        case .absent, .inProgress, .invalid: break
+        }
+        guard let identifier = world.systemIdentifier else { return nil }
+        if let verdict = MigrationRules.elsewhere(world) { return verdict }
+        guard RaceRules.wasPrimary(world) else {
+            if world.isStandbyCluster, world.isRunningStandby {
+                return Verdict(
+                    "adopt.standbyCluster", .action,
+                    "registering this existing standby cluster and taking the leader key",
+                    [Fact("system_identifier", identifier)], .acquire(settling: nil, systemIdentifier: identifier))
+            }
+            // No member knows how many others there are, and how much they have. An operator does.
+            if let request = view.failover, request.candidate == world.me, request.scheduledAt == nil,
+                world.isRunningStandby
+            {
+                return Verdict(
+                    "adopt.candidate", .action,
+                    "registering this existing cluster and taking the leader key as requested",
+                    [Fact("system_identifier", identifier)],
+                    .acquire(settling: request, systemIdentifier: identifier))
+            }
+            if case .down(let facts) = world.server.phase, let verdict = RaceRules.whileDown(world, facts) {
+                return verdict
+            }
+            return Verdict(
+                "adopt.waitForPrimary", .warning,
+                "the cluster is not registered in the store: waiting for its primary. If that is gone for good, run "
+                    + "`matriarch failover --candidate` with the standby that has the latest data",
+                [Fact("system_identifier", identifier)])
+        }
+        if let ahead {
+            return Verdict(
+                "adopt.behind", .warning,
+                "the cluster is not registered in the store, and \(ahead.name) is on a newer timeline: "
+                    + "waiting until another member registers it. If none does, run `matriarch failover --candidate` "
+                    + "with the member that has the latest data",
+                [
+                    Fact("system_identifier", identifier), Fact("timeline", world.dataTimeline),
+                    Fact("ahead", ahead.name), Fact("its_timeline", ahead.timeline),
+                ])
+        }
+        if !world.isRunningPrimary, let control = world.control,
+            let primary = runningPrimary(world, notBefore: world.timeline(of: control))
+        {
+            return Verdict(
+                "adopt.livePrimary", .warning,
+                "the cluster is not registered in the store, and \(primary) says that it is a running primary: "
+                    + "waiting until that member registers it",
+                [Fact("system_identifier", identifier), Fact("primary", primary)])
+        }
+        return Verdict(
+            "adopt.register", .action, "registering this existing cluster and taking the leader key",
+            [Fact("system_identifier", identifier)], .acquire(settling: nil, systemIdentifier: identifier))
+    }
+
+    /// A member that answers, and reports a running primary on a timeline not older than ours.
+    private static func runningPrimary(_ world: World, notBefore timeline: Timeline) -> String? {
+        world.peers.all.filter { peer in
+            // After a rename, this member answers at the address of its former name.
+            peer.name != world.me && !world.peers.isUnreachable(peer.name)
+                && peer.systemIdentifier == world.systemIdentifier && peer.isInRecovery == false
+                && peer.state == .running && !peer.isSilent
+                && peer.timeline.map { $0 >= timeline } == true
+        }.map(\.name).min()
+    }
+
+    /// A member that answers, and reports a newer timeline.
+    private static func newerTimeline(_ world: World, than timeline: Timeline) -> PeerStatus? {
+        world.peers.all.filter { peer in
+            !world.peers.isUnreachable(peer.name) && peer.systemIdentifier == world.systemIdentifier
+                && world.timeline(of: peer).map { $0 > timeline } == true
+        }.min { $0.name < $1.name }
+    }
+}
