@@ -2,7 +2,7 @@ import ClusterModel
 import HighAvailability
 import PluginInterfaces
 
-/// The file `grants`: what failsafe mode must remember.
+/// The file `grants`: what failsafe mode must remember, and what a store that has lost data no longer shows.
 extension StateDirectory {
     /// The grants and the newest term of the previous instance. If the host has rebooted since, the age of a grant is
     /// unknown, so it counts from now.
@@ -27,6 +27,9 @@ extension StateDirectory {
         record.refusedFence = value["refused_term"]?.string.flatMap { Fence($0) } ?? .none
         record.list = value["list"].flatMap(Self.list)
         record.isUnlisted = value["unlisted"]?.bool == true
+        record.sync = value["sync"].map { SyncState.read(Array($0.serialized().utf8)).state }.flatMap {
+            $0.isEmpty ? nil : $0
+        }
         record.leadership = isThisBoot ? value["leadership"].flatMap(Self.leadership) : nil
         if until <= 0 {
             record.until = .distantPast
@@ -46,6 +49,7 @@ extension StateDirectory {
         if record.refusedFence > .none { object["refused_term"] = .string(record.refusedFence.description) }
         if let list = record.list { object["list"] = Self.value(list) }
         if record.isUnlisted { object["unlisted"] = true }
+        if let sync = record.sync { object["sync"] = sync.storedValue() }
         if let saved = record.leadership {
             object["leadership"] = [
                 "term": .string(saved.fence.description), "lease_ms": .integer(saved.lease.milliseconds),

@@ -21,7 +21,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     case orderedFailover = "an operator had named the new leader, whatever it lacked"
     case unpublishedCommits = "a member's data went back, and the lost commits were newer than the published position"
     case lagInPause = "a member that lagged took the leader key during a pause"
-    case lagOfSynchronousStandby = "a synchronous standby lagged behind WAL that was not acknowledged"
+    case lagOfSynchronousStandby = "a member that /sync names lagged behind WAL that was not acknowledged"
     case lagOfPrimary = "a running primary took the leader key below the published position"
     case synchronyTurnedOff = "an operator turned synchronous_mode off, and so withdrew its promise"
     case synchronyTurnedOn = "synchronous_mode had been turned on, and commits did not wait yet"
@@ -33,7 +33,6 @@ package enum Excuse: String, CaseIterable, Sendable {
     case unknownTerm = "the store had lost a term of which the next leader had never been told"
     case lostPromotionRecord = "the store had lost the record of a promotion"
     case forgottenCluster = "no agent knew the cluster that the store had lost, so an operator ordered a failover"
-    case forgottenSync = "the store and the last primary's agent had both lost /sync, so an operator ordered a failover"
 
     // MARK: Recovery
 

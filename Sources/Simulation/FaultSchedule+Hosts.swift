@@ -34,9 +34,47 @@ extension FaultSchedule {
     static let hosts = [
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
         hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
-        leaderLosesItsGuard,
-        standbyGuardIsFrozen, mistakenTTL, lateCutOver,
+        leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL, lateCutOver, storeLostInPause, restartAfterSetBack,
     ]
+
+    private static let storeLostInPause = FaultSchedule(
+        name: "host: the leader loses the store for good during a pause", placings: 2
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
+        stage.wait("the guard is suspended", within: .seconds(30)) { _ in stage.old.isUnfenced }
+        cluster.cutStore(stage.old)
+        stage.wait("the leader key expires", within: .seconds(60)) { $0.store.leader == nil }
+        // The voters leave its stream while it is unreachable.
+        if stage.placing == 1 { cluster.freeze(stage.old) }
+        cluster.takeBackPause()
+        stage.wait(5000)
+        if stage.placing == 1 { cluster.thaw(stage.old) }
+        stage.waitForWrites(within: .seconds(15))
+    }
+
+    private static let restartAfterSetBack = FaultSchedule(
+        name: "host: the store goes back to an earlier leader, and all agents restart", members: 2, mode: .on,
+        placings: 1
+    ) { stage in
+        let (cluster, second) = (stage.cluster, stage.others[0])
+        stage.configure { settings, _ in settings.maximumLagOnFailover = 1 << 40 }
+        let backup = cluster.store
+        cluster.killHost(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 40_000)
+        stage.wait(3000)
+        cluster.cut(second, from: [stage.old], oneWay: false)
+        cluster.startHost(stage.old)
+        stage.wait(3000)
+        for member in cluster.all { cluster.killHost(member) }
+        cluster.setStoreBack(to: backup)
+        stage.wait(5000)
+        cluster.startHost(stage.old)
+        stage.wait(100_000)
+        if stage.old.postgres.run?.isPrimary == true {
+            cluster.complain("\(stage.old.name) leads by an outdated /sync")
+        }
+    }
 
     private static let lateCutOver = FaultSchedule(
         name: "host: the leader's agent restarts while its cut-over is delayed", mode: .off, placings: 1

@@ -21,10 +21,7 @@ struct Recovery {
         cluster.onLine?("HEAL except \(broken?.name ?? "no member")")
         cluster.heal(except: broken)
         let living = cluster.all.filter { $0 !== broken }
-        cluster.after(bound / 3) { [unowned cluster] in
-            cluster.orderFailoverIfForgotten(living)
-            cluster.orderFailoverIfSyncIsForgotten(living)
-        }
+        cluster.after(bound / 3) { [unowned cluster] in cluster.orderFailoverIfForgotten(living) }
         guard awaitHealth("after the heal", cluster, living) else { return }
         // Every request has a timeout, so all must be answered by then.
         cluster.run(until: { $0.open.isEmpty || !$0.violations.isEmpty }, within: .seconds(70))

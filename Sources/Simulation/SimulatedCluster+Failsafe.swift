@@ -214,16 +214,6 @@ extension SimulatedCluster {
         signalAll()
     }
 
-    /// The store went back to a `/sync` that does not name the last primary, and that member's agent has been restarted
-    /// since. It goes by the store, and the others by what they remember. An operator orders a failover to it.
-    func orderFailoverIfSyncIsForgotten(_ living: [SimulatedMember]) {
-        guard store.leader == nil, exchangedAt > .distantPast, let sync = store.sync?.value, let last = lastPrimary,
-            living.contains(where: { $0 === last }), last.hasMachine, !sync.admits(last.name),
-            isExcused(.forgottenSync, if: last.witness.startedAt > last.local(exchangedAt))
-        else { return }
-        ask(last.name, .failover(candidate: last.name))
-    }
-
     /// The store was emptied, and no running agent remembers the cluster, so all members wait for a primary. An
     /// operator orders a failover to the member with the most data.
     func orderFailoverIfForgotten(_ living: [SimulatedMember]) {

@@ -18,8 +18,6 @@ struct Witness {
     private(set) var hasSeenCluster = false
     /// When it last lost its connection to the store. An answer to an earlier request may be outdated.
     private var disconnectedAt = Instant.distantPast
-    /// When it was started, by its own clock.
-    private(set) var startedAt = Instant.distantPast
     /// Whether the last sample of its PostgreSQL showed a standby.
     private(set) var hasSeenStandby = false
     /// When the last grant that another member has given it expires, by its own clock.
@@ -48,7 +46,6 @@ struct Witness {
     mutating func note(_ event: Event, home: Int, at now: Instant) {
         switch event {
         case .started(let start):
-            startedAt = now
             if case .record(let record)? = start.grants { grants = record }
             newestTerm = max(grants?.newestFence ?? .none, start.marker?.fence ?? .none)
             isPaused = start.cachedConfiguration?["pause"]?.flag == true

@@ -23,12 +23,13 @@ struct GrantFileTests {
         }
     }
 
-    @Test func `a refused term and the list outlast a reboot, a leadership does not`() throws {
+    @Test func `a refused term, the list and sync outlast a reboot, a leadership does not`() throws {
         try withStateDirectory(["grants"]) { state in
             let list = FailsafeList(["pg1": "http://a", "pg2": "http://b", "pg3": "http://c"], majorityLeader: "pg1")
             var record = GrantRecord(newestFence: Fence(era: 0, number: 9))
             record.refusedFence = Fence(era: 0, number: 8)
             record.list = list
+            record.sync = SyncState(leader: "pg1", quorum: 1, standbys: ["pg2", "pg3"])
             record.leadership = SavedLeadership(
                 fence: record.newestFence, lease: .seconds(5), lists: [list, list.unanimous])
             try state.save(record)

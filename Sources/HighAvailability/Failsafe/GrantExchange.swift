@@ -64,6 +64,8 @@ public struct GrantRecord: Hashable, Sendable {
     public var isUnlisted = false
     /// What the next instance of a leader needs to go on without the store.
     public var leadership: SavedLeadership?
+    /// The key `sync` as it was last seen while a member led, because the store may go back to an older one.
+    public var sync: SyncState?
 
     public init(
         holder: String = "", until: Instant = .distantPast, lasts: Duration = .zero, round: UInt64 = 0,

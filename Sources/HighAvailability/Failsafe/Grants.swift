@@ -112,6 +112,12 @@ package struct Grants: Hashable, Sendable {
         record.list = list
     }
 
+    /// Returns whether that is news.
+    mutating func remember(sync: SyncState?) -> Bool {
+        defer { record.sync = sync }
+        return sync != record.sync
+    }
+
     mutating func remember(isUnlisted: Bool) {
         record.isUnlisted = isUnlisted
     }

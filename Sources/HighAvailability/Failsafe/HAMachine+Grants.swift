@@ -118,7 +118,13 @@ extension HAMachine {
             } ?? false
         world.grants.note(isUnlisted: isUnlisted, at: world.now)
         // The newest term is kept on disk. With it, the next instance notices a store that went back.
-        if world.grants.record.newestFence < world.memory.newestFence { persistGrant() }
+        if rememberSync() || world.grants.record.newestFence < world.memory.newestFence { persistGrant() }
+    }
+
+    /// Returns whether the key `sync` has changed since it was recorded.
+    private mutating func rememberSync() -> Bool {
+        guard let view = world.view, view.leader != nil, world.rollback.loss == nil else { return false }
+        return world.grants.remember(sync: view.sync.isEmpty ? nil : view.sync)
     }
 
     /// Keeps a list for a majority on disk. A store that has lost data does not replace it.

@@ -10,7 +10,7 @@ extension HAMachine {
             // lost only the cluster's keys.
             let isForgotten =
                 world.memory.newestFence > .none && view.initialize == .absent && view.leader == nil
-            if isForgotten || isBehindNewestTerm(view) { noteRollback(view, before: view) }
+            if isForgotten || isBehindNewestTerm(view) { noteRollback(view, before: remembered(besides: view)) }
             return true
         }
         if view.revision < old.revision {
@@ -30,6 +30,16 @@ extension HAMachine {
         let isOlder = view.leader.map { world.isOld($0.fence) && $0.fence != old.leader?.fence } ?? false
         if world.rollback.loss == nil, isEmptied || isReplaced || isOlder { noteRollback(view, before: old) }
         return true
+    }
+
+    /// What an earlier instance knew better than a store that has gone back. If the store has lost the whole cluster, the
+    /// last primary registers it with a `sync` that names no other member.
+    private func remembered(besides view: ClusterView) -> ClusterView {
+        guard view.systemIdentifier != nil, let sync = world.grants.record.sync else { return view }
+        var before = view
+        before.sync = sync
+        before.syncVersion = view.syncVersion ?? EntryVersion(created: 0, number: 0)
+        return before
     }
 
     private func isBehindNewestTerm(_ view: ClusterView) -> Bool {
