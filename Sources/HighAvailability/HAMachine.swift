@@ -47,7 +47,7 @@ public struct HAMachine: Sendable {
         Rule(ask: LeaseRules.formerName),
         Rule(ask: StandbyClusterRules.promotedByHand),
         Rule(ask: DemotionRules.writableWithoutLease),
-        Rule(ask: LeaderStall.giveWay),
+        Rule(ask: MissingPrimary.giveWay),
         Rule(ask: JobRules.running),
         Rule(ask: UnverifiedTimeline.upstream),
         Rule(ask: RecoveryRules.standstill),
@@ -100,7 +100,7 @@ public struct HAMachine: Sendable {
             isSettled = !decide()
         }
         noteObstacles()
-        keepStall()
+        keepMissingPrimary()
         keepMigration()
         keepExpiry()
         keepReading()

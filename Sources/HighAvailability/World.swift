@@ -25,7 +25,7 @@ package struct World: Sendable {
     @Shared package internal(set) var canvass = Canvass()
     @Shared package internal(set) var silence = LeaderSilence()
     var zoneReturn = ZoneReturn()
-    var stall = LeaderStall()
+    var missingPrimary = MissingPrimary()
 
     // This member's PostgreSQL.
     @Shared package internal(set) var guardian = GuardState()

@@ -5,15 +5,15 @@ import ClusterModel
 ///
 /// Many steps lie between the key and that state, and any of them can hang or fail again and again. Most have their own
 /// reasons to give way early. This is the limit for all of them together.
-struct LeaderStall: Hashable, Sendable {
+struct MissingPrimary: Hashable, Sendable {
     /// Since when it has been so; nil if it is not.
     private(set) var since: Instant?
 
     /// The least time for all steps. `primary_start_timeout: 0` is about crash recovery only.
     static let leastPatience: Duration = .seconds(30)
 
-    mutating func note(isStalled: Bool, at now: Instant) {
-        since = isStalled ? since ?? now : nil
+    mutating func note(isMissing: Bool, at now: Instant) {
+        since = isMissing ? since ?? now : nil
     }
 
     static func limit(_ world: World) -> Duration {
@@ -22,7 +22,7 @@ struct LeaderStall: Hashable, Sendable {
     }
 
     static func giveWay(_ world: World) -> Verdict? {
-        guard let since = world.stall.since, world.now - since > limit(world), world.isStalled, let term = world.term,
+        guard let since = world.missingPrimary.since, world.now - since > limit(world), world.isPrimaryMissing, let term = world.term,
             let successor = world.isStandbyCluster
                 ? StandbyClusterRules.successor(world) : RaceRules.likelySuccessor(world)
         else { return nil }
@@ -39,14 +39,14 @@ struct LeaderStall: Hashable, Sendable {
 }
 
 extension HAMachine {
-    mutating func keepStall() {
-        world.stall.note(isStalled: world.isStalled, at: world.now)
-        if let since = world.stall.since { wake(at: since + LeaderStall.limit(world) + .milliseconds(1)) }
+    mutating func keepMissingPrimary() {
+        world.missingPrimary.note(isMissing: world.isPrimaryMissing, at: world.now)
+        if let since = world.missingPrimary.since { wake(at: since + MissingPrimary.limit(world) + .milliseconds(1)) }
     }
 }
 
 extension World {
-    fileprivate var isStalled: Bool {
+    fileprivate var isPrimaryMissing: Bool {
         guard term != nil, !isRunningPrimary, !isStandbyLeader, !isPaused, handover == nil, !isMakingCluster,
             !isPrimaryUnseen
         else { return false }
@@ -54,7 +54,7 @@ extension World {
         // These have limits that an operator has chosen.
         case .start(.primary)?, .restart(.primary)?, .promote?, .prePromote?: return false
         // These take as long as the data is large, so only the time without progress counts.
-        case .clone?, .rewind?: return job.map { now - ($0.advancedAt ?? $0.since) > LeaderStall.leastPatience } == true
+        case .clone?, .rewind?: return job.map { now - ($0.advancedAt ?? $0.since) > MissingPrimary.leastPatience } == true
         default: return true
         }
     }
