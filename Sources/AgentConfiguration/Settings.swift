@@ -23,6 +23,8 @@ public struct Settings: Sendable, Equatable {
     public var stateDirectory: String = ""
     /// Matriarch only: `diverged_data`.
     public var divergedData = DivergedDataSettings()
+    /// Matriarch only: `health_check`.
+    public var healthCheck = HealthCheckSettings()
     /// The store section.
     public var store: StoreSection
     /// Matriarch only: the `guard` section.

@@ -76,6 +76,7 @@ struct SettingsDecoding {
             settings.divergedData.keep = section.number("keep")
             settings.divergedData.maximumSize = section.number("max_size")
         }
+        if let section = reader.reader(for: "health_check") { settings.healthCheck = HealthCheckSettings(section) }
         reader.allow("thread_pool_size", "thread_stack_size", "citus")
         for key in ["ttl", "loop_wait", "retry_timeout", "standby_cluster"] where reader.has(key) {
             reader.allow(key)

@@ -17,6 +17,7 @@ import Testing
         state_dir: /state
         guard: {executable: /guard}
         diverged_data: {keep: 2, max_size: 1GB}
+        health_check: {command: x, method: command, interval: 7, timeout: 7, failures: 7}
         log: {type: json, level: DEBUG, traceback_level: DEBUG, format: '%(message)s', dateformat: '%H', max_queue_size: 7,
               static_fields: {a: b}, dir: /log, file_num: 5, file_size: 1000000, mode: 0600, loggers: {x: DEBUG},
               deduplicate_heartbeat_logs: true}
@@ -211,7 +212,7 @@ import Testing
             let settings = SettingsDecoding(reader: reader, knownStores: Samples.stores).settings()
             var values: [Any] = [
                 settings.log, settings.restAPI, settings.control, settings.watchdog, settings.postgresql,
-                settings.guardProcess, settings.divergedData,
+                settings.guardProcess, settings.divergedData, settings.healthCheck,
                 (
                     namespace: settings.namespace, stateDirectory: settings.stateDirectory, name: settings.name,
                     tags: settings.tags

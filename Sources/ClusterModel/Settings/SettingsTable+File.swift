@@ -131,6 +131,22 @@ extension SettingsTable {
             "watchdog.driver", .word(["default", "testing"]), default: "default",
             "Has no effect: the guard recognizes the device."),
 
+        // The operator's own check.
+        SettingRow(
+            "health_check.command", .text, ours: true,
+            "A command that checks this member while PostgreSQL runs. Exit status 0 means that it is healthy."),
+        SettingRow(
+            "health_check.interval", .duration, default: 10, most: 86_400, ours: true,
+            "The time from the end of one run of the check to the start of the next."),
+        SettingRow(
+            "health_check.timeout", .duration, default: 5, most: 86_400, ours: true,
+            "How long a run may take before it is ended and counts as a failure."),
+        SettingRow(
+            "health_check.failures", .number, default: 3, least: 1, most: 1000, ours: true,
+            "How many runs in a row must fail before the member counts as stalled."),
+        SettingRow("health_check.method", .text, ours: true, "The name of a plugin to use instead of the command."),
+        SettingRow("health_check.*", .mapping, ours: true, "The settings of the plugin with this name."),
+
         // What this member is for.
         SettingRow("tags.nofailover", .flag, default: false, "Never let this member lead."),
         SettingRow(
