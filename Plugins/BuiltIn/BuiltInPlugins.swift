@@ -33,6 +33,7 @@ public struct BuiltInPlugins {
         registry.register(BaseBackupReplicaFactory())
         registry.register(ScriptCommandFactory())
         registry.register(ScriptCallbackFactory())
+        registry.register(ScriptHealthCheckFactory())
         registry.register(WALArchivePlugin())
     }
 }

@@ -90,6 +90,7 @@ public struct PluginRegistry: Sendable {
     public private(set) var commands: (any CommandFactory)?
     public private(set) var callbacks: [any CallbackFactory] = []
     public private(set) var archive: (any WALArchiveFactory)?
+    public private(set) var healthChecks: [any HealthCheckFactory] = []
 
     public init() {}
 
@@ -99,10 +100,12 @@ public struct PluginRegistry: Sendable {
     public mutating func register(_ factory: any CommandFactory) { commands = factory }
     public mutating func register(_ factory: any CallbackFactory) { callbacks.append(factory) }
     public mutating func register(_ factory: any WALArchiveFactory) { archive = factory }
+    public mutating func register(_ factory: any HealthCheckFactory) { healthChecks.append(factory) }
 
     /// The store with this section. Here and below, if several plugins have the same name, the last one registered
     /// wins.
     public func store(section: String) -> (any StoreFactory)? { stores.last { $0.section == section } }
     public func bootstrap(name: String) -> (any BootstrapFactory)? { bootstraps.last { $0.name == name } }
     public func replica(name: String) -> (any ReplicaFactory)? { replicas.last { $0.name == name } }
+    public func healthCheck(name: String) -> (any HealthCheckFactory)? { healthChecks.last { $0.name == name } }
 }
