@@ -47,6 +47,9 @@ struct RunCommand: AsyncParsableCommand {
         if let section = loaded.settings?.tree["wal_archive"], let factory = registry.archive {
             complaints += factory.check(section)
         }
+        if let check = loaded.settings?.healthCheck, let method = check.method {
+            complaints += registry.complaints(aboutHealthCheck: method, in: check.node)
+        }
         guard let settings = loaded.settings, !complaints.containsError else {
             for complaint in complaints { report("\(complaint.severity.rawValue): \(complaint)") }
             pause()

@@ -48,7 +48,10 @@ enum ConfigurationReading {
         if let section = loaded.settings?.tree["wal_archive"], let plugin = plugins.archive {
             complaints += plugin.check(section)
         }
-        if host, let settings = loaded.settings { complaints += DeploymentCheck.run(settings) }
+        if let check = loaded.settings?.healthCheck { complaints += check.complaints(plugins: plugins) }
+        if host, let settings = loaded.settings {
+            complaints += DeploymentCheck.run(settings) + settings.healthCheck.hostComplaints()
+        }
         return complaints
     }
 
@@ -82,7 +85,9 @@ enum ConfigurationReading {
         if let plugin = plugins.store(section: settings.store.name) {
             facts.complaints += plugin.check(settings.store.node)
         }
+        facts.complaints += settings.healthCheck.complaints(plugins: plugins)
         facts.host = await HostLook.facts(settings, configuration: path)
+        facts.host?.deployment += settings.healthCheck.hostComplaints()
         if let section = settings.tree["wal_archive"], !section.isNull, let factory = plugins.archive {
             facts.host?.archive = await archive(settings, section, factory)
         }
