@@ -38,10 +38,12 @@ public enum ChildProcess {
     ///     lines are logged.
     ///   - logger: For the lines, if there is no `onLine`, and for problems with stopping the program.
     ///   - leash: The program `matriarch-guard`. With it, the whole group ends even if the agent is killed.
+    ///   - waitsUntilGone: Do not return while a process of the group survives SIGKILL, however long that takes. For
+    ///     callers that have a deadline of their own and must not start the command again meanwhile.
     public static func run(
         _ command: PluginCommand, workingDirectory: String? = nil,
         environment: [String: String] = ChildEnvironment.inherited(), grace: Duration = defaultGrace,
-        leash: String? = nil,
+        leash: String? = nil, waitsUntilGone: Bool = false,
         onLine: (@Sendable (StreamKind, String) -> Void)? = nil, logger: Logger? = nil
     ) async -> CommandEnd {
         let name = shortName(command.executable)
@@ -50,7 +52,8 @@ public enum ChildProcess {
                 if !line.isEmpty { logger?.info("\(name): \(line)") }
             }
         let splitters = Mutex<[StreamKind: LineSplitter]>([:])
-        let end = await run(command, workingDirectory, environment, grace, leash, logger) { kind, bytes in
+        let end = await run(command, workingDirectory, environment, grace, leash, waitsUntilGone, logger) {
+            kind, bytes in
             let lines = splitters.withLock { $0[kind, default: LineSplitter()].lines(adding: bytes) }
             for line in lines { deliver(kind, line) }
         }
@@ -68,7 +71,7 @@ public enum ChildProcess {
         only stream: StreamKind? = nil, limit: Int = 1 << 20, logger: Logger? = nil
     ) async -> (CommandEnd, String) {
         let collected = Mutex<[UInt8]>([])
-        let end = await run(command, workingDirectory, environment, grace, nil, logger) { kind, bytes in
+        let end = await run(command, workingDirectory, environment, grace, nil, false, logger) { kind, bytes in
             if let stream, kind != stream { return }
             collected.withLock { $0.append(contentsOf: bytes.prefix(max(0, limit - $0.count))) }
         }
@@ -77,7 +80,8 @@ public enum ChildProcess {
 
     private static func run(
         _ command: PluginCommand, _ workingDirectory: String?, _ environment: [String: String], _ grace: Duration,
-        _ leash: String?, _ logger: Logger?, deliver: @escaping @Sendable (StreamKind, ArraySlice<UInt8>) -> Void
+        _ leash: String?, _ waitsUntilGone: Bool, _ logger: Logger?,
+        deliver: @escaping @Sendable (StreamKind, ArraySlice<UInt8>) -> Void
     ) async -> CommandEnd {
         var full = ChildEnvironment.sanitized(environment)
         for (name, value) in command.environment { full[name] = value }
@@ -97,7 +101,7 @@ public enum ChildProcess {
         }
         let child = ChildRun(
             file: file, command: command, environment: full, workingDirectory: workingDirectory, grace: grace,
-            logger: logger, deliver: deliver)
+            waitsUntilGone: waitsUntilGone, logger: logger, deliver: deliver)
         return await withTaskCancellationHandler {
             await child.end()
         } onCancel: {

@@ -34,19 +34,22 @@ final class ChildRun: Sendable {
     private let environment: [String: String]
     private let workingDirectory: String?
     private let grace: Duration
+    private let waitsUntilGone: Bool
     private let logger: Logger?
     private let deliver: @Sendable (StreamKind, ArraySlice<UInt8>) -> Void
     private let state = Mutex(State())
 
     init(
         file: String, command: PluginCommand, environment: [String: String], workingDirectory: String?,
-        grace: Duration, logger: Logger?, deliver: @escaping @Sendable (StreamKind, ArraySlice<UInt8>) -> Void
+        grace: Duration, waitsUntilGone: Bool, logger: Logger?,
+        deliver: @escaping @Sendable (StreamKind, ArraySlice<UInt8>) -> Void
     ) {
         self.file = file
         self.command = command
         self.environment = environment
         self.workingDirectory = workingDirectory
         self.grace = grace
+        self.waitsUntilGone = waitsUntilGone
         self.logger = logger
         self.deliver = deliver
     }
@@ -183,6 +186,11 @@ final class ChildRun: Sendable {
         group.send(SIGKILL)
         if await isGone(group, within: Self.patienceAfterKill) { return }
         let name = ChildProcess.shortName(command.executable)
+        if waitsUntilGone {
+            logger?.error("\(name) (process group \(group.id)) is still running after SIGKILL; waiting until it exits")
+            while group.hasLiveMembers { try? await Task.sleep(for: .seconds(1)) }
+            return
+        }
         logger?.error("\(name) (process group \(group.id)) is still running after SIGKILL; no longer waiting for it")
         finish(reason)
     }
