@@ -108,11 +108,15 @@ extension Agent {
         let loaded = await blocking {
             ConfigurationLoader.load(path: path, environment: environment, knownStores: stores)
         }
-        for complaint in loaded.complaints where complaint.severity == .error || !complaint.isOfNewCluster {
+        var found = loaded.complaints
+        if let check = loaded.settings?.healthCheck, let method = check.method {
+            found += setup.registry.complaints(aboutHealthCheck: method, in: check.node)
+        }
+        for complaint in found where complaint.severity == .error || !complaint.isOfNewCluster {
             logger.log(level: complaint.severity == .error ? .error : .warning, "\(complaint)")
         }
-        guard var newer = loaded.settings else {
-            let text = loaded.complaints.filter { $0.severity == .error }.map(\.description).joined(separator: "\n")
+        guard var newer = loaded.settings, !found.containsError else {
+            let text = found.filter { $0.severity == .error }.map(\.description).joined(separator: "\n")
             logger.error("reload failed, and nothing has changed: the configuration has errors")
             return text
         }

@@ -110,6 +110,8 @@ struct SettingsInForce: Sendable {
         self.machine.bootstrapConfiguration = setup.settings.bootstrap?.dynamic
         self.machine.hasPostBootstrap = setup.settings.bootstrap?.postBootstrap != nil
         self.machine.hasPrePromote = effective.postgresql.prePromote.line != nil
+        let check = setup.settings.healthCheck
+        self.machine.ownCheckFailures = check.method == nil ? nil : check.failures
         self.machine.usesRewind = effective.postgresql.usesPgRewind
         self.machine.requiresWatchdog = setup.settings.watchdog.mode == .required
         let hooks = [effective.postgresql.preSwitchover, effective.postgresql.beforeStop].filter { $0.line != nil }

@@ -1,5 +1,6 @@
 import AgentConfiguration
 import ClusterModel
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 import Testing
@@ -44,6 +45,11 @@ struct SettingsInForceTests {
             #expect(inForce.childEnvironment["PGKRBSRVNAME"] == "pg")
         }
         #expect(try inForce("").childEnvironment["PGKRBSRVNAME"] == nil)
+    }
+
+    @Test func `the machine knows whether there is a health check`() throws {
+        #expect(try inForce("\nhealth_check: {command: check, failures: 7}").machine.ownCheckFailures == 7)
+        #expect(try inForce("").machine.ownCheckFailures == nil)
     }
 
     @Test func `sockets can be configured for the whole cluster`() throws {
