@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds this package, tests its store, and runs a cluster of three members that uses all four plugins.
+# Builds this package, tests its store, and runs a cluster of three members that uses all five plugins.
 #
 #   examples/custom-plugins/check.sh [PORT]     PostgreSQL on PORT+1 to PORT+3, the REST API on PORT+11 to PORT+13 (7500)
 #   examples/custom-plugins/check.sh --build    only builds
@@ -88,6 +88,12 @@ restapi:
 directory:
   path: $work/shared
 
+health_check:
+  method: mounts
+  interval: 1s
+  mounts:
+    directories: [/proc]
+
 bootstrap:
   method: schema
   schema:
@@ -143,6 +149,22 @@ expect() {
     say "$1"
 }
 
+# expect_status WHAT MEMBER PATTERN: waits until the answer to GET /patroni matches the pattern.
+expect_status() {
+    local limit=$((SECONDS + 20)) answer
+    until answer=$(status "$2") && [[ $answer =~ $3 ]]; do
+        ((SECONDS < limit)) || fail "$1: $answer"
+        sleep 0.2
+    done
+    say "$1"
+}
+
+status() (
+    exec 3<>"/dev/tcp/127.0.0.1/$((base + 10 + ${1#pg}))" || exit 1
+    printf 'GET /patroni HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n' >&3
+    timeout 10 cat <&3
+)
+
 start pg1
 expect 'The bootstrap method made a cluster with the schema.' 90 100 pg1 \
     "SELECT pieces FROM stock WHERE NOT pg_is_in_recovery()"
@@ -159,4 +181,8 @@ until grep -q '"on_role_change".*"\(primary\|master\)"' "$work/pg2/events.json" 
     sleep 0.2
 done
 say 'The callback handler wrote:' "$(cat "$work/pg2/events.json")"
+expect_status 'The health check passes on pg3.' pg3 '"passing": ?true'
+sed -i "s|directories: .*|directories: [$work/backup]|" "$work/pg3.yml"
+kill -HUP "${agents[pg3]}"
+expect_status 'After a reload it reports a directory that is not mounted.' pg3 'backup is not a mount point'
 "$work/bin/matriarch" list -c "$work/pg1.yml"

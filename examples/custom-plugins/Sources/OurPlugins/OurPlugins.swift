@@ -8,5 +8,6 @@ public enum OurPlugins {
         if let initdb = registry.bootstrap(name: "initdb") { registry.register(SchemaBootstrapFactory(initdb: initdb)) }
         registry.register(NightlyReplicaFactory())
         registry.register(JournalFactory())
+        registry.register(MountCheckFactory())
     }
 }
