@@ -13,6 +13,10 @@ public struct ListCommand: AsyncParsableCommand {
             process), `adopted` (the guard watches a server that it did not start), `unfenced` (nothing, as during a \
             pause). It is empty if the member does not run Matriarch or did not answer.
 
+            The state `unknown` means that PostgreSQL has not answered the member's agent for 2 seconds; positions and lag \
+            are then left out. Below the table are the reason of each stall, the results of `health_check`, and the stalls \
+            of the last 7 days that ended before `primary_stall_timeout`.
+
             Examples:
               matriarch list -c /etc/matriarch.yml
               matriarch list --url http://10.0.0.1:8008 -w 1
@@ -82,6 +86,12 @@ enum MemberListing {
         let hosts = members.compactMap(\.host)
         let showsPort = members.contains { ($0.port ?? 5432) != 5432 } || Set(hosts).count < hosts.count
         func isWanted(_ key: String) -> Bool { extended || members.contains { $0.entry[key] != nil } }
+        func state(_ member: ClusterReport.Member) -> JSONValue {
+            .string(isTable ? member.presentState + member.stateDetails : member.presentState)
+        }
+        func lag(_ member: ClusterReport.Member, _ name: String) -> JSONValue {
+            report.knowsLag(of: member) ? Self.lag(member, name) : .null
+        }
         var columns: [(Listing.Column, (ClusterReport.Member) -> JSONValue)] = [
             (.init(name: "Cluster", isTabular: false), { _ in .string(report.scope ?? "") }),
             (.init(name: "Member"), { .string($0.name) }),
@@ -93,13 +103,7 @@ enum MemberListing {
                 }
             ),
             (.init(name: "Role"), { .string(title($0.role)) }),
-            (
-                .init(name: "State"),
-                { member in
-                    let progress = isTable ? member.copyProgress.map { ", " + $0.text } : nil
-                    return .string(member.state + (progress ?? ""))
-                }
-            ),
+            (.init(name: "State"), { state($0) }),
             (.init(name: "TL", alignment: .right), { $0.timeline.map { .integer(Int64($0)) } ?? .null }),
             (.init(name: "Receive LSN", alignment: .right, expendable: 4), { position($0, "receive_lsn") }),
             (.init(name: "Receive Lag", title: "Lag", alignment: .right, expendable: 2), { lag($0, "receive_lag") }),
@@ -107,6 +111,7 @@ enum MemberListing {
             (.init(name: "Replay Lag", title: "Lag", alignment: .right), { lag($0, "replay_lag") }),
             (.init(name: "Fence"), { $0.fence.map(JSONValue.string) ?? .null }),
         ]
+        columns += healthColumns(members)
         if isWanted("pending_restart") {
             columns.append(
                 (.init(name: "Pending restart"), { $0.entry["pending_restart"]?.bool == true ? "*" : .null }))
@@ -148,6 +153,28 @@ enum MemberListing {
             rows: members.map { member in columns.map { $0.1(member) } })
     }
 
+    /// For programs, which do not get the remarks below the table.
+    private static func healthColumns(
+        _ members: [ClusterReport.Member]
+    ) -> [(Listing.Column, (ClusterReport.Member) -> JSONValue)] {
+        func stall(_ member: ClusterReport.Member) -> JSONValue {
+            guard let stall = member.health.stall else { return .null }
+            return .string(stall.reason)
+        }
+        func check(_ member: ClusterReport.Member) -> JSONValue {
+            guard let check = member.health.ownCheck else { return .null }
+            return .string(check.isPassing ? "passing" : "failing")
+        }
+        var columns: [(Listing.Column, (ClusterReport.Member) -> JSONValue)] = []
+        if members.contains(where: { !stall($0).isNull }) {
+            columns.append((Listing.Column(name: "Stall", isTabular: false), { stall($0) }))
+        }
+        if members.contains(where: { !check($0).isNull }) {
+            columns.append((Listing.Column(name: "Health check", isTabular: false), { check($0) }))
+        }
+        return columns
+    }
+
     /// The state of the whole cluster, below the table.
     static func remarks(_ report: ClusterReport) -> String {
         var text = ""
@@ -158,6 +185,7 @@ enum MemberListing {
         if report.isFailsafeActive {
             text += " Failsafe mode: active (the store is unreachable; the table may be out of date)\n"
         }
+        for warning in report.healthWarnings { text += " \(warning)\n" }
         for member in report.members where !member.keptFromLeadingBy.isEmpty {
             text +=
                 " \(member.name) should not be the leader: \(member.keptFromLeadingBy.joined(separator: ", "))"
@@ -169,7 +197,7 @@ enum MemberListing {
             }
         }
         for zone in report.zones { text += " \(plain(zone["text"]))\n" }
-        text += silences(report)
+        text += notes(report)
         var imposed: [String: String] = [:]
         for (name, value) in report.members.flatMap(\.imposed) { imposed[name] = value }
         for (name, value) in imposed.sorted(by: { $0.key < $1.key }) {
@@ -181,6 +209,11 @@ enum MemberListing {
             if let to = switchover["to"] { text += "                      to: \(plain(to))\n" }
         }
         return text
+    }
+
+    /// The remarks that need no attention.
+    static func notes(_ report: ClusterReport) -> String {
+        report.healthNotes.map { " \($0)\n" }.joined() + silences(report)
     }
 
     /// What a site needs to judge `takeover_after`: the member that would have replaced leaders most often.
@@ -217,7 +250,8 @@ enum MemberListing {
 
     private static func position(_ member: ClusterReport.Member, _ name: String) -> JSONValue {
         if member.isLeader { return .null }
-        return member.entry[key(name, of: member)] ?? .null
+        guard let position = member.entry[key(name, of: member)] else { return .null }
+        return member.isUnknown ? .string("unknown") : position
     }
 
     private static func lag(_ member: ClusterReport.Member, _ name: String) -> JSONValue {
@@ -228,6 +262,12 @@ enum MemberListing {
 }
 
 extension ClusterReport.Member {
+    /// What tables add to the state: the progress of a copy, and `, stalled`.
+    var stateDetails: String {
+        let progress = copyProgress.map { ", " + $0.text } ?? ""
+        return health.stall == nil ? progress : progress + ", stalled"
+    }
+
     /// The settings for which a restart is pending: `max_connections: 100->200`.
     var pendingRestartReasons: String {
         (entry["pending_restart_reason"]?.object?.members ?? []).map { name, value in

@@ -14,7 +14,7 @@ struct PresentState {
             "scope": .string(report.scope ?? ""), "served_by": .string(servedBy),
             "at_ms": .integer(time.microseconds / 1000), "revision": .string(revision.joined(separator: " ")),
             "leader": text(report.leader?.name), "problems": texts(problems),
-            "notes": texts(lines(MemberListing.silences(report))),
+            "notes": texts(lines(MemberListing.notes(report))),
             "zones": texts(report.zones.compactMap { $0["text"]?.string }),
             "members": .array(report.members.map(entry)),
         ]
@@ -26,7 +26,8 @@ struct PresentState {
         if report.leader == nil { found.append("The cluster has no leader") }
         if !hasStore { found.append("The store does not answer \(servedBy), so the roles may be out of date") }
         for member in report.members {
-            if !isHealthy(member) { found.append("\(member.name): \(state(of: member))") }
+            // The remarks describe a stall, with its reason.
+            if !isHealthy(member), member.health.stall == nil { found.append("\(member.name): \(state(of: member))") }
             if member.entry["pending_restart"]?.bool == true { found.append("\(member.name): a restart is pending") }
             if member.fence == "unfenced", member.isLeader, !report.isPaused {
                 found.append("\(member.name): unfenced")
@@ -39,7 +40,7 @@ struct PresentState {
         }
         var quiet = report
         quiet.zones.removeAll { $0["harmless"]?.bool == true }
-        let notes = lines(MemberListing.silences(report))
+        let notes = lines(MemberListing.notes(report))
         for line in MemberListing.remarks(quiet).split(separator: "\n") {
             let text = String(line.drop { $0 == " " })
             if line.hasPrefix("  "), let last = found.popLast() {
@@ -56,7 +57,7 @@ struct PresentState {
     private func text(_ text: String?) -> JSONValue { text.map(JSONValue.string) ?? .null }
 
     private func isHealthy(_ member: ClusterReport.Member) -> Bool {
-        guard member.status != nil else { return false }
+        guard member.status != nil, !member.isUnknown, member.health.stall == nil else { return false }
         if member.role == "leader" { return member.state == "running" }
         let mayRestore = member.isLeader || Tags(member.entry["tags"]?.object ?? JSONObject()).isNoStream
         return member.state == "streaming" || mayRestore && member.state == "in archive recovery"
@@ -64,8 +65,8 @@ struct PresentState {
 
     private func state(of member: ClusterReport.Member) -> String {
         if member.status == nil { return "does not answer" }
-        if member.state == "running", member.role != "leader" { return "running, but not streaming" }
-        return member.state + (member.copyProgress.map { ", " + $0.text } ?? "")
+        let isCutOff = member.presentState == "running" && member.role != "leader"
+        return (isCutOff ? "running, but not streaming" : member.presentState) + member.stateDetails
     }
 
     /// The member that says that it sends WAL to this one.
@@ -84,6 +85,7 @@ struct PresentState {
         let replayed = member.status?["xlog"]?["replayed_location"]?.integer
         var lag = member.entry["replay_lag"]?.integer ?? member.entry["lag"]?.integer
         if let written, let replayed, min(written, replayed) >= 0 { lag = max(0, written - replayed) }
+        if !report.knowsLag(of: member) { lag = nil }
         return [
             "name": .string(member.name), "host": text(member.host.map { "\($0):\(member.port ?? 5432)" }),
             "api": text(member.base), "role": .string(MemberListing.title(member.role)),
