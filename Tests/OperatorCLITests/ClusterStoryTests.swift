@@ -31,6 +31,21 @@ import Testing
         #expect(event.sentences.last?.text.contains("pg_rewind") == true)
     }
 
+    @Test(arguments: ["stall.giveWay", "stall.ordered"])
+    func `a failover after a stall is counted from the beginning of the stall`(rule: String) throws {
+        let event = try #require(
+            events(
+                "-900 a stall.begin", "-890 a stall.end", "-300 a stall.begin", "20 a \(rule)", "21 a lease.released",
+                "21 b leader.none a", "22 b lease.acquired", "24 b promote.done"
+            ).first)
+        #expect(event.title == "Failover from a to b")
+        #expect(event.phases.map(\.name) == ["stalled", "stopping a", "election", "promotion"])
+        #expect(event.phases.map(\.length) == [.seconds(320), .seconds(1), .seconds(1), .seconds(2)])
+        let texts = event.sentences.map(\.text)
+        #expect(
+            Array(texts.prefix(3)) == ["a reported a stall.", "a could not go on: so.", "It released the leader key."])
+    }
+
     @Test func `a switchover that was taken back is shown as failed`() throws {
         let event = try #require(
             events("9 a switchover.confirm", "10 a switchover.takeBack", "10 a leader.none a", "11 a lease.acquired")
@@ -42,6 +57,7 @@ import Testing
         (["8 a switchover.begin"], "An operator asked for it."),
         (["8 a stop.handover"], "The agent of a was told to stop"),
         (["7 a zone.return", "8 a switchover.begin"], "a decided it"),
+        (["7 a stall.switchover", "8 a switchover.begin"], "a decided it"),
     ])
     func `a switchover says who wanted it`(beginning: [String], why: String) throws {
         let event = try #require(

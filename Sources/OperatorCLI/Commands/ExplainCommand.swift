@@ -10,7 +10,8 @@ public struct ExplainCommand: AsyncParsableCommand {
             Shows the decisions of all members in the order of time: when, which member, what it decided, the rule in \
             brackets, and below that the facts. The names of rules are stable; select them with --rule.
 
-            Members keep recent decisions in memory, and for --at some thousand on disk.
+            Members keep recent decisions in memory, and for --at some thousand on disk. After a change of leader because \
+            of a stall, the decisions about that stall are shown even if they are older than the rest, except with --last.
 
             Examples:
               matriarch explain -c /etc/matriarch.yml
@@ -72,7 +73,10 @@ public struct ExplainCommand: AsyncParsableCommand {
         var seen: [String: MemberDecision] = [:]
         var isFirst = true
         while true {
-            let (decisions, silent) = try await collect(access, around: moment)
+            let (known, silent) = try await collect(access, around: moment)
+            let decisions = known.filter { decision in
+                moment.map { Self.surroundings.covers(decision.time - $0) } ?? true
+            }
             if isFirst {
                 for complaint in silent { environment.complain("(\(complaint))") }
             }
@@ -80,6 +84,7 @@ public struct ExplainCommand: AsyncParsableCommand {
             var fresh = decisions.filter { decision in seen[decision.member].map { $0 < decision } ?? true }
             for decision in fresh { seen[decision.member] = decision }
             if isFirst, let last = last ?? (moment == nil ? 20 : nil) { fresh = Array(fresh.suffix(last)) }
+            if isFirst, last == nil { fresh = Self.causes(of: fresh, in: known) + fresh }
             environment.write(text(fresh, environment, isFirst: isFirst))
             guard follow else { return }
             isFirst = false
@@ -90,7 +95,24 @@ public struct ExplainCommand: AsyncParsableCommand {
     /// How much before and after a moment is shown.
     private static let surroundings = Duration.seconds(60)
 
-    /// The selected decisions, oldest first, and the members that could not be asked or do not remember that time.
+    /// The decisions about a stall that are older than the shown ones, if these show the change of leader that it caused.
+    /// The stall began at least `primary_stall_timeout` earlier, and an election makes many decisions.
+    private static func causes(of shown: [MemberDecision], in known: [MemberDecision]) -> [MemberDecision] {
+        guard let first = shown.first, let latest = shown.last else { return [] }
+        let endings: Set<String> = ["stall.giveWay", "stall.ordered", "stall.switchover"]
+        guard let ending = known.last(where: { endings.contains($0.rule) && $0 <= latest }),
+            first.time - ending.time <= surroundings
+        else { return [] }
+        let related = known.filter { decision in
+            guard decision.member == ending.member, decision <= ending else { return false }
+            return decision.rule.hasPrefix("stall.") || decision.rule.hasPrefix("healthCheck.")
+        }
+        let sign = ending.rule == "stall.switchover" ? "healthCheck.failed" : "stall.begin"
+        let begin = related.last { $0.rule == sign } ?? ending
+        return related.filter { $0 >= begin && $0 < first }
+    }
+
+    /// The decisions with the selected rules, oldest first, and the members that could not be asked or do not remember that time.
     private func collect(
         _ access: ClusterAccess, around moment: WallTime?
     ) async throws -> ([MemberDecision], [String]) {
@@ -124,7 +146,6 @@ public struct ExplainCommand: AsyncParsableCommand {
         }
         let wanted = decisions.filter { decision in
             (all || decision.weight != "routine")
-                && (moment.map { Self.surroundings.covers(decision.time - $0) } ?? true)
                 && (rule.map { decision.rule == $0 || decision.rule.hasPrefix($0 + ".") } ?? true)
         }
         return (wanted.sorted(), silent + forgetful)

@@ -10,7 +10,9 @@ enum RuleTable {
         var group: Substring { codes.first?.prefix { $0 != "." } ?? "" }
     }
 
-    static let rows: [Row] = [leading, data, requests].flatMap { $0.split(separator: "\n\n") }.map { paragraph in
+    private static let texts = [leading, data, requests, stalls]
+
+    static let rows: [Row] = texts.flatMap { $0.split(separator: "\n\n") }.map { paragraph in
         let lines = paragraph.split(separator: "\n").map(String.init)
         return Row(
             codes: lines[0].split(separator: " ").map(String.init), meaning: lines[1], remedy: lines.dropFirst(2).first)

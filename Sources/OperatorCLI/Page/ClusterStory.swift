@@ -7,6 +7,7 @@ struct ClusterStory {
         "configuration.changed": .configuration, "pause.begin": .configuration, "pause.end": .configuration,
         "restart.begin": .restart, "postgres.exited": .restart, "reinitialize.stop": .restart, "stop.asked": .restart,
         "backup.made": .backup, "backup.failed": .backup, "migration.done": .other, "failsafe.active": .other,
+        "postgres.recovering": .restart, "postgres.shuttingDown": .restart, "stall.stays": .other,
     ]
 
     /// Oldest first.

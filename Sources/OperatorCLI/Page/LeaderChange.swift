@@ -6,6 +6,7 @@ struct LeaderChange {
     private static let troubles: Set<String> = [
         "primary.crashLoop", "primary.giveWay", "primary.hangs", "primary.diskFull", "primary.damaged",
         "primary.dataVanished", "sync.giveWay", "lease.lost", "lease.deadline", "promote.failed", "stop.noSuccessor",
+        "stall.giveWay", "stall.ordered",
     ]
 
     private let vacancy: MemberDecision
@@ -49,7 +50,7 @@ struct LeaderChange {
             (event.title, event.isWarning) = ("A switchover failed, and \(old) leads again", true)
             event.sentences = [.init("\(failed.text). No commit was lost.", failed, acquired)]
             return event
-        } else if let old,
+        } else if let old, stall(of: old) == nil,
             let stopped = last(old, ["switchover.confirm", "switchover.notClean", "switchover.handOverKey"])
         {
             let begin = term.last { $0.member == old && ["switchover.begin", "stop.handover"].contains($0.rule) }
@@ -66,7 +67,11 @@ struct LeaderChange {
             event.title =
                 old == new ? "\(old) lost the leader key, and took it again" : "Failover from \(old) to \(new)"
             event.sentences = unplanned(old)
-            moments = [("waiting for \(old)", missed)]
+            if let cause = stall(of: old) {
+                moments = [("stalled", cause.begin), ("stopping \(old)", cause.end)]
+            } else {
+                moments = [("waiting for \(old)", missed)]
+            }
         }
         let promoted = next(new, ["promote.done"])
         moments += [("election", vacancy), ("promotion", acquired), ("", promoted)]
@@ -88,6 +93,13 @@ struct LeaderChange {
         return signs.last.flatMap { last in signs.first { last.time - $0.time < .seconds(5) } }
     }
 
+    /// The stall for which the old leader gave way. It may have begun long before.
+    private func stall(of old: String) -> (begin: MemberDecision?, end: MemberDecision)? {
+        guard let end = last(old, ["stall.giveWay", "stall.ordered"]) else { return nil }
+        let begin = term.last { $0.member == old && $0.rule == "stall.begin" && $0 < end }
+        return (begin, end)
+    }
+
     /// Whether the old leader tells nothing, and its key went too soon for a lease to run out.
     private func isOrderly(_ old: String) -> Bool {
         old != new && !term.contains { $0.member == old } && last(nil, ["takeover.end"]) == nil
@@ -95,7 +107,8 @@ struct LeaderChange {
     }
 
     private func planned(_ old: String, _ begin: MemberDecision?, _ stop: MemberDecision) -> [StoryEvent.Sentence] {
-        let own = term.last { $0.member == old && ["zone.return", "leader.move"].contains($0.rule) }.flatMap {
+        let reasons = ["zone.return", "leader.move", "stall.switchover"]
+        let own = term.last { $0.member == old && reasons.contains($0.rule) }.flatMap {
             (begin ?? stop).time - $0.time < .seconds(5) ? $0 : nil
         }
         let why: StoryEvent.Sentence =
@@ -118,6 +131,7 @@ struct LeaderChange {
 
     private func unplanned(_ old: String) -> [StoryEvent.Sentence] {
         var found: [StoryEvent.Sentence] = []
+        if let begin = stall(of: old)?.begin { found.append(.init("\(old) reported a stall.", begin)) }
         if let trouble = last(old, Self.troubles) {
             found.append(
                 .init(
