@@ -11,6 +11,12 @@ package struct ClusterPicture: Sendable {
         package var serverVersion: Int?
         /// Whether it answers. Otherwise its host counts as lost.
         package var answers = true
+        /// It is stalled now. Whatever the cause, its disk counts as hanging from now on.
+        package var isStalled = false
+        /// It is stalled because the operator's own check fails.
+        package var failsOwnCheck = false
+        /// False for Patroni and for release 0.2.0, which keep the leader key during a stall.
+        package var detectsStalls = true
 
         package init(_ status: PeerStatus) {
             self.status = status
@@ -31,6 +37,15 @@ package struct ClusterPicture: Sendable {
     package var position = LSN.zero
 
     package init() {}
+
+    /// How long the leader may be stalled; zero: it only warns.
+    package var stallLimit: Duration { Self.stallLimit(settings.stallTimeout) }
+
+    /// The limit that a value of `primary_stall_timeout` stands for.
+    package static func stallLimit(_ setting: Duration?) -> Duration {
+        guard let setting else { return MachineSettings.defaultStallTimeout }
+        return setting > .zero ? max(setting, .seconds(2)) : .zero
+    }
 
     /// How far a standby may be behind and still catch up in a moment: a busy primary writes much between two answers.
     static let closeness: UInt64 = 16 << 20
@@ -76,6 +91,8 @@ extension SimulatedCluster {
         settings.tags = member.status.tags
         settings.bootstrapConfiguration = picture.configuration
         settings.requiresWatchdog = member.lacksWatchdog
+        if !member.detectsStalls { settings.stallTimeout = Duration.zero }
+        if member.failsOwnCheck { settings.ownCheckFailures = 1 }
         // Not simulated. Members say themselves whether their logical slots are ready.
         settings.slots.permanent = settings.slots.permanent.filter { $0.kind == .physical }
         settings.backups = nil

@@ -24,6 +24,8 @@ package struct Forecast: Sendable {
     package var steps: [Step] = []
     /// What each member that is left does in the end.
     package var standings: [(member: String, text: String)] = []
+    /// Why the leader does not give way in the end, although it is stalled.
+    package var whyLeaderStays: String?
 }
 
 extension ClusterPicture {
@@ -37,23 +39,35 @@ extension ClusterPicture {
         merged(Self.attempts.map { forecast(request, seed: $0) })
     }
 
-    /// What would happen if all of these hosts were lost at once, and the store with them or not.
-    package func forecast(losing names: Set<String>, andStore isStoreLost: Bool = false) -> Forecast {
+    /// What would happen if all of these hosts were lost at once, and the store with them or not, while the disks of the
+    /// `stalling` members begin to hang.
+    package func forecast(
+        losing names: Set<String>, andStore isStoreLost: Bool = false, stalling: Set<String> = []
+    ) -> Forecast {
         merged(
             Self.attempts.map { seed in
                 let trial = Trial(self, seed: seed)
                 defer { trial.cluster.end() }
-                return trial.lose(names, andStore: isStoreLost)
+                return trial.lose(names, andStore: isStoreLost, stalling: stalling)
             })
     }
 
+    /// One way in which it could go on if this member's disk hung. Enough to know whether it would be replaced.
+    package func singleForecast(stalling name: String) -> Forecast {
+        let trial = Trial(self, seed: 1)
+        defer { trial.cluster.end() }
+        return trial.lose([], andStore: false, stalling: [name])
+    }
+
     /// The members without which no commit would be acknowledged any more, once the cluster has got over the loss of
-    /// these.
-    package func lastStraws(after names: Set<String>) -> [String] {
-        members.filter { $0.answers && !names.contains($0.status.name) }.map(\.status.name).filter { next in
+    /// these and the stall of those.
+    package func lastStraws(after names: Set<String>, stalling: Set<String> = []) -> [String] {
+        let gone = names.union(stalling)
+        let left = members.filter { $0.answers && !$0.isStalled && !gone.contains($0.status.name) }
+        return left.map(\.status.name).filter { next in
             let trial = Trial(self, seed: 1)
             defer { trial.cluster.end() }
-            _ = trial.lose(names, andStore: false)
+            _ = trial.lose(names, andStore: false, stalling: stalling)
             return !trial.lose([next], andStore: false).takesWrites
         }
     }
@@ -114,12 +128,41 @@ extension ClusterPicture {
         private let seed: UInt64
         private var firstLine: Int
         private var lostBytes: UInt64 = 0
+        private let picture: ClusterPicture
+        /// The members whose disk hangs.
+        private var stalled: Set<String> = []
+        /// The leader's present stall begins with the question, or it could be replaced while the cluster settles.
+        private var hasBegun = false
 
         init(_ picture: ClusterPicture, seed: UInt64) {
             self.seed = seed
+            self.picture = picture
             cluster = SimulatedCluster(picture, seed: seed)
             cluster.run(for: ClusterPicture.settling)
             firstLine = cluster.lines.count
+            let ill = picture.members.filter { $0.status.name != picture.leader && ($0.isStalled || $0.failsOwnCheck) }
+            if ill.isEmpty { return }
+            for member in ill { repeatStall(of: member) }
+            cluster.run(for: ClusterPicture.settling)
+            firstLine = cluster.lines.count
+        }
+
+        private func repeatStall(of member: ClusterPicture.Member) {
+            if member.isStalled { stall(member.status.name) }
+            if member.failsOwnCheck, let node = survivor(member.status.name) { cluster.sicken(node, .ownCheckFails) }
+        }
+
+        private func stall(_ name: String) {
+            guard let node = survivor(name), stalled.insert(name).inserted else { return }
+            // What it has flushed before still reaches its standbys.
+            cluster.replicate()
+            cluster.sicken(node, .diskHangs)
+        }
+
+        private func begin() {
+            if hasBegun { return }
+            hasBegun = true
+            for member in picture.members where member.status.name == picture.leader { repeatStall(of: member) }
         }
 
         var living: [SimulatedMember] { cluster.all.filter { !$0.isHostDown } }
@@ -127,6 +170,7 @@ extension ClusterPicture {
         func survivor(_ name: String) -> SimulatedMember? { living.first { $0.name == name } }
 
         func ask(_ name: String, _ request: OperatorRequest) -> Forecast {
+            begin()
             let id = cluster.ask(name, request)
             cluster.run(until: { $0.answer(id) != nil }, within: .seconds(200))
             // The others follow, and the old leader returns.
@@ -141,7 +185,7 @@ extension ClusterPicture {
             return request
         }
 
-        func lose(_ names: Set<String>, andStore isStoreLost: Bool) -> Forecast {
+        func lose(_ names: Set<String>, andStore isStoreLost: Bool, stalling: Set<String> = []) -> Forecast {
             // It matters how long ago the last renewal was.
             cluster.run(for: cluster.ttl / 16 * Int(seed % 4))
             firstLine = cluster.lines.count
@@ -152,10 +196,13 @@ extension ClusterPicture {
             for name in names { survivor(name).map(cluster.killHost) }
             for member in streaming { member.postgres.isReplicationHeld = false }
             if isStoreLost { cluster.stopStore() }
+            begin()
+            for name in stalling.sorted() { stall(name) }
+            let patience: Duration = stalled.isEmpty ? .zero : picture.stallLimit
             let tick = max(.milliseconds(500), cluster.ttl / 60)
             // Without the store, the leader goes on until its lease ends.
             let calm = isStoreLost ? cluster.ttl * 3 / 2 : .seconds(15)
-            let end = cluster.now + cluster.ttl * 2 + .seconds(30)
+            let end = cluster.now + cluster.ttl * 2 + .seconds(30) + patience
             var changedAt = cluster.now
             var (isTaking, gap) = (true, Duration.zero)
             var texts: [String: [String]] = [:]
@@ -174,6 +221,13 @@ extension ClusterPicture {
             }
             var forecast = result(nil)
             forecast.gap = gap
+            if !stalled.isEmpty, !isStoreLost { forecast.leaders = cluster.leader.map { [$0] } ?? [] }
+            // With a limit that the site has set, a standby that lacks the last commits may replace a stalled leader.
+            if let old = picture.leader, stalled.contains(old), cluster.leader != old, cluster.remote == nil,
+                picture.settings.stallTimeout != nil, !picture.settings.synchronous.isOn
+            {
+                forecast.mayLoseCommits = true
+            }
             forecast.standings = forecast.standings.map {
                 ($0.member, (texts[$0.member] ?? [$0.text]).joined(separator: "; "))
             }
@@ -185,7 +239,8 @@ extension ClusterPicture {
         private func takesWrites() -> Bool {
             if cluster.remote != nil {
                 cluster.writeRemotely(8)
-                return standbyLeader.flatMap(survivor)?.postgres.isStreaming == true
+                guard let leader = standbyLeader.flatMap(survivor) else { return false }
+                return leader.postgres.isStreaming && !stalled.contains(leader.name)
             }
             cluster.clientsWrite(8)
             return living.contains { $0.canAcknowledge && cluster.isAcknowledged(by: $0) }
@@ -193,13 +248,18 @@ extension ClusterPicture {
 
         func result(_ id: RequestID?) -> Forecast {
             var forecast = Forecast()
-            forecast.leaders = (cluster.primary ?? standbyLeader).map { [$0] } ?? []
+            // A former primary does not exit while its disk hangs.
+            let writer: String? = living.first(where: \.canAcknowledge)?.name ?? cluster.primary
+            forecast.leaders = (writer ?? standbyLeader).map { [$0] } ?? []
             forecast.takesWrites = takesWrites()
             forecast.answer = id.flatMap(cluster.answer)
             forecast.steps = cluster.lines[firstLine...].filter { $0.decision.weight != .routine }.map {
                 Forecast.Step(member: $0.node, decision: $0.decision)
             }
             forecast.standings = standings
+            if let leader = cluster.leader.flatMap(survivor) {
+                forecast.whyLeaderStays = leader.machine?.status.health.stall?.stays
+            }
             forecast.mayLoseCommits = cluster.clients.lostBytes > lostBytes
             firstLine = cluster.lines.count
             lostBytes = cluster.clients.lostBytes

@@ -169,6 +169,7 @@ import Testing
 
     @Test(arguments: [
         (["what-if", url], "say what is lost"), (["what-if", "--lose", "pg9", url], "has no member 'pg9'"),
+        (["what-if", "--stall", "pg9", url], "has no member 'pg9'"),
         (["explain", "--at", "soon", url], "'soon' is not a time"),
         (["explain", "--at", "now", "--follow", url], "cannot be combined"),
     ]) func wrongUse(arguments: [String], complaint: String) async {

@@ -8,10 +8,12 @@ import Simulation
 struct LivePicture: Sendable {
     var picture = ClusterPicture()
     var remarks: [String] = []
+    /// By how much `primary_stall_timeout` is longer than in the simulation.
+    var skippedStall = Duration.zero
 
     /// Each member is simulated, and each watches the others, so more would take minutes.
     static let mostMembers = 20
-    /// With a longer lease, the simulator would only wait longer.
+    /// With a longer lease or limit for stalls, the simulator would only wait longer.
     private static let longestLease = Duration.seconds(300)
 
     /// Reads what else is needed beside the report. Changes nothing.
@@ -50,6 +52,12 @@ struct LivePicture: Sendable {
             known.keptFromLeadingBy = member.keptFromLeadingBy
             known.serverVersion = member.status?["server_version"]?.lenientInteger.flatMap { Int(exactly: $0) }
             known.answers = isSilent || member.status != nil
+            known.detectsStalls = member.detectsStalls
+            if let stall = member.health.stall {
+                known.isStalled = !stall.isOwnCheck
+                known.failsOwnCheck = stall.isOwnCheck
+                remarks.append("\(member.name) is stalled, and counts as staying so")
+            }
             picture.members.append(known)
             if !known.answers { remarks.append("\(member.name) does not answer, so it counts as lost") }
             if member.isCutOff { remarks.append("\(member.name) does not stream, so it counts as staying behind") }
@@ -63,6 +71,10 @@ struct LivePicture: Sendable {
         let isMixed = picture.members.contains { $0.status.fenceState == nil }
         picture.settings = MachineSettings(dynamic, dynamic.timing(allPeersOurs: !isMixed).timing)
         picture.settings.ttl = min(picture.settings.ttl, Self.longestLease)
+        if picture.stallLimit > Self.longestLease {
+            skippedStall = picture.stallLimit - Self.longestLease
+            picture.settings.stallTimeout = Self.longestLease
+        }
         picture.configuration = configuration
         picture.leader = report.leader?.name
         picture.systemIdentifier = report.systemIdentifier ?? "unknown"
@@ -77,7 +89,13 @@ struct LivePicture: Sendable {
     /// What a member says about itself, or else what the store says about it.
     private static func status(of member: ClusterReport.Member) -> PeerStatus {
         if let document = member.status {
-            return PeerStatus.read(name: member.name, document: document, askedAt: .distantPast)
+            var status = PeerStatus.read(name: member.name, document: document, askedAt: .distantPast)
+            // A primary that does not answer its agent has not stopped.
+            if member.role == "leader", status.state == .unknown, status.role == .primary {
+                status.state = .running
+                status.isInRecovery = false
+            }
+            return status
         }
         let replication = ReplicationState(rawValue: member.state)
         var status = PeerStatus(name: member.name, askedAt: .distantPast)

@@ -92,8 +92,8 @@ private enum LeadershipPlan {
         let successors = picture.successors()
         let isGood = forecast.answer?.isSuccess == true && forecast.leaders.first.map { $0 != picture.leader } == true
         let names = forecast.leaders.joined(last: "or")
-        // What a primary that does not answer has written last is not known.
-        let answers = picture.members.contains { $0.status.name == picture.leader && $0.answers }
+        // What a primary that does not answer, or is stalled, has written last is not known.
+        let answers = picture.members.contains { $0.status.name == picture.leader && $0.answers && !$0.isStalled }
         let mayLose =
             forecast.mayLoseCommits
             || isGood && !answers && !forecast.leaders.allSatisfy(picture.sync.standbys.contains)

@@ -3,11 +3,11 @@ import ClusterModel
 import HighAvailability
 import Simulation
 
-/// `matriarch what-if`: what the loss of hosts would mean now.
+/// `matriarch what-if`: what the loss of hosts, or a disk that hangs, would mean now.
 public struct WhatIfCommand: AsyncParsableCommand {
     public static let configuration = CommandConfiguration(
         commandName: "what-if",
-        abstract: "Show what would happen if members were lost now. Nothing is changed.",
+        abstract: "Show what would happen if members were lost or stalled now. Nothing is changed.",
         discussion: """
             Says who would lead, or why no member could; whether commits would go on; whether acknowledged commits could be \
             lost; and which host must not be lost after that. The state machine that runs in each agent decides it, for \
@@ -20,6 +20,8 @@ public struct WhatIfCommand: AsyncParsableCommand {
               matriarch what-if -c /etc/matriarch.yml --lose pg1 --lose pg2
               matriarch what-if -c /etc/matriarch.yml --lose-zone east
               matriarch what-if -c /etc/matriarch.yml --lose-store
+              matriarch what-if -c /etc/matriarch.yml --stall-leader
+              matriarch what-if -c /etc/matriarch.yml --stall pg2
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -35,6 +37,11 @@ public struct WhatIfCommand: AsyncParsableCommand {
 
     @Flag(help: "The store is lost too.") var loseStore = false
 
+    @Option(help: ArgumentHelp("A member whose disk hangs; repeat it for several.", valueName: "member"))
+    var stall: [String] = []
+
+    @Flag(help: "The leader's disk hangs.") var stallLeader = false
+
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml or tsv.") var format = OutputFormat.table
 
     /// The agent's page asks this way, so that the simulator has a process of its own.
@@ -43,8 +50,10 @@ public struct WhatIfCommand: AsyncParsableCommand {
     public init() {}
 
     public func validate() throws {
-        if lose.isEmpty, loseZone.isEmpty, !loseStore {
-            throw ValidationError("say what is lost: --lose MEMBER, --lose-zone ZONE, --lose-store")
+        if lose.isEmpty, loseZone.isEmpty, !loseStore, stall.isEmpty, !stallLeader {
+            throw ValidationError(
+                "say what is lost or stalled: --lose MEMBER, --lose-zone ZONE, --lose-store, --stall MEMBER, "
+                    + "--stall-leader")
         }
     }
 
@@ -61,7 +70,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
             try await ClusterAccess.with(connection, cluster: cluster) { access in
                 let report = try await access.fullReport()
                 try report.check(options.cluster)
-                for name in options.lose where report.member(name) == nil { throw report.unknown(name) }
+                for name in options.lose + options.stall where report.member(name) == nil { throw report.unknown(name) }
                 let lost = try options.lose + options.loseZone.flatMap { try Self.members(of: $0, report) }
                 var live = try await LivePicture(report, access)
                 if !options.loseZone.isEmpty, !options.loseStore {
@@ -83,13 +92,54 @@ public struct WhatIfCommand: AsyncParsableCommand {
         )
     }
 
+    /// The members whose disk hangs, except those that are lost anyway.
+    private func stalling(in picture: ClusterPicture, lost: Set<String>) throws -> Set<String> {
+        var names = Set(stall)
+        if stallLeader {
+            guard let leader = picture.leader else {
+                throw CommandFailure("no member leads; name one with --stall MEMBER", status: PlanReport.unknown)
+            }
+            names.insert(leader)
+        }
+        return names.subtracting(lost)
+    }
+
+    /// What the simulation cannot show about the stall of the leader.
+    private static func remarks(onStalled leader: String, _ picture: ClusterPicture) -> [String] {
+        if picture.members.contains(where: { $0.status.name == leader && !$0.detectsStalls }) {
+            return ["\(leader) runs Patroni or an older release, which does not detect a disk that hangs"]
+        }
+        if picture.stallLimit == .zero { return [] }
+        var remarks: [String] = []
+        let settings = picture.settings
+        if settings.stallTimeout == nil, !settings.synchronous.isOn, settings.standbyCluster == nil {
+            remarks.append(
+                "primary_stall_timeout is not set, so \(leader) gives way only to a standby that has all the WAL that "
+                    + "it is known to have flushed")
+        }
+        if let text = picture.history.rows.last?.timestamp, let changed = WallTime.parse(text)?.time,
+            CommandEnvironment.current.now() - changed < .seconds(600)
+        {
+            remarks.append(
+                "The leader changed less than 10 minutes ago. If a stall was the reason, the limit is longer now")
+        }
+        return remarks
+    }
+
     private func print(_ lost: Set<String>, _ live: LivePicture) throws {
         let picture = live.picture
-        let forecast = picture.forecast(losing: lost, andStore: loseStore)
-        let last = forecast.takesWrites && !loseStore ? picture.lastStraws(after: lost) : []
+        let stalled = try stalling(in: picture, lost: lost)
+        let forecast = picture.forecast(losing: lost, andStore: loseStore, stalling: stalled)
+        let last = forecast.takesWrites && !loseStore ? picture.lastStraws(after: lost, stalling: stalled) : []
         let names = forecast.leaders.joined(last: "or")
-        let seconds = Int64(forecast.gap.seconds.rounded(.up))
         var report = PlanReport(steps: forecast.steps, remarks: live.remarks)
+        var gap = forecast.gap
+        let hanging = stalled.union(picture.members.filter(\.isStalled).map(\.status.name)).subtracting(lost)
+        if let leader = picture.leader, hanging.contains(leader) {
+            report.remarks += Self.remarks(onStalled: leader, picture)
+            gap += live.skippedStall
+        }
+        let seconds = Int64(gap.seconds.rounded(.up))
         if forecast.leaders.isEmpty {
             report.sentences = ["No member would lead."]
         } else if forecast.leaders == [picture.leader] {
@@ -101,6 +151,9 @@ public struct WhatIfCommand: AsyncParsableCommand {
         let what = isRemote ? "Replication from the remote cluster" : "Commits"
         if forecast.takesWrites {
             report.sentences.append("\(what) would go on" + (seconds > 0 ? " after about \(seconds) s." : "."))
+        } else if !isRemote, !loseStore, let leader = forecast.leaders.first, hanging.contains(leader) {
+            report.sentences.append("No commit would be acknowledged as long as \(leader) is stalled.")
+            if let why = forecast.whyLeaderStays { report.sentences.append("It would not give way: \(why).") }
         } else {
             report.sentences.append(isRemote ? "\(what) would stop." : "No commit would be acknowledged any more.")
         }
@@ -123,6 +176,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
         report.members = forecast.standings.map { (name: $0.member, text: $0.text) }
         report.document = [
             "lost": .array(lost.sorted().map(JSONValue.string)), "store_lost": .bool(loseStore),
+            "stalled": .array(stalled.sorted().map(JSONValue.string)),
             "leader": picture.leader.map(JSONValue.string) ?? .null,
             "next_leaders": .array(forecast.leaders.map(JSONValue.string)),
             "takes_writes": .bool(forecast.takesWrites && !isRemote),
