@@ -110,7 +110,14 @@ struct ClusterAccess: Sendable {
     /// The report with each member's own status. All members are asked at once; one that does not answer has no
     /// status.
     func fullReport(within: Duration = .seconds(2), path: String = "/patroni") async throws -> ClusterReport {
-        var report = try await report()
+        let known = try await report()
+        return await withStatuses(known, within: within, path: path)
+    }
+
+    func withStatuses(
+        _ known: ClusterReport, within: Duration = .seconds(2), path: String = "/patroni"
+    ) async -> ClusterReport {
+        var report = known
         let bases = report.members.map(\.base)
         let answers = await each(bases) { base in
             await api.call("GET", base: base, path: path, body: nil, within: within).answer?.json?.object

@@ -57,6 +57,7 @@ import Testing
         var store = StoreFacts(section: "etcd3", took: .milliseconds(4), keys: 7, leader: "pg1")
         store.lease = .init(
             asked: .seconds(30), granted: .seconds(30), wishedInterval: .milliseconds(7500), intervalsBehind: 0)
+        store.stalls = StallFacts(outlook: .replaced(mayLoseCommits: false))
         change(&store)
         return store
     }
@@ -291,6 +292,14 @@ import Testing
         Row(
             testDescription: "a clock that drifts", host: { $0.isClockSynchronized = false }, area: .clock,
             grade: .warning, says: "not synchronized", remedy: "chrony"),
+        // Stalls
+        Row(
+            testDescription: "stalls only warn", store: { $0.stalls?.setting = Duration.zero }, area: .stalls,
+            grade: .warning, says: "a stalled primary is reported, but not replaced",
+            remedy: "primary_stall_timeout=null"),
+        Row(
+            testDescription: "two failovers for a stall", store: { $0.stalls?.recentFailovers = 2 }, area: .stalls,
+            grade: .warning, says: "so the limit is 80 s for now", remedy: "explain --rule stall"),
         // Store and lease
         Row(
             testDescription: "no store", store: { $0.error = "no server answers (unreachable)" }, area: .store,

@@ -10,7 +10,8 @@ public struct DoctorCommand: AsyncParsableCommand {
             "Check whether an agent can run on this host: configuration, files, guard, ports, clock, store, lease.",
         discussion: """
             Run it as the user that runs the agent, before you start the agent or while it runs. It changes nothing, \
-            but it does run a guard process for a moment and opens a session in the store, which it closes at once.
+            but it does run a guard process for a moment and opens a session in the store, which it closes at once. \
+            It also asks the members whether they are stalled, and reports what would happen to a stalled primary.
 
             Each result is ok, a warning (it works, but not as well as it could) or an error, and says how to fix it.
 

@@ -159,6 +159,8 @@ struct StoreFacts: Hashable, Sendable {
     var isSynchronous = false
     var takeover = TakeoverFacts()
     var zones = ZoneFacts()
+    /// Nil if the store could not be read.
+    var stalls: StallFacts?
     /// `failsafe_majority` is on, and why it has no effect.
     var wantsMajority = false
     var majorityObstacle: String?

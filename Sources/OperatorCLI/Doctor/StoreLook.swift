@@ -46,6 +46,7 @@ enum StoreLook {
         facts.zones = ZoneFacts(
             losses: ZoneLoss.all(in: view), unplaced: members.filter { $0.tags.zone == nil }.map(\.name),
             preferred: dynamic.settings.preferredZone, isStrict: dynamic.settings.synchronousZoneStrict)
+        facts.stalls = await StallLook.facts(view, dynamic.settings, settings)
         facts.wantsMajority = dynamic.settings.failsafeMajority
         facts.majorityObstacle = view.majorityObstacle
         let isMixed = members.contains { !$0.isMatriarch }

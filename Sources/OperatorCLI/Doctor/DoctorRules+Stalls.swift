@@ -1,0 +1,85 @@
+import ClusterModel
+import PluginInterfaces
+
+extension DoctorRules {
+    /// Which members are stalled, what would happen to a stalled primary, and whether the limit suits the cluster.
+    static func stalls(_ store: StoreFacts) -> [DoctorFinding] {
+        guard let facts = store.stalls else { return [] }
+        var found = facts.members.flatMap { health(of: $0) }
+        found.append(outlook(facts))
+        if facts.recentFailovers > 0 {
+            let limit: Duration = facts.limit * Int(1 << min(facts.recentFailovers, 6))
+            found.append(
+                DoctorFinding(
+                    .stalls, .warning,
+                    "a stalled leader was replaced less than 10 minutes ago, so the limit is \(seconds(limit)) for now",
+                    remedy: "matriarch explain --rule stall shows the cause"))
+        }
+        return found + shortStalls(facts)
+    }
+
+    private static func health(of member: StallFacts.Member) -> [DoctorFinding] {
+        let (health, name) = (member.health, member.name)
+        var found: [DoctorFinding] = []
+        if let stall = health.stall, let text = health.stallText(of: name) {
+            let stopsWrites = member.isLeader && stall.isExceeded && !stall.isOwnCheck
+            var remedy = stall.isOwnCheck ? "repair what health_check reports" : "check its disks and the kernel's log"
+            if member.isLeader {
+                remedy += "; matriarch plan failover --candidate NAME shows what a failover would cost"
+            }
+            let staying = health.stayingText(of: name).map { "; \($0)" } ?? ""
+            found.append(DoctorFinding(.stalls, stopsWrites ? .error : .warning, text + staying, remedy: remedy))
+        }
+        if let text = health.failingCheckText(of: name) {
+            found.append(
+                DoctorFinding(.stalls, .warning, text, remedy: "run the check on that host as the agent's user"))
+        }
+        return found
+    }
+
+    private static func outlook(_ facts: StallFacts) -> DoctorFinding {
+        if facts.limit == .zero {
+            return DoctorFinding(
+                .stalls, .warning, "primary_stall_timeout is 0: a stalled primary is reported, but not replaced",
+                remedy: "unless that is intended: matriarch edit-config -s primary_stall_timeout=null")
+        }
+        let limit = "primary_stall_timeout is \(seconds(facts.limit))" + (facts.setting == nil ? " (the default)" : "")
+        switch facts.outlook {
+        case .unknown(let why):
+            return DoctorFinding(.stalls, .fine, "\(limit); what a stall would lead to is not known, because \(why)")
+        case .stays(let why):
+            return DoctorFinding(
+                .stalls, facts.members.count > 1 ? .warning : .fine,
+                "\(limit), but a stalled primary would not be replaced now: \(why)",
+                remedy: "matriarch what-if --stall-leader shows each member's decisions")
+        case .replaced(let mayLoseCommits):
+            var text = "\(limit): a standby would replace a primary that is stalled for longer"
+            if mayLoseCommits {
+                text += "; the last acknowledged commits could be lost"
+            } else if facts.setting == nil, !facts.isSynchronous {
+                text += ", but only if it has all the WAL that the primary is known to have flushed"
+            }
+            return DoctorFinding(.stalls, .fine, text)
+        }
+    }
+
+    /// A stall of more than half the limit was nearly a failover. Any member may lead one day, so all of them count.
+    private static func shortStalls(_ facts: StallFacts) -> [DoctorFinding] {
+        func longest(_ member: StallFacts.Member) -> Duration { member.health.shortStalls?.longest ?? .zero }
+        guard let member = facts.members.max(by: { longest($0) < longest($1) }),
+            let text = member.health.shortStallsText(of: member.name)
+        else { return [] }
+        guard facts.limit > .zero, longest(member) * 2 > facts.limit else {
+            return [DoctorFinding(.stalls, .fine, text)]
+        }
+        let enough = (longest(member).milliseconds * 3 + 999) / 1000
+        var remedy = "find the cause, or raise the limit: matriarch edit-config -s primary_stall_timeout=\(enough)s"
+        if facts.setting == nil, !facts.isSynchronous {
+            remedy += " (with a value of your own, a failover after a stall may lose commits)"
+        }
+        return [
+            DoctorFinding(
+                .stalls, .warning, "\(text); that is close to the limit of \(seconds(facts.limit))", remedy: remedy)
+        ]
+    }
+}

@@ -1,0 +1,79 @@
+import AgentConfiguration
+import ClusterModel
+import HighAvailability
+import Simulation
+
+/// The facts about stalls in the whole cluster.
+struct StallFacts: Hashable, Sendable {
+    struct Member: Hashable, Sendable {
+        var name: String
+        var isLeader = false
+        var health = ReportedHealth()
+    }
+
+    /// What would happen if the leader's disk hung now.
+    enum Outlook: Hashable, Sendable {
+        case replaced(mayLoseCommits: Bool)
+        /// With the reason.
+        case stays(String)
+        /// With the reason why it is not known.
+        case unknown(String)
+    }
+
+    /// `primary_stall_timeout`; nil: it is not set.
+    var setting: Duration?
+    var isSynchronous = false
+    /// How many leaders in a row have just given way because of a stall. Each doubles the limit.
+    var recentFailovers = 0
+    var members: [Member] = []
+    var outlook = Outlook.unknown("no member leads")
+
+    /// The limit in effect; zero: only warn.
+    var limit: Duration { ClusterPicture.stallLimit(setting) }
+}
+
+/// Collects the facts about stalls: asks the members, and lets the simulator decide what a stall would lead to.
+enum StallLook {
+    static func facts(_ view: ClusterView, _ dynamic: DynamicSettings, _ settings: Settings) async -> StallFacts {
+        var facts = StallFacts(setting: dynamic.primaryStallTimeout, isSynchronous: dynamic.synchronousMode != .off)
+        if let failovers = view.status?.stallFailovers {
+            facts.recentFailovers = failovers.count(limit: facts.limit, at: CommandEnvironment.current.now())
+        }
+        guard var report = ClusterReport(.object(ClusterDocument.make(view: view))), !report.members.isEmpty else {
+            return facts
+        }
+        let configuration = ControlConfiguration(node: settings.tree)
+        do {
+            let api = try RESTClusterAPI(configuration)
+            report = await ClusterAccess(configuration: configuration, api: api, store: nil).withStatuses(report)
+            await api.close()
+        } catch {
+            facts.outlook = .unknown("the members cannot be asked: \(error)")
+            return facts
+        }
+        facts.members = report.members.map {
+            StallFacts.Member(name: $0.name, isLeader: $0.isLeader, health: $0.health)
+        }
+        facts.outlook = outlook(report, configuration: view.configuration ?? JSONObject(), history: view.history)
+        return facts
+    }
+
+    static func outlook(
+        _ report: ClusterReport, configuration: JSONObject, history: TimelineHistory?
+    ) -> StallFacts.Outlook {
+        guard let leader = report.leader else { return .unknown("no member leads") }
+        let name = leader.name
+        if leader.status == nil { return .unknown("\(name) does not answer") }
+        if !leader.detectsStalls { return .stays("\(name) runs Patroni or an older release") }
+        if report.members.count == 1 { return .stays("there is no standby") }
+        if let why = leader.health.stall?.stays { return .stays(why) }
+        if report.members.count > LivePicture.mostMembers { return .unknown("there are too many members to simulate") }
+        let picture = LivePicture(report, configuration: configuration, history: history).picture
+        if picture.stallLimit == .zero { return .stays("primary_stall_timeout is 0") }
+        let forecast = picture.singleForecast(stalling: name)
+        if forecast.takesWrites, !forecast.leaders.contains(name) {
+            return .replaced(mayLoseCommits: forecast.mayLoseCommits)
+        }
+        return .stays(forecast.whyLeaderStays ?? "no other member would accept writes")
+    }
+}
