@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import urllib.parse
 
 from hosts import MEMBERS, Hosts, get, ok, passed, wait
@@ -91,6 +92,12 @@ def alerts(hosts):
     replicas = [number for number in MEMBERS if number != leader]
     hosts.shell("matriarch pause --wait")
     fires("LongPause")
+    postmaster = int(pathlib.Path(f"pg{replicas[0]}/demo/postmaster.pid").read_text().split()[0])
+    os.kill(postmaster, signal.SIGSTOP)
+    try:
+        fires("Stalled")
+    finally:
+        os.kill(postmaster, signal.SIGCONT)
     hosts.sql("select pg_wal_replay_pause()", f"127.0.0.{replicas[0]}")
     hosts.sql("select pg_create_physical_replication_slot('forgotten', true)")
     os.chmod("wal", 0)

@@ -27,6 +27,14 @@ groups:
           summary: "The store does not answer {{ $labels.name }}, the leader of {{ $labels.scope }}"
           description: Except in failsafe mode, the primary stops when its lease ends.
 
+      - alert: MatriarchStalled
+        expr: matriarch_stalled == 1
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.name }} of {{ $labels.scope }} is stalled"
+          description: matriarch list shows the reason, and why a stalled leader is not replaced.
+
       - alert: MatriarchAgentDown
         expr: up{job="matriarch"} == 0
         for: 2m
