@@ -40,6 +40,7 @@
 # Environment: MATRIARCH_ROUNDS=N rounds of each fault (default 1); MATRIARCH_STORES=one for system tests as in `all`,
 # or the one store for them (zooKeeper); MATRIARCH_PG_BIN the directory with PostgreSQL's programs;
 # MATRIARCH_BIN a directory with another build of the agent and its guard to test;
+# MATRIARCH_OVERLOAD_SECONDS how long the fault steady-overload lasts (600);
 # MATRIARCH_KEEP=1 keeps the directories of the system tests; MATRIARCH_ACCOUNT the account that runs PostgreSQL when this
 # runs as root (made if missing); MATRIARCH_PG_BIN_NEW the programs of a newer PostgreSQL. The test of `matriarch upgrade`
 # needs it and is left out without it.
@@ -154,8 +155,12 @@ done
 lanes=() running=()
 # The tests end what they start; should their process crash, what it left behind works in this directory.
 clean_up() {
-    local process attempt left
+    local process attempt left place kind
     for process in ${lanes[@]+"${lanes[@]}"}; do kill -TERM -- "-$process" 2>/dev/null; done
+    # A process that waits for a frozen file system cannot be killed.
+    while read -r _ place kind _; do
+        if [[ $place == "$stage/work/"* && $kind == ext4 ]]; then fsfreeze -u "$place" 2>/dev/null; fi
+    done </proc/mounts
     for attempt in 1 2 3; do
         left=0
         for process in /proc/[0-9]*; do
@@ -168,7 +173,6 @@ clean_up() {
         sleep 0.2
     done
     # Small disks of the fault tests: the network namespaces end with their processes, these do not.
-    local place
     while read -r _ place _; do
         if [[ $place == "$stage/work/"* ]]; then umount -l "$place"; fi
     done </proc/mounts

@@ -22,6 +22,8 @@ package struct Acknowledgement: Sendable, Hashable {
     /// Whether the way between client and server was cut at some time between `sent` and `acknowledged`. Then the
     /// answer may have lain in the network until the cut healed: it was given at `executed` at the earliest.
     package var crossedCut: Bool
+    /// Whether the client connected for this one write.
+    package var isOnNewConnection = false
 
     package init(
         member: String, writer: String, number: Int, timeline: Int, place: Place = .outside, sent: Double,

@@ -51,6 +51,10 @@ package struct ClusterPlan: Sendable, Hashable {
     package var hasStoreLinks = false
     /// The size of a separate disk for each member's data and state. Nil if they are on the machine's disk.
     package var diskBytes: UInt64?
+    /// Whether that disk is a ``LoopDisk`` instead, which can hang.
+    package var hasLoopDisks = false
+    /// Whether `state_dir` is outside of the member's disk.
+    package var hasStateApart = false
     /// Additional PostgreSQL parameters.
     package var parameters: [String: String] = [:]
     /// Whether the dynamic configuration begins with `failsafe_mode: true`.
@@ -76,6 +80,8 @@ package struct ClusterPlan: Sendable, Hashable {
     package var password: String?
     /// Further lines of the section `bootstrap.dcs`, indented by four blanks.
     package var dynamicLines: [String] = []
+    /// Further items of `bootstrap.initdb`, indented by four blanks.
+    package var initdbLines: [String] = []
     /// Further lines of the sections `bootstrap` and `postgresql`, indented by two blanks. `@DIR@` is the member's directory.
     package var bootstrapLines: [String] = []
     package var postgresqlLines: [String] = []

@@ -54,4 +54,23 @@ extension TestCluster {
         guard let pid = pid_t(text) else { throw SystemFailure("\(member.name) has no session of a writer") }
         return pid
     }
+
+    package func loopDisk(of member: Member) throws -> LoopDisk {
+        guard let disk = loopDisks[member.name] else { throw SystemFailure("\(member.name) has no disk that can hang") }
+        return disk
+    }
+
+    /// What an operator does about a read-only file system: stops the service, unmounts, checks, mounts and starts.
+    package func repairDisk(of member: Member) throws {
+        member.agent?.send(SIGTERM)
+        // Like a service manager, this kills what does not end in time.
+        try? member.agent?.waitForEnd(within: 5)
+        try waitUntil("the processes of \(member.name) end", within: 10) { () -> Bool in
+            let left = localProcesses(in: member.directory)
+            for pid in left { kill(pid, SIGKILL) }
+            return left.isEmpty && member.agentPid == nil
+        }
+        try loopDisk(of: member).repair()
+        try start(member)
+    }
 }

@@ -119,7 +119,7 @@ extension TestCluster {
     func lastLines() -> String {
         members.compactMap { member in
             guard let agent = member.agent else { return nil }
-            let lines = (readText(member.log) ?? "").split(separator: "\n")
+            let lines = member.logText.split(separator: "\n")
             let last = lines.last { $0.contains("Fatal error") || $0.contains("Program crashed") } ?? lines.last ?? ""
             let state = agent.exitStatus.map { "ended with status \($0)" } ?? "runs"
             return "| \(member.name) \(state): \(last.prefix(220))"
@@ -130,10 +130,10 @@ extension TestCluster {
     package func lastWords() -> String {
         var text = (try? list().map(\.summary).joined(separator: ", ")) ?? "nobody answers GET /cluster"
         for member in members {
-            let lines = (readText(member.log) ?? "").split(separator: "\n")
+            let lines = member.logText.split(separator: "\n")
             text += "\n--- \(member.name) (agent \(member.agentPid ?? 0), guard \(member.guardPid ?? 0), postmaster "
             text += "\(member.postmasterPid ?? 0)), its last lines:\n" + lines.suffix(25).joined(separator: "\n")
-            let server = (readText("\(member.dataDirectory).matriarch/postgres.log") ?? "").split(separator: "\n")
+            let server = (readText("\(member.stateDirectory)/postgres.log") ?? "").split(separator: "\n")
             // Clients that are refused fill it.
             let telling = server.filter { !$0.contains("read-only transaction") && !$0.contains("STATEMENT:") }
             text += "\n--- \(member.name), the server's last lines:\n" + telling.suffix(30).joined(separator: "\n")

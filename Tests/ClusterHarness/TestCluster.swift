@@ -33,6 +33,12 @@ package final class TestCluster {
         package var dataDirectory: String { "\(volume)/\(dataName)" }
         package var configuration: String { "\(directory)/\(name).yml" }
         package var log: String { "\(directory)/agent.log" }
+        /// The agent's log file if `log.dir` is its disk, and then its output.
+        var logText: String { (readText("\(volume)/patroni.log") ?? "") + (readText(log) ?? "") }
+
+        fileprivate var hasStateApart = false
+        var stateDirectory: String { hasStateApart ? "\(directory)/state" : "\(dataDirectory).matriarch" }
+        package var guardPid: pid_t? { livingPid(inFile: "\(stateDirectory)/guard.lock") }
     }
 
     package let environment: SystemEnvironment
@@ -46,6 +52,8 @@ package final class TestCluster {
     var otherServers: [any StoreServer] = []
     var otherSections: [String] = []
     private var disks: [String] = []
+    /// By member.
+    private(set) var loopDisks: [String: LoopDisk] = [:]
     private var realm: KerberosRealm?
     /// By member: its own ways to the store's servers.
     var storeLinks: [String: [FaultProxy]] = [:]
@@ -108,6 +116,13 @@ package final class TestCluster {
                     storeLinks[member.name] = try storeServers.map { try FaultProxy(to: $0.port) }
                 }
                 if let bytes = plan.diskBytes { try mountDisk(at: member.volume, bytes) }
+                if plan.hasLoopDisks {
+                    let disk = LoopDisk(at: member.volume)
+                    loopDisks[member.name] = disk
+                    Leftovers.register(directory, loopDisk: disk)
+                    try disk.make(account: environment.account)
+                }
+                member.hasStateApart = plan.hasStateApart
                 try writeConfiguration(member)
             }
         } catch {
@@ -239,6 +254,7 @@ package final class TestCluster {
 
             """
         let address = member.host.address
+        let state = member.hasStateApart ? "state_dir: \(member.stateDirectory)\n" : ""
         try writePrivate(
             """
             scope: demo
@@ -247,7 +263,7 @@ package final class TestCluster {
               listen: \(address):\(member.restPort)
               connect_address: \(address):\(member.restPort)
             \(authentication)\(section)
-            \(lines(plan.topLines))bootstrap:
+            \(state)\(lines(plan.topLines))bootstrap:
               dcs:
                 ttl: \(ttl)
                 loop_wait: \(plan.loopWait)
@@ -260,7 +276,7 @@ package final class TestCluster {
               initdb:
                 - encoding: UTF8
                 - data-checksums
-            \(plan.hasHBA ? hba : "")\(lines(plan.bootstrapLines))postgresql:
+            \(lines(plan.initdbLines))\(plan.hasHBA ? hba : "")\(lines(plan.bootstrapLines))postgresql:
             \(lines(plan.postgresqlLines))  listen: \(address):\(member.postgresPort)
               connect_address: \(address):\(member.postgresPort)
               data_dir: \(member.dataDirectory)
@@ -343,6 +359,7 @@ package final class TestCluster {
 
     /// Ends all remaining processes and removes the directory.
     package func end() {
+        for disk in loopDisks.values { disk.release() }
         for pid in processes() { kill(pid, SIGKILL) }
         for server in storeServers + otherServers { server.stop() }
         realm?.stop()

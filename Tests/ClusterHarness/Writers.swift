@@ -35,12 +35,13 @@ package final class Writers {
             let now = clockNow()
             let words = (answer ?? "").split(separator: " ")
             let crossed = network?.wasCut(statement.member, statement.host.name, from: statement.sent, to: now) ?? false
-            let one = Acknowledgement(
+            var one = Acknowledgement(
                 member: statement.member, writer: statement.writer, number: statement.number,
                 timeline: words.first.flatMap { Int($0, radix: 16) } ?? 0, place: statement.place, sent: statement.sent,
                 acknowledged: now, executed: words.last.flatMap { Double($0) }.map { $0 + clockOffset },
                 crossedCut: crossed)
-            state.withLock { $0.acknowledgements.append(one) }
+            one.isOnNewConnection = statement.isOnNewConnection
+            state.withLock { [one] in $0.acknowledgements.append(one) }
         }
     }
 
@@ -52,6 +53,7 @@ package final class Writers {
         var writer: String
         var number: Int
         var sent: Double
+        var isOnNewConnection = false
 
         static let returning =
             " returning substring(pg_walfile_name(pg_current_wal_insert_lsn()) for 8) || ' ' || "
@@ -88,13 +90,23 @@ package final class Writers {
         }
     }
 
+    /// Adds a client for each member that connects for each write, ten times a second.
+    package func beginNewConnections() throws {
+        for member in cluster.members {
+            _ = start(on: member, from: cluster.network?.outside ?? .loopback, .outside, every: 0.1, reconnects: true)
+        }
+        try waitForWrite(after: 0, onNewConnection: true, within: 15)
+    }
+
     private func start(
-        on member: TestCluster.Member, from host: Host, _ place: Acknowledgement.Place, every pause: Double
+        on member: TestCluster.Member, from host: Host, _ place: Acknowledgement.Place, every pause: Double,
+        reconnects: Bool = false
     ) -> String {
         let shared = shared
         let writer = "\(member.name)-\(place)-\(UInt32.random(in: .min ... .max))"
         let prototype = Statement(
-            member: member.name, host: host, place: place, writer: writer, number: 0, sent: 0)
+            member: member.name, host: host, place: place, writer: writer, number: 0, sent: 0,
+            isOnNewConnection: reconnects)
         Self.onThread(shared, host) {
             var number = 0
             var session: Session?
@@ -102,7 +114,7 @@ package final class Writers {
                 guard let open = session else {
                     session = try? Session(shared.way(to: prototype.member), within: 3)
                     if session == nil {
-                        pauseFor(0.02)
+                        pauseFor(max(0.02, pause))
                     } else {
                         shared.state.withLock { $0.sessions[writer, default: 0] += 1 }
                     }
@@ -111,7 +123,7 @@ package final class Writers {
                 number += 1
                 var statement = prototype
                 statement.number = number
-                session = Self.write(statement, open, shared) ? open : nil
+                session = Self.write(statement, open, shared) && !reconnects ? open : nil
                 pauseFor(pause)
             }
         }
@@ -186,12 +198,13 @@ package final class Writers {
     @discardableResult
     package func waitForWrite(
         after instant: Double, on member: String? = nil, otherThan other: String? = nil,
-        from place: Acknowledgement.Place? = nil, within seconds: Double
+        from place: Acknowledgement.Place? = nil, onNewConnection: Bool = false, within seconds: Double
     ) throws -> Acknowledgement {
         try waitUntil("a write is acknowledged again", within: seconds, every: 0.02) {
             shared.state.withLock { state in
-                state.acknowledgements.first { one in
-                    one.sent > instant && (member == nil || one.member == member) && one.member != other
+                state.acknowledgements.first { (one: Acknowledgement) -> Bool in
+                    if onNewConnection, !one.isOnNewConnection { return false }
+                    return one.sent > instant && (member == nil || one.member == member) && one.member != other
                         && (place == nil || one.place == place)
                 }
             }
@@ -220,8 +233,11 @@ package final class Writers {
         -> [Acknowledgement]
     {
         let session = try Session(cluster.connectionString(leader))
+        // The table also has the rows of all earlier runs on this cluster.
+        let names = Set(acknowledgements.map(\.writer)).map { "'\($0)'" }.joined(separator: ", ")
         let text = try session.value(
-            "select coalesce(string_agg(writer || ':' || number, ' '), '') from writes", within: 30)
+            "select coalesce(string_agg(writer || ':' || number, ' '), '') from writes "
+                + "where writer = any (array[\(names)]::text[])", within: 30)
         let there = Set(text.split(separator: " ").map(String.init))
         return acknowledgements.filter { !there.contains($0.key) }
     }
