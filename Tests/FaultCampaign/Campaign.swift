@@ -16,6 +16,8 @@ final class Campaign {
     private let hasKerberos: Bool
     private let report: Report
     private var cluster: TestCluster?
+    /// The runs that this cluster has had with a stall limit.
+    private var stallRuns = 0
 
     init(store: StoreKind, ttl: Int, hasNetwork: Bool, synchronousMode: String?, hasKerberos: Bool, report: Report) {
         self.hasKerberos = hasKerberos
@@ -43,13 +45,13 @@ final class Campaign {
                     try report.add(record)
                     continue
                 }
-                for round in 1...max(1, rounds) { try run(fault, round) }
+                for round in 1...max(1, rounds) { try run(fault, round, of: max(1, rounds)) }
             }
             end()
         }
     }
 
-    private func run(_ fault: Fault, _ round: Int) throws {
+    private func run(_ fault: Fault, _ round: Int, of rounds: Int) throws {
         var record = RunRecord(fault, store: store, round: round)
         do {
             let cluster = try self.cluster ?? begin(fault.setting)
@@ -63,7 +65,8 @@ final class Campaign {
                     }
                 }
             }
-            try perform(fault, cluster, &record)
+            if fault.setting.hasStallLimit { try prepareForStall(cluster) }
+            try perform(fault, cluster, &record, rounds: rounds)
         } catch {
             record.failures.append("\(error)")
         }
@@ -80,7 +83,37 @@ final class Campaign {
 
     // MARK: Clusters
 
+    /// Makes each round a case of its own.
+    private func prepareForStall(_ cluster: TestCluster) throws {
+        // Each failover for a stall doubles the limit for ten minutes, but only as long as the setting keeps its value.
+        if stallRuns > 0 {
+            let limit = Catalogue.stallLimit * 1000 + stallRuns % 100
+            try cluster.set(["primary_stall_timeout": .string("\(limit)ms")])
+        }
+        stallRuns += 1
+        let mode = cluster.plan.synchronousMode
+        guard mode != "false" else { return }
+        let wanted = mode == "quorum" ? cluster.members.count - 1 : 1
+        try waitUntil("the number of synchronous standbys is \(wanted)", within: 30) { () throws -> Bool in
+            let roles = try cluster.list().compactMap { $0["role"]?.string }
+            return roles.filter { $0 == "sync_standby" || $0 == "quorum_standby" }.count == wanted
+        }
+    }
+
+    private func planStalls(_ plan: inout ClusterPlan, _ setting: Fault.Setting) {
+        plan.dynamicLines = ["    primary_stall_timeout: \(Catalogue.stallLimit)"]
+        // Each failover leaves a segment, and pg_rewind copies them all. Large ones would make each round slower.
+        plan.initdbLines = ["    - wal-segsize: '1'"]
+        plan.hasLoopDisks = setting.hasLoopDisks
+        plan.hasStateApart = setting == .stallDiskApart
+        if plan.hasLoopDisks, !plan.hasStateApart { plan.topLines = ["log:", "  dir: @DIR@/volume"] }
+        if setting == .ownCheck { plan.topLines = Catalogue.ownCheckLines }
+        if setting == .stallDiskQuorum, synchronousMode == nil { plan.synchronousMode = "quorum" }
+        if setting == .stallStandby { plan.synchronousMode = "true" }
+    }
+
     private func begin(_ setting: Fault.Setting) throws -> TestCluster {
+        stallRuns = 0
         // A session of Consul lasts a third of `ttl`.
         let second = store == .consul ? 3 : 1
         let ttl =
@@ -89,7 +122,7 @@ final class Campaign {
             case .takeover: 30
             case .followers: max(ttl, 5 * second)
             case .majority: max(ttl, 10, 5 * second)
-            default: ttl
+            default: setting.hasStallLimit ? max(ttl, 10 * second) : ttl
             }
         var plan = ClusterPlan(store, ttl: ttl, ensemble: store.hasServers ? 3 : 1)
         plan.usesFollowersOnly = setting == .followers
@@ -102,6 +135,7 @@ final class Campaign {
         case .takeover:
             if synchronousMode == nil { plan.synchronousMode = "quorum" }
             plan.dynamicLines = ["    takeover_after: 1s"]
+        case .stall, .ownCheck, .stallDisk, .stallDiskApart, .stallDiskQuorum, .stallStandby: planStalls(&plan, setting)
         case .smallDisk:
             plan.diskBytes = 400 << 20
             // A new segment is asked of the disk, not taken from the pool.
@@ -144,13 +178,13 @@ final class Campaign {
 
     // MARK: One run
 
-    private func perform(_ fault: Fault, _ cluster: TestCluster, _ record: inout RunRecord) throws {
+    private func perform(_ fault: Fault, _ cluster: TestCluster, _ record: inout RunRecord, rounds: Int) throws {
         record.members = cluster.members.map(\.name)
         record.leaseLength = Double(cluster.ttl)
         let since = wallNow()
         // What of `matriarch explain` is on the wall clock is put on ours by this.
         let offset = clockNow() - Double(since.microseconds) / 1e6
-        let run = try FaultRun(cluster)
+        let run = try FaultRun(cluster, round: record.round, of: rounds)
         let before = Footprint(cluster)
         let settings = fault.isAct ? try cluster.configuration() : nil
         record.leaderBefore = run.leader.name
@@ -185,7 +219,7 @@ final class Campaign {
         record.acknowledgements = all
         record.judgement = Judgement(all)
         if fault.setting == .takeover { record.judgement.forgiveHandedOut() }
-        let outside = all.filter { $0.place == .outside }
+        let outside = all.filter { fault.showsService($0) }
         record.gaps = Judgement.gaps(outside, around: record.origin, longerThan: 0.2)
         record.longestGap = Judgement.gap(outside, around: record.origin)
         record.marks = marks(cluster, since, offset: offset - record.origin)

@@ -5,10 +5,12 @@ import TestServers
 
 /// Every fault, in the order in which they are run.
 enum Catalogue {
-    static let all: [Fault] =
-        planned + hand + settings + storeSettings + members + kills + freezes + ensemble + outages + network + hosts
-        + takeovers + majorities
-        + archive + recovery + disks + residual
+    static let all: [Fault] = Array(parts.joined())
+
+    private static let parts: [[Fault]] = [
+        planned, hand, settings, storeSettings, members, kills, freezes, ensemble, outages, network, hosts, takeovers,
+        majorities, archive, recovery, disks, stalls, steadiness, residual,
+    ]
 
     static let short: [Fault] = all.filter(\.isShort)
 

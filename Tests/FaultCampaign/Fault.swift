@@ -13,6 +13,8 @@ struct Fault: Sendable {
         case host = "whole hosts"
         case takeover = "hosts lost, with takeover_after"
         case disk = "full disks"
+        case stall = "stalls, with primary_stall_timeout 3"
+        case steady = "no reason for a failover, with primary_stall_timeout 3"
         case archive = "a hanging archive"
         case recovery = "long crash recovery"
         case hand = "PostgreSQL's own programs used by hand"
@@ -26,6 +28,7 @@ struct Fault: Sendable {
         case clocks = "faketime, which sets an agent's wall clock"
         case networks = "network namespaces"
         case disks = "mounting a small disk"
+        case loopDisks = "mounting and freezing a file system on a loop device"
         case storeServers = "a store with servers of its own"
     }
 
@@ -44,6 +47,27 @@ struct Fault: Sendable {
         case followers
         /// `ttl` is 30 s, and the standbys replace a leader that has been silent for a second.
         case takeover
+        /// `primary_stall_timeout` is 3 s, and the lease is much longer.
+        case stall
+        /// The same with a `health_check`.
+        case ownCheck
+        /// The same with disks that can hang. `state_dir` and the agent's log are on them.
+        case stallDisk
+        /// Only the data directory is on them.
+        case stallDiskApart
+        /// Like `stallDisk`, in quorum mode unless the campaign has another synchronous mode.
+        case stallDiskQuorum
+        /// Like `stallDisk`, always with `synchronous_mode: true`.
+        case stallStandby
+
+        var hasLoopDisks: Bool {
+            switch self {
+            case .stallDisk, .stallDiskApart, .stallDiskQuorum, .stallStandby: true
+            default: false
+            }
+        }
+
+        var hasStallLimit: Bool { self == .stall || self == .ownCheck || hasLoopDisks }
     }
 
     /// What becomes of writes that were acknowledged, where the leadership moves.
@@ -66,9 +90,16 @@ struct Fault: Sendable {
     var promise = Promise.oneWriter
     /// Whether the short list has it.
     var isShort = false
+    /// Whether sessions that are open go on committing. Then only new connections show the time without writes.
+    var sparesOldSessions = false
     /// Whether it changes what operators set, and so has to put it back.
     var isAct: Bool { [.hand, .settings, .member].contains(group) }
     /// How long the cluster may take to be whole again after the fault, in seconds.
     var patience = 120.0
     var act: @Sendable (FaultRun) throws -> Void
+
+    /// Whether an acknowledgement shows that applications are served.
+    func showsService(_ one: Acknowledgement) -> Bool {
+        one.place == .outside && (one.isOnNewConnection || !sparesOldSessions)
+    }
 }

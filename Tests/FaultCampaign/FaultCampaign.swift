@@ -67,6 +67,9 @@ struct FaultCampaign: AsyncParsableCommand {
             missing[.networks] = obstacle
         }
         if let obstacle = SmallDisk.obstacle() { missing[.disks] = obstacle }
+        if faults.contains(where: { $0.needs.contains(.loopDisks) }) {
+            missing[.loopDisks] = try await onThread { () -> String? in LoopDisk.obstacle() }
+        }
         if WallClock.library == nil { missing[.clocks] = "apt-get install faketime" }
         for (need, why) in missing { tell("Not available here, its faults are left out: \(need.rawValue) (\(why))") }
 
@@ -82,6 +85,7 @@ struct FaultCampaign: AsyncParsableCommand {
                     report: report)
                 try campaign.run(faults, rounds: rounds, missing: reasons)
             }
+            for summary in report.gaps { tell(summary.line) }
             return (report.failed, report.closingLine)
         }
         tell(line)

@@ -9,6 +9,9 @@ final class FaultRun {
     let writers: Writers
     /// The primary at the beginning.
     let leader: TestCluster.Member
+    /// Which round of the fault this is, counted from one, and of how many.
+    let round: Int
+    let rounds: Int
     private(set) var began: Double?
     private(set) var ended: Double?
     /// The members that the fault hits, for the picture.
@@ -17,8 +20,10 @@ final class FaultRun {
     /// Servers that the operator promoted past the agent, and when they may write.
     private var promoted: [(member: String, times: ClosedRange<Double>)] = []
 
-    init(_ cluster: TestCluster) throws {
+    init(_ cluster: TestCluster, round: Int, of rounds: Int) throws {
         self.cluster = cluster
+        self.round = round
+        self.rounds = rounds
         writers = try Writers(cluster)
         leader = try cluster.leader()
         // A second of health, to compare with.

@@ -48,7 +48,8 @@ struct Picture {
             "lease.resumed", "guard.", "promote.begin", "promote.done", "promote.failed", "promote.stuck",
             "postgres.exited", "leader.none", "leader.suspected", "race.livePrimary", "rejoin.", "clone.begin",
             "follow.diverged", "switchover.begin", "switchover.release", "stop.begin", "stop.handover",
-            "store.unreachable", "store.reachable", "store.noSession", "job.failed",
+            "store.unreachable", "store.reachable", "store.noSession", "job.failed", "stall.", "healthCheck.",
+            "postgres.recovering", "postgres.shuttingDown", "postgres.killed",
         ]
         var seen: [String: Int] = [:]
         var result: [RunRecord.Mark] = []
@@ -116,7 +117,7 @@ struct Picture {
     private func drawService(_ drawing: inout Drawing) {
         let y = Self.serviceTop
         drawing.text(Self.left - 8, y + 12, "writes taken", anchor: .end, isBold: true)
-        drawTicks(&drawing, record.acknowledgements.filter { $0.place == .outside }, y, "#16a34a")
+        drawTicks(&drawing, record.acknowledgements.filter { record.fault.showsService($0) }, y, "#16a34a")
         for gap in record.gaps {
             let from = x(gap.lowerBound - record.origin)
             let to = x(gap.upperBound - record.origin)

@@ -11,6 +11,8 @@ final class Report {
     /// Problems that do not belong to a single run.
     private(set) var complaints: [String] = []
     private let environment: [(String, String)]
+    /// The page's part for each run. It is made once, because drawing takes time.
+    private var timeLines = ""
 
     init(directory: String, environment: [(String, String)]) throws {
         self.directory = directory
@@ -29,6 +31,7 @@ final class Report {
         }
         if let lastWords { try put(lastWords + "\n", "\(record.fileName).log") }
         records.append(record)
+        if record.outcome != .notRun { timeLines += details(record) }
         try write()
     }
 
@@ -38,6 +41,8 @@ final class Report {
     }
 
     var failed: Int { records.count { $0.outcome == .failed } + complaints.count }
+
+    var gaps: [GapSummary] { GapSummary.all(of: records) }
 
     var closingLine: String {
         let passed = records.count { $0.outcome == .passed }
@@ -61,6 +66,7 @@ final class Report {
         var object = JSONObject()
         for (key, value) in environment { object[key] = .string(value) }
         object["complaints"] = .array(complaints.map { .string($0) })
+        object["gaps"] = .array(gaps.map(\.json))
         object["runs"] = .array(records.map(\.json))
         try put(JSONValue.object(object).serialized() + "\n", "report.json")
         try put(page, "report.html")
@@ -105,13 +111,14 @@ final class Report {
         text += environment.map { "\(xml($0.0)): \(xml($0.1))" }.joined(separator: " · ") + "</p>\n"
         for complaint in complaints { text += "<p class=\"failed\">\(xml(complaint))</p>\n" }
         text += Self.legend
+        let medians = gaps.map { "<li>\(xml($0.line))</li>\n" }.joined()
+        if !medians.isEmpty { text += "<h2>Medians</h2>\n<ul>\n\(medians)</ul>\n" }
         for group in Fault.Group.allCases {
             let own = records.filter { $0.fault.group == group }
             if !own.isEmpty { text += table(group, own) }
         }
         text += "<h2>Time lines</h2>\n"
-        for record in records where record.outcome != .notRun { text += details(record) }
-        return text + "</body></html>\n"
+        return text + timeLines + "</body></html>\n"
     }
 
     private static let legend = """

@@ -23,6 +23,27 @@ import Testing
         }
     }
 
+    @Test func stallsHaveTheLimitAndOnlyOneIsInTheShortList() throws {
+        let faults = try Catalogue.named(["stall-*", "steady-*"])
+        #expect(faults.filter { $0.isShort }.map { $0.name } == ["stall-server"])
+        for fault in faults {
+            #expect(fault.setting.hasStallLimit, "\(fault.name)")
+            // Otherwise it would fail without root, instead of being left out.
+            #expect(fault.needs.contains(.loopDisks) == fault.setting.hasLoopDisks, "\(fault.name)")
+        }
+    }
+
+    @Test func oldSessionsDoNotHideThatNewConnectionsFail() throws {
+        let old = Acknowledgement(member: "a", writer: "a", number: 1, timeline: 1, sent: 1, acknowledged: 2)
+        var new = old
+        new.isOnNewConnection = true
+        for fault in try Catalogue.named(["stall-postmaster", "stall-smart-shutdown"]) {
+            #expect(!fault.showsService(old))
+            #expect(fault.showsService(new))
+        }
+        for fault in try Catalogue.named(["stall-server"]) { #expect(fault.showsService(old)) }
+    }
+
     @Test func namesAreFoundAloneAndByTheirBeginning() throws {
         #expect(try Catalogue.named(["switchover"]).map(\.name) == ["switchover"])
         #expect(try Catalogue.named(["stop-agent-*"]).count >= Catalogue.lengths.count)

@@ -76,6 +76,24 @@ import Testing
         }
     }
 
+    @Test func theMedianIsOfTheRoundsOfOneFaultOnOneStore() throws {
+        var records: [RunRecord] = []
+        for gap in [9.0, 3.0, 4.0, 3.5, 20.0] {
+            var one = try record(doubles: false)
+            one.longestGap = gap
+            records.append(one)
+        }
+        records[0].outcome = .failed
+        records[4].store = .etcd
+        // Its cluster did not start, so it has no time without writes.
+        records.append(RunRecord(records[0].fault, store: .zooKeeper, round: 5))
+        let lines = GapSummary.all(of: records).map { $0.line }
+        #expect(
+            lines == [
+                "isolate-primary-3.0, zooKeeper: median 3750 ms without writes (3000 to 9000); rounds: 4, failed: 1"
+            ])
+    }
+
     @Test func numbersAreShort() {
         #expect([0, 1, 1.25, -0.5, 12.04, 3.96].map(n) == ["0", "1", "1.3", "-0.5", "12", "4"])
         #expect(xml("<a & \"b\">") == "&lt;a &amp; &quot;b&quot;&gt;")
