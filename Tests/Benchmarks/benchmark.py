@@ -14,8 +14,10 @@ import time
 import httpstores
 import report
 import scenarios
+import stalls
 import zookeeper
 from clusters import Cluster, Contestant, free_ports, processes_of, send
+from disks import Disks
 from scenarios import FAULTS
 from writers import Writers
 
@@ -24,6 +26,8 @@ SIZES = {
     "start": "an agent's start to its first HTTP answer",
     "idle": "processor time and store requests when nothing happens",
 }
+
+STALLS = {f"stall-{one.name}": one for one in stalls.STALLS}
 
 # Short leases are what Matriarch is for; its costs are shown at Patroni's defaults as well. Patroni at its defaults, and
 # at the least that it accepts.
@@ -35,7 +39,8 @@ PATRONI_LEAST = Contestant("Patroni, ttl 20", "patroni", 20, 1, 3)
 
 def arguments():
     listed = "\n".join(
-        [f"  {one.name:<12}{one.title}" for one in FAULTS.values()] + [f"  {name:<12}{what}" for name, what in SIZES.items()])
+        [f"  {one.name:<12}{one.title}" for one in FAULTS.values()] + [f"  {name:<12}{what}" for name, what in SIZES.items()]
+        + [f"  {'stalls':<12}all of these:"] + [f"    {name:<22}{one.title}" for name, one in STALLS.items()])
     parser = argparse.ArgumentParser(
         prog="Tests/Benchmarks/run.sh", formatter_class=argparse.RawDescriptionHelpFormatter,
         description="Measures Matriarch beside the current Patroni on this machine: three members each, a client for each "
@@ -44,7 +49,7 @@ def arguments():
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="rounds of each fault (default 3)")
     parser.add_argument("--repeat", type=int, default=1, metavar="N",
                         help="how often each fault hits the cluster of a round (default 1); Patroni's at most 3 times")
-    parser.add_argument("--only", action="append", metavar="NAME", choices=[*FAULTS, *SIZES],
+    parser.add_argument("--only", action="append", metavar="NAME", choices=[*FAULTS, *SIZES, "stalls", *STALLS],
                         help="this scenario alone; may be repeated")
     parser.add_argument("--no-patroni", action="store_true", help="Matriarch alone")
     parser.add_argument("--no-least", action="store_true", help="leave out Patroni at its shortest settings (ttl 20)")
@@ -63,7 +68,7 @@ def arguments():
     parser.add_argument("--trace", action="store_true", help="show what Matriarch's agents decided, and when")
     parser.add_argument("--json", action="store_true", help="all figures as JSON on standard output, no table")
     parser.add_argument("--keep", metavar="DIR", help="copy logs and configurations there at the end")
-    for hidden in ("--bin", "--postgres", "--work"):
+    for hidden in ("--bin", "--postgres", "--work", "--disks"):
         parser.add_argument(hidden, help=argparse.SUPPRESS)
     return parser.parse_args()
 
@@ -78,12 +83,14 @@ class Benchmark:
     def __init__(self, options):
         self.options = options
         self.tools = Tools(options)
-        self.wanted = options.only or [*FAULTS, *SIZES]
+        self.wanted = options.only or [*FAULTS, *SIZES, "stalls"]
+        self.disks = Disks(int(options.disks)) if options.disks else None
+        self.has_patroni = not options.no_patroni and options.store != "embedded"
         MATRIARCH.ttl, MATRIARCH.name = options.ttl, f"Matriarch, ttl {options.ttl}"
         # Who meets the faults, and whose costs are measured.
         self.contestants = [MATRIARCH]
         self.idlers = [MATRIARCH_SLOW] if options.equal else [MATRIARCH, MATRIARCH_SLOW]
-        if not options.no_patroni and options.store != "embedded":
+        if self.has_patroni:
             self.contestants += [PATRONI] + ([] if options.no_least else [PATRONI_LEAST])
             self.idlers += [PATRONI]
         if options.synchronous:
@@ -109,9 +116,8 @@ class Benchmark:
 
     # ------------------------------------------------------------------------------------------------------- clusters
 
-    @contextlib.contextmanager
-    def cluster(self, contestant, port=None):
-        """A cluster in place, in an emptied part of the store."""
+    def new_cluster(self, contestant, port=None):
+        """A cluster that has not been started, in an emptied part of the store."""
         self.count += 1
         directory = f"{self.options.work}/{self.count}"
         name = f"bench{self.count}"
@@ -121,12 +127,18 @@ class Benchmark:
             store = self.server.section(port or self.server.port)
         cluster = Cluster(self.tools, contestant, directory, f"namespace: /{name}/\n{store}")
         cluster.leader_path = f"/{name}/bench/leader"
+        return cluster
+
+    @contextlib.contextmanager
+    def cluster(self, contestant, port=None):
+        """A cluster in place."""
+        cluster = self.new_cluster(contestant, port)
         try:
             cluster.start()
             yield cluster
         finally:
             cluster.stop()
-            self.save(directory)
+            self.save(cluster.directory)
             for member in cluster.members.values():
                 shutil.rmtree(member.data, ignore_errors=True)
 
@@ -184,9 +196,25 @@ class Benchmark:
         if "after_expiry" in result:
             text += f"; the store expired after {result['expiry']:.0f} ms, a write {result['after_expiry']:.0f} ms later"
         self.say(text)
+        self.trace(result)
+
+    def trace(self, result):
         if self.options.trace:
             for at, member, rule, what, facts in result.get("decisions", []):
                 self.say(f"    {at:+7d} ms  {member}  {what} [{rule}] {json.dumps(facts) if facts else ''}")
+
+    def stall(self, name, number):
+        stall = STALLS[name]
+        if stall.needs_disks and not self.disks:
+            return self.say(f"  {name} is left out: only root can mount a file system")
+        contestants = stalls.contestants(
+            self.has_patroni, stall.synchronous or self.options.synchronous or "false", stall.local)
+        results = self.attempt(f"{name}, round {number}", lambda: stalls.measure(
+            stall, [self.new_cluster(one) for one in contestants], self.disks, self.save))
+        for contestant, result in zip(contestants, results or []):
+            self.results[name][contestant.name].append(result)
+            self.say(f"  round {number}, {contestant.name}, {name}: {stalls.cell([result['gap']])}")
+            self.trace(result)
 
     def sizes(self, contestant):
         """Memory, starts and a quiet time, on a cluster that nobody writes to."""
@@ -230,6 +258,11 @@ class Benchmark:
                     self.say(f"Faults, round {number} of {self.options.rounds}")
                     for contestant in self.contestants:
                         self.faults(contestant, number)
+            chosen = [name for name in STALLS if name in self.wanted or "stalls" in self.wanted]
+            for number in range(1, self.options.rounds + 1) if chosen else []:
+                self.say(f"Stalls, round {number} of {self.options.rounds}")
+                for name in chosen:
+                    self.stall(name, number)
             if any(name in SIZES for name in self.wanted):
                 for contestant in self.idlers:
                     self.say(f"Size and leisure: {contestant.name}")
@@ -270,6 +303,14 @@ class Benchmark:
         faults.add("  of it after the store's expiry", self.column("host", lambda one: one.get("after_expiry")),
                    report.milliseconds)
 
+        mode = self.options.synchronous or "false"
+        stalled = report.Table(
+            stalls.contestants(self.has_patroni, mode), f"time until writes work again, synchronous_mode {mode}", ratios=False)
+        for name, stall in STALLS.items():
+            # A round without a write counts too.
+            gaps = {who: [one["gap"] for one in results] for who, results in self.results.get(name, {}).items()}
+            stalled.add(stall.title, gaps, stalls.cell)
+
         sizes = report.Table(self.idlers, "size and leisure: an agent with its guard, nobody writes")
         mib = lambda values: report.plain(values, "MiB")
         sizes.add("private memory, leader", self.column("memory", lambda one: one["leader"]), mib)
@@ -290,7 +331,7 @@ class Benchmark:
             sizes.add(f"  {kind}", self.column("idle", lambda one: one.get("requests", {}).get(kind)), minute)
         sizes.add("entries in the store's log", self.column("idle", lambda one: one.get("log_entries")), minute)
         sizes.add("  that change data", self.column("idle", lambda one: one.get("changes")), minute)
-        return [table for table in (faults, sizes) if table.rows]
+        return [table for table in (faults, stalled, sizes) if table.rows]
 
     def document(self):
         return {

@@ -25,7 +25,7 @@ bootstrap:
     loop_wait: {loop_wait}
     retry_timeout: {retry_timeout}
     synchronous_mode: {synchronous}
-{takeover}    postgresql:
+{takeover}{dynamic}    postgresql:
       use_pg_rewind: true
       parameters:
         max_connections: 50
@@ -35,7 +35,7 @@ bootstrap:
 postgresql:
   listen: 127.0.0.1:{port}
   connect_address: 127.0.0.1:{port}
-  data_dir: {directory}/{name}/data
+  data_dir: {data}
   bin_dir: {postgres}
   pgpass: {directory}/{name}/pgpass
   pg_hba:
@@ -49,7 +49,7 @@ postgresql:
   parameters:
     unix_socket_directories: {directory}/{name}
     shared_buffers: 32MB
-"""
+{local}"""
 
 
 def wait_for(what, seconds, condition, every=0.05):
@@ -157,7 +157,9 @@ def send(pid, number):
 class Contestant:
     """What is measured: a program and its timing."""
 
-    def __init__(self, name, program, ttl, loop_wait, retry_timeout, synchronous="false", takeover=""):
+    def __init__(self, name, program, ttl, loop_wait, retry_timeout, synchronous="false", takeover="", dynamic="", local=""):
+        """`dynamic`: further lines of `bootstrap.dcs`. `local`: further sections, with `@DIR@` for the member's directory."""
+        self.dynamic, self.local = dynamic, local
         self.name, self.program, self.synchronous, self.takeover = name, program, synchronous, takeover
         self.ttl, self.loop_wait, self.retry_timeout = ttl, loop_wait, retry_timeout
 
@@ -181,6 +183,7 @@ class Member:
             name=self.name, rest=self.rest, port=self.port, directory=self.cluster.directory, store=store,
             postgres=self.cluster.tools.postgres, password=self.cluster.password, ttl=contestant.ttl,
             loop_wait=contestant.loop_wait, retry_timeout=contestant.retry_timeout, synchronous=contestant.synchronous,
+            data=self.data, dynamic=contestant.dynamic, local=contestant.local.replace("@DIR@", self.directory),
             takeover=f"    takeover_after: {contestant.takeover}\n" if contestant.takeover else "")
         with open(os.open(self.directory + "/agent.yml", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
             file.write(text)

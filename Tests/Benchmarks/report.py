@@ -31,9 +31,9 @@ class Table:
     """Rows of figures, a column for each contestant, and how many times Matriarch's the other ones' are: against the
     Matriarch of the same lifetime where there is one."""
 
-    def __init__(self, contestants, title):
+    def __init__(self, contestants, title, ratios=True):
         self.contestants, self.title = contestants, title
-        self.others = [one for one in contestants if not one.is_matriarch]
+        self.others = [one for one in contestants if ratios and not one.is_matriarch]
         self.rows = []
 
     def peer(self, other):

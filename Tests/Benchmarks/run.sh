@@ -40,8 +40,18 @@ ensure_account
 [[ -z $keep || $keep == /* ]] || keep=$PWD/$keep
 stage=$(mktemp -d "${TMPDIR:-/tmp}/mbench.XXXXXX") || fail_setup 'cannot make a directory in TMPDIR'
 driver=
+# File systems of the stalls that the driver has left.
+release_disks() {
+    local place
+    while read -r _ place _; do
+        if [[ $place == "$stage/work/"* ]]; then
+            fsfreeze -u "$place" 2>/dev/null
+            umount -l "$place"
+        fi
+    done <<<"$(cat /proc/mounts)"
+}
 # The driver stops what it started; killing it here would leave that behind.
-trap '[[ -z $driver ]] || { kill -TERM "$driver" 2>/dev/null; wait "$driver"; }; rm -rf "$stage"' EXIT
+trap '[[ -z $driver ]] || { kill -TERM "$driver" 2>/dev/null; wait "$driver"; }; release_disks; rm -rf "$stage"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 chmod 755 "$stage"
@@ -75,7 +85,10 @@ if ((EUID == 0)); then chown "$MATRIARCH_ACCOUNT:" "$stage/work"; fi
 chmod 700 "$stage/work"
 
 cd "$stage" || exit 2
-as_account "$venv/bin/python3" -u "$stage/driver/benchmark.py" --bin "$stage/bin" --postgres "$(postgres_bin)" \
+# Root stays behind to mount the file systems of the stalls.
+launcher=()
+if ((EUID == 0)); then launcher=("$venv/bin/python3" "$stage/driver/disks.py" "$stage/work" "$MATRIARCH_ACCOUNT"); fi
+${launcher[@]+"${launcher[@]}"} "$venv/bin/python3" -u "$stage/driver/benchmark.py" --bin "$stage/bin" --postgres "$(postgres_bin)" \
     --work "$stage/work" "$@" </dev/null &
 driver=$!
 wait "$driver"

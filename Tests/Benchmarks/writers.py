@@ -16,7 +16,7 @@ INTERVAL = 0.005
 BACK_OFF = 0.001
 
 
-def client(member, port, password, path):
+def client(member, port, password, path, pause, reconnects):
     import psycopg2
 
     out = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
@@ -39,7 +39,7 @@ def client(member, port, password, path):
             except psycopg2.Error:
                 connection = None
                 note(UNCONNECTED)
-                time.sleep(BACK_OFF)
+                time.sleep(pause or BACK_OFF)
                 continue
         number += 1
         begun = note(SENT)
@@ -51,23 +51,30 @@ def client(member, port, password, path):
             if connection.closed:
                 connection = None
                 continue
-        time.sleep(max(0.0, begun + INTERVAL - time.monotonic()))
+        if reconnects:
+            connection.close()
+            connection = None
+        time.sleep(max(0.0, begun + (pause or INTERVAL) - time.monotonic()))
 
 
 class Writers:
     """The clients of one cluster."""
 
-    def __init__(self, directory, ports, password):
+    def __init__(self, directory, ports, password, pause=0, reconnects=False):
+        """`pause`: seconds between writes and between attempts to connect, instead of the usual ones. `reconnects`: each
+        write has a new connection."""
         self.directory, self.ports, self.password = directory, ports, password
+        self.pause, self.kind = pause, "newcomer" if reconnects else "writer"
         self.processes = []
-        self.paths = {member: f"{directory}/writer-{member}" for member in ports}
+        self.paths = {member: f"{directory}/{self.kind}-{member}" for member in ports}
 
     def start(self):
         for member, port in self.ports.items():
             environment = dict(os.environ, BENCHMARK_PASSWORD=self.password)
             self.processes.append(
                 subprocess.Popen(
-                    [sys.executable, os.path.abspath(__file__), member, str(port), self.paths[member]],
+                    [sys.executable, os.path.abspath(__file__), member, str(port), self.paths[member], str(self.pause),
+                     self.kind],
                     stdin=subprocess.DEVNULL, env=environment, start_new_session=True,
                     stderr=open(f"{self.directory}/writers.log", "ab")))
 
@@ -138,4 +145,5 @@ class Writers:
 
 
 if __name__ == "__main__":
-    client(sys.argv[1], int(sys.argv[2]), os.environ["BENCHMARK_PASSWORD"], sys.argv[3])
+    client(sys.argv[1], int(sys.argv[2]), os.environ["BENCHMARK_PASSWORD"], sys.argv[3], float(sys.argv[4]),
+           sys.argv[5] == "newcomer")
