@@ -3,7 +3,7 @@ public import ClusterModel
 /// What the guard reports without a request.
 public enum GuardReport: Hashable, Sendable {
     /// The first report of a connection. Also sent after changes that have no report of their own, for example if
-    /// PostgreSQL was promoted by hand.
+    /// PostgreSQL was promoted by hand, or if ``GuardStatus/isKilled`` has become true.
     case status(GuardStatus)
     case started(pid: Int32)
     /// The postmaster ended. `status` is `waitpid`'s; -1 for an adopted postmaster, whose status is unknown.

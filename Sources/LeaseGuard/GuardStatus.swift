@@ -25,6 +25,8 @@ public struct GuardStatus: Hashable, Sendable {
     public var isFrozen: Bool
     /// No process of PostgreSQL is left.
     public var isSilent: Bool
+    /// Every process of PostgreSQL that is left has a pending SIGKILL. None of them answers a client again.
+    public var isKilled: Bool
     /// The guard is stopping PostgreSQL. This cannot be undone.
     public var isStopping: Bool
     /// PostgreSQL runs and will be stopped at the deadline.
@@ -51,6 +53,7 @@ public struct GuardStatus: Hashable, Sendable {
         end = isArmed ? Instant(nanoseconds: raw.end) : nil
         isFrozen = has(MG_FLAG_FROZEN)
         isSilent = has(MG_FLAG_SILENT)
+        isKilled = has(MG_FLAG_KILLED)
         isStopping = has(MG_FLAG_STOPPING)
         isEnforced = has(MG_FLAG_ENFORCED)
         rounds = raw.rounds

@@ -31,6 +31,7 @@ static void fill_status(struct mg_status *status) {
     if (guard.rules.lease.frozen) status->flags |= MG_FLAG_FROZEN;
     if (guard.postmaster.adopted) status->flags |= MG_FLAG_ADOPTED;
     if (guard.rules.life == MG_SILENT) status->flags |= MG_FLAG_SILENT;
+    if (guard.killed) status->flags |= MG_FLAG_KILLED;
     if (guard.rules.stopping) status->flags |= MG_FLAG_STOPPING;
     if (guard.rules.life != MG_SILENT && mg_rules_enforce(&guard.rules)) status->flags |= MG_FLAG_ENFORCED;
 }

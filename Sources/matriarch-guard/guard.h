@@ -91,6 +91,7 @@ struct guard {
     int64_t idle_since;  // 0: not idle
     uint64_t rounds;
     bool child_ended;  // SIGCHLD was received since the last reaping
+    bool killed;       // every process of PostgreSQL that is left has a pending SIGKILL
     bool leave;
 };
 
@@ -176,6 +177,8 @@ enum start_result process_start(
 void process_check_children_file(void);
 // Sends a signal to the postmaster, then to all descendants of the guard (or all processes of the adopted server).
 void process_signal_all(int signal);
+// Sends SIGKILL in the same way. Returns true if it has found the same processes as the call before, and so has missed none.
+bool process_kill_all(bool is_first);
 // Sends a signal only to the postmaster. Returns 0 or -1.
 int process_signal_postmaster(int signal);
 // Reaps ended children. Sets `exited` and `status` if the postmaster is among them. Returns whether no child is left.

@@ -47,12 +47,18 @@ static void carry_out(const struct mg_orders *orders, int64_t now) {
         note("stopping PostgreSQL: %s", orders->stops);
         agent_report(MG_REPORT_STOPPING, guard.postmaster.pid, 0, orders->stops);
     }
-    if (orders->kills) process_signal_all(SIGKILL);
+    bool is_complete = orders->kills && process_kill_all(orders->kills_first);
     if (orders->kills_first) {
         const char *what =
             guard.rules.life == MG_RUNNING ? "postmaster and all its processes" : "remaining processes";
         note("sent SIGKILL to %s", what);
         agent_report(MG_REPORT_KILLED, guard.postmaster.pid, 0, what);
+    }
+    // A process that waits for a disk exits only when the disk answers, but it never runs its own code again.
+    if (is_complete && !guard.killed) {
+        guard.killed = true;
+        note("all PostgreSQL processes have been killed, but some have not exited yet");
+        agent_report(MG_REPORT_STATUS, 0, 0, "killed");
     }
 }
 
@@ -83,6 +89,7 @@ void orders_take_page(int64_t now) {
 static void became_silent(int64_t now) {
     guard.postmaster.pid = 0;
     guard.postmaster.adopted = false;
+    guard.killed = false;
     if (guard.postmaster.pidfd >= 0) close(guard.postmaster.pidfd);
     control_forget();
     guard.postmaster.pidfd = -1;

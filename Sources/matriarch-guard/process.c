@@ -218,6 +218,18 @@ void process_signal_all(int signal) {
     }
 }
 
+// A process with a pending SIGKILL cannot fork. But a search can miss one whose parent or sibling ends meanwhile, and then the
+// next search has another result.
+bool process_kill_all(bool is_first) {
+    static pid_t before[PROCESSES];
+    static size_t before_count;
+    process_signal_all(SIGKILL);
+    bool is_same = !is_first && found_count == before_count && memcmp(found, before, found_count * sizeof *found) == 0;
+    memcpy(before, found, found_count * sizeof *found);
+    before_count = found_count;
+    return is_same && found_count < PROCESSES;
+}
+
 bool process_reap(bool *exited, int *status) {
     *exited = false;
     bool none = false;

@@ -181,6 +181,7 @@ enum mg_report {
 #define MG_FLAG_SILENT 8u
 #define MG_FLAG_STOPPING 16u   // the guard is stopping PostgreSQL
 #define MG_FLAG_ENFORCED 32u   // PostgreSQL will be stopped at the deadline
+#define MG_FLAG_KILLED 64u     // every process that is left has a pending SIGKILL
 
 #define MG_DEGRADED_MEMORY 1u     // mlockall refused
 #define MG_DEGRADED_OOM 2u        // oom_score_adj could not be lowered
