@@ -26,7 +26,11 @@ public struct ConnectionTarget: Hashable, Sendable {
 
     /// The local server, as the superuser.
     public init(local layout: PostgresLayout, scope: ListeningScope = .configured, statementTimeout: Duration? = nil) {
-        var settings = [ServerSetting("search_path", "pg_catalog"), ServerSetting("client_min_messages", "error")]
+        var settings = [
+            ServerSetting("search_path", "pg_catalog"), ServerSetting("client_min_messages", "error"),
+            // A standby refuses every statement of a serializable transaction.
+            ServerSetting("default_transaction_isolation", "read committed"),
+        ]
         if let statementTimeout {
             // Zero means no timeout, for statements that only the caller's deadline limits.
             let milliseconds = statementTimeout == .zero ? 0 : max(1, statementTimeout.milliseconds)
