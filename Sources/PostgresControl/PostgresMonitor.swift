@@ -65,6 +65,9 @@ public actor PostgresMonitor {
         return await ReadinessProbe.ask(fallback, user: layout.superuser.user, within: until - SystemClock.now())
     }
 
+    var dataDirectory: String { layout.dataDirectory }
+    var localEndpoint: ServerEndpoint { here.endpoint(scope) }
+
     /// The server with the addresses at which it listens now.
     private var here: PostgresLayout {
         layout.listening(as: PostmasterFile.read(dataDirectory: layout.dataDirectory))

@@ -19,6 +19,29 @@ public enum ReadinessProbe {
     public static func ask(_ endpoint: ServerEndpoint, user: String = "postgres", within time: Duration) async
         -> Readiness
     {
+        await probe(endpoint, within: time) { ask(host: $0, port: endpoint.port, user: user, until: $1) }
+    }
+
+    /// Whether the postmaster starts a process for a new connection. Sends no message, so the server logs no failed login,
+    /// and needs no free connection.
+    public static func knock(_ endpoint: ServerEndpoint, within time: Duration) async -> Bool {
+        let found = await probe(endpoint, within: time) { host, until in
+            let socket = open(host: host, port: endpoint.port, until: until)
+            guard socket >= 0 else { return .noResponse }
+            defer { close(socket) }
+            // The new process reads the end of the stream, and closes the connection.
+            shutdown(socket, Int32(SHUT_WR))
+            var byte: UInt8 = 0
+            return wait(socket, Int16(POLLIN), until) && recv(socket, &byte, 1, 0) >= 0 ? .accepting : .noResponse
+        }
+        return found != .noResponse
+    }
+
+    /// Tries each address until one answers.
+    private static func probe(
+        _ endpoint: ServerEndpoint, within time: Duration,
+        _ ask: @escaping @Sendable (_ host: String, _ until: Instant) -> Readiness
+    ) async -> Readiness {
         let until = SystemClock.now() + time
         let addresses: String?
         do throws(PostgresError) {
@@ -31,7 +54,7 @@ public enum ReadinessProbe {
             var found = Readiness.noResponse
             let hosts = (addresses ?? endpoint.host ?? "").split(separator: ",").map(String.init)
             for host in hosts.isEmpty ? [""] : hosts {
-                found = ask(host: host, port: endpoint.port, user: user, until: until)
+                found = ask(host, until)
                 if found != .noResponse { break }
             }
             answer.finish(found)

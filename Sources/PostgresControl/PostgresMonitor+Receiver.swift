@@ -3,35 +3,42 @@ import Glibc
 import PluginInterfaces
 
 /// Leaving a stream for good: the vote of a standby counts only if it receives nothing afterwards.
-extension PostgresOperations {
+extension PostgresMonitor {
     /// Ends the WAL receiver after its upstream was removed from the configuration, and waits until no other can start.
+    ///
+    /// Uses the permanent session, because clients may have taken all other connections.
     public func endReceiver(within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
-        // A connection that is begun now shows what the postmaster has told all its processes to read. An older one may
-        // know it before the startup process, which asks for receivers.
-        while try await !endReceiver(until: until) {
+        while try await query("SHOW primary_conninfo", until: until).value?.isEmpty == false {
+            try await Postmaster.pause(.milliseconds(2))
+        }
+        // This session may have been signalled before the startup process, which asks for receivers. The postmaster takes
+        // the next connection only after it has signalled all its processes.
+        var isSignalled = false
+        for endpoint in endpoints where !isSignalled {
+            isSignalled = await ReadinessProbe.knock(endpoint, within: until - SystemClock.now())
+        }
+        guard isSignalled else { throw PostgresError(.timedOut, "the postmaster does not answer a new connection") }
+        var end = ReceiverEnd()
+        while true {
+            let result = try await query(Self.lastReceiverStatement, until: until)
+            let receiver = result["receiver"].flatMap { Int32($0) }
+            if let receiver, receiver > 1 { _ = kill(receiver, SIGTERM) }
+            let startup = result["startup"].flatMap { Int32($0) }
+            let look = ReceiverEnd.Look(
+                hasReceiver: receiver != nil, isRecovering: startup != nil, wait: result["wait"],
+                replayed: result["replayed"].flatMap { LSN(text: $0) },
+                runsCommand: startup.map(ProcessFacts.hasChildren) ?? false)
+            if end.isCertain(look, at: SystemClock.now()) { return }
             try await Postmaster.pause(.milliseconds(2))
         }
     }
 
-    /// Returns false if the postmaster has not read the configuration yet.
-    private func endReceiver(until: Instant) async throws(PostgresError) -> Bool {
-        try await onConnection(until: until) { connection throws(PostgresError) in
-            if try await run(connection, "SHOW primary_conninfo", until).value?.isEmpty == false { return false }
-            var end = ReceiverEnd()
-            while true {
-                let result = try await run(connection, Self.lastReceiverStatement, until)
-                let receiver = result["receiver"].flatMap { Int32($0) }
-                if let receiver, receiver > 1 { _ = kill(receiver, SIGTERM) }
-                let startup = result["startup"].flatMap { Int32($0) }
-                let look = ReceiverEnd.Look(
-                    hasReceiver: receiver != nil, isRecovering: startup != nil, wait: result["wait"],
-                    replayed: result["replayed"].flatMap { LSN(text: $0) },
-                    runsCommand: startup.map(ProcessFacts.hasChildren) ?? false)
-                if end.isCertain(look, at: SystemClock.now()) { return true }
-                try await Postmaster.pause(.milliseconds(2))
-            }
-        }
+    /// A query that is sent has a second at least, because one that times out can cost the session.
+    private func query(_ statement: String, until: Instant) async throws(PostgresError) -> QueryResult {
+        let left = until - SystemClock.now()
+        guard left > .zero else { throw PostgresError(.timedOut, "the WAL receiver has not ended in time") }
+        return try await connected(until: until).0.simpleQuery(statement, within: max(left, .seconds(1)))
     }
 
     private static let lastReceiverStatement = """
@@ -39,6 +46,13 @@ extension PostgresOperations {
           s.pid AS startup, s.wait_event AS wait, pg_last_wal_replay_lsn()::text AS replayed
         FROM (SELECT 1) one LEFT JOIN pg_stat_activity s ON s.backend_type = 'startup'
         """
+}
+
+extension PostgresOperations {
+    /// ``PostgresMonitor/endReceiver(within:)`` on a new connection.
+    public func endReceiver(within time: Duration) async throws(PostgresError) {
+        try await PostgresMonitor(layout: layout, scope: scope, logger: logger).endReceiver(within: time)
+    }
 }
 
 /// Judges whether a standby without an upstream will receive nothing more. Its startup process may have asked for a receiver

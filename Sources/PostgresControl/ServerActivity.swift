@@ -1,0 +1,36 @@
+/// How much work a server has done that accepts no connections. Two of them tell a slow server from one that hangs.
+public struct ServerActivity: Hashable, Sendable {
+    /// Processor time in clock ticks.
+    var postmaster: UInt64
+    /// Grows while the startup process or the checkpointer does anything.
+    var recovery: UInt64
+
+    /// Reads /proc. Blocks.
+    public static func read(postmaster: Int32) -> ServerActivity {
+        var activity = ServerActivity(postmaster: ProcessFacts.read(postmaster)?.ticks ?? 0, recovery: 0)
+        let children = (try? Files.readText("/proc/\(postmaster)/task/\(postmaster)/children")) ?? ""
+        for pid in children.split(whereSeparator: \.isWhitespace).compactMap({ Int32($0) }) {
+            guard let title = try? Files.readText("/proc/\(pid)/cmdline") else { continue }
+            let isStartup = RecoveryProgress.isStartup(title)
+            guard isStartup || title.contains(": checkpointer") else { continue }
+            activity.recovery &+=
+                (ProcessFacts.read(pid)?.ticks ?? 0) &+ sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
+            // It waits for one file after another while it syncs the data directory.
+            if isStartup { activity.recovery &+= sum(["voluntary_ctxt_switches"], in: "/proc/\(pid)/status") }
+        }
+        return activity
+    }
+
+    private static func sum(_ names: [Substring], in path: String) -> UInt64 {
+        ((try? Files.readText(path)) ?? "").split(separator: "\n").reduce(0) { sum, line in
+            let words = line.split { $0 == ":" || $0.isWhitespace }
+            return words.count == 2 && names.contains(words[0]) ? sum &+ (UInt64(words[1]) ?? 0) : sum
+        }
+    }
+
+    /// Whether the postmaster has been busy since. The connections of the checks themselves cost it far less.
+    public func isPostmasterBusy(since before: ServerActivity) -> Bool { postmaster >= before.postmaster &+ 5 }
+
+    /// Whether a recovery or a shutdown checkpoint has advanced since.
+    public func hasRecoveryAdvanced(since before: ServerActivity) -> Bool { recovery != before.recovery }
+}
