@@ -55,6 +55,9 @@ struct DynamicDecoding {
         settings.checksTimeline = reader.flag("check_timeline")
         settings.maximumTimelinesHistory = number("max_timelines_history")
         settings.primaryStartTimeout = duration("primary_start_timeout")
+        // A wrong value is no agreement to lose commits.
+        settings.primaryStallTimeout =
+            lenient("primary_stall_timeout", Duration?.none) { $0.duration($1).map(Optional.some) } ?? nil
         settings.primaryStopTimeout = duration("primary_stop_timeout")
         settings.primaryRaceBackoff = duration("primary_race_backoff")
         settings.takeoverAfter = lenient("takeover_after", .zero) { $0.duration($1) }

@@ -22,6 +22,8 @@ public struct DynamicSettings: Sendable, Equatable {
     /// 0 means no limit.
     public var maximumTimelinesHistory = 0
     public var primaryStartTimeout = SettingsTable.duration("primary_start_timeout")
+    /// Matriarch only: how long a primary may be stalled; nil unless the site has set it.
+    public var primaryStallTimeout: Duration?
     public var primaryStopTimeout: Duration = .zero
     public var primaryRaceBackoff: Duration = .zero
     /// Matriarch only: after how much silence the standbys replace the leader. 0: never; nil: they only note it.

@@ -11,7 +11,7 @@ public struct HealthCheckSettings: Sendable, Equatable {
     /// The name of the plugin, which decodes `health_check.<method>`; nil if no check is configured.
     public var method: String?
     /// The whole section.
-    public var node = ConfigurationNode(.null, at: SourceMark(source: "built-in defaults"))
+    public var node = ConfigurationNode(.map([]), at: SourceMark(source: "built-in defaults"))
     /// From the end of one run to the start of the next.
     public var interval = SettingsTable.duration("health_check.interval")
     public var timeout = SettingsTable.duration("health_check.timeout")

@@ -10,6 +10,8 @@ extension MachineSettings {
         primaryRaceBackoff = dynamic.primaryRaceBackoff
         // The leader is asked twice in this time. With less, the standbys would do nothing else.
         takeoverAfter = dynamic.takeoverAfter.map { $0 > .zero ? max($0, .milliseconds(50)) : $0 }
+        // With less, the stalls of all disks together could not be told from that of one.
+        stallTimeout = dynamic.primaryStallTimeout.map { $0 > .zero ? max($0, .seconds(2)) : $0 }
         slots = SlotSettings(
             isOn: dynamic.usesSlots, memberTTL: dynamic.memberSlotsTTL, permanent: Set(dynamic.slots),
             ignored: dynamic.ignoreSlots)

@@ -69,6 +69,8 @@ public struct ClusterStatus: Hashable, Sendable {
     public var acknowledged: AcknowledgedPosition?
     /// Matriarch only: written before the leader's guard is suspended, and removed once it enforces the lease again.
     public var unfenced: UnfencedLeader?
+    /// Matriarch only.
+    public var stallFailovers: StallFailovers?
 
     public init(optime: LSN? = nil, slots: [String: LSN] = [:], retainSlots: [String] = []) {
         self.optime = optime
@@ -88,6 +90,7 @@ public struct ClusterStatus: Hashable, Sendable {
         var own = JSONObject()
         own["acknowledged"] = acknowledged?.json
         own["unfenced"] = unfenced?.json
+        own["stall_failovers"] = stallFailovers?.json
         if !own.isEmpty { object[Member.ownField] = .object(own) }
         return .object(object)
     }
@@ -110,6 +113,7 @@ public struct ClusterStatus: Hashable, Sendable {
         let own = object[Member.ownField]
         status.acknowledged = own?["acknowledged"].flatMap(AcknowledgedPosition.init(json:))
         status.unfenced = own?["unfenced"].flatMap(UnfencedLeader.init(json:))
+        status.stallFailovers = own?["stall_failovers"].flatMap(StallFailovers.init(json:))
         if own?["acknowledged"] != nil && status.acknowledged == nil
             || own?["unfenced"] != nil && status.unfenced == nil
         {

@@ -190,6 +190,8 @@ public struct PeerStatus: Hashable, Sendable {
     public var isSilent: Bool
     /// Whether its PostgreSQL accepts connections. A Matriarch says so before it has looked at the server.
     public var isAccepting = false
+    /// Matriarch only: a health check of the member does not succeed.
+    public var isStalled = false
     /// Whether its PostgreSQL streams from another one.
     public var isStreaming = false
     /// Matriarch only: the member has left the last leader's stream, and receives nothing from it any more.

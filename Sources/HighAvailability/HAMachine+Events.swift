@@ -47,6 +47,7 @@ extension HAMachine {
             }
         case .postureTaken(let posture): world.guardian.took(posture)
         case .guardSilent: world.server.noteGone(true)
+        case .guardKilled: world.server.noteKilled(at: world.now)
         case .guardLost(let why):
             world.guardian.disconnect()
             record("guard.lost", .warning, "lost the connection to the guard: \(why)")
@@ -58,6 +59,8 @@ extension HAMachine {
         case .server(let facts): handle(facts)
         case .listening(let place): world.serverAddress.listens(at: place, world.server.phase)
         case .sample(let sample): handle(sample)
+        case .health(let report): handle(report)
+        case .ownCheckEnded(let failure, let beganAt): ownCheckEnded(failure: failure, beganAt: beganAt)
         case .diskMeasured(let spaces): diskMeasured(spaces)
         case .stateDirectoryIsFull: probeStateDirectory()
         case .archiveSeen(let report): archiveSeen(report)

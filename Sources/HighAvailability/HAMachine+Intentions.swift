@@ -8,6 +8,7 @@ extension HAMachine {
         case .exit, .leaveRunning, .leave: carryOutExit(intention)
         case .acquire, .retake, .release, .endTerm, .giveWay, .stepDown, .switchOver, .suspendTerm, .giveUpKey:
             carryOutLease(intention)
+        case .replaceStalled(let way): replaceStalled(way)
         case .returnToZone(let candidate): returnToZone(candidate)
         case .canvass: carryOutCanvass(intention)
         case .endSilentTerm: carryOutTakeover(intention)

@@ -42,6 +42,8 @@ extension HAMachine {
         status.state = member.state
         status.role = member.role ?? .uninitialized
         status.sample = world.isServerUp ? world.sample : nil
+        status.isSampleOld = world.isSampleOld
+        status.health = world.health.status
         status.view = world.view
         status.storeLastSeen = world.store.lastSeen
         status.storeSilentSince = world.store.unwatchedSince
@@ -98,13 +100,14 @@ extension HAMachine {
     /// What a peer learns from this agent: the part of ``status`` that a race needs, without the cost of the rest. It
     /// is mutating only to be called in place, because the machine is large.
     package mutating func peerStatus(askedAt: Instant) -> PeerStatus {
-        var status = PeerStatus(name: world.me, askedAt: askedAt, state: world.memberState)
+        var status = PeerStatus(name: world.me, askedAt: askedAt, state: world.reportedState)
         let sample = world.isServerUp ? world.sample : nil
         status.role = world.memberRole
         status.isInRecovery = sample?.isInRecovery
-        status.isStreaming = sample?.replicationState == .streaming
+        status.isStreaming = sample?.replicationState == .streaming && !world.isSampleOld
+        status.isStalled = world.health.status.stall != nil
         status.timeline = world.dataTimeline
-        status.position = sample?.position
+        status.position = world.isSampleOld ? nil : sample?.position
         status.tags = world.publishedTags
         status.keptFromLeadingBy = world.obstacles.map(\.reason)
         status.watchdogFailed = world.reportsWatchdogFailure

@@ -39,8 +39,10 @@ public struct HAMachine: Sendable {
         Rule(ask: BootstrapRules.undo),
         Rule(ask: FailsafeRules.retake),
         Rule(ask: MigrationRules.cutting),
+        Rule(ask: StallRules.giveWay),
         Rule(ask: StoppingRules.stopping),
         Rule(ask: MigrationRules.movedAway),
+        Rule(ask: DemotionRules.killed),
         Rule(ask: IdentityRules.otherCluster),
         Rule(ask: IdentityRules.standbyBeforePrimary),
         Rule(ask: DemotionRules.startedOnUnfinishedData),
@@ -99,6 +101,7 @@ public struct HAMachine: Sendable {
             keepZones()
             isSettled = !decide()
         }
+        keepHealth()
         noteObstacles()
         keepMissingPrimary()
         keepMigration()

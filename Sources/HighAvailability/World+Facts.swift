@@ -55,7 +55,9 @@ extension World {
     }
 
     /// Whether PostgreSQL on this member can accept no write.
-    var isSilent: Bool { server.isGone || server.shutDown != nil || !server.mayAcknowledge && !isServerUp }
+    var isSilent: Bool {
+        server.isGone || server.shutDown != nil || !server.mayAcknowledge && (!isServerUp || server.isKilled)
+    }
 
     /// What pg_control says of a server that writes nothing more, although its last processes may still be ending.
     var finalControl: ControlData? { control ?? server.shutDown }

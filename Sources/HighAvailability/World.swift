@@ -30,6 +30,7 @@ package struct World: Sendable {
     // This member's PostgreSQL.
     @Shared package internal(set) var guardian = GuardState()
     @Shared package internal(set) var server = LocalServer()
+    @Shared package internal(set) var health = ServerHealth()
     @Shared package internal(set) var promotion = Promotion()
     @Shared package internal(set) var lineage = Lineage()
     @Shared package internal(set) var jobs = ServerJobs()

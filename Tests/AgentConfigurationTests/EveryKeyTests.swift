@@ -69,6 +69,7 @@ import Testing
         backup: {schedule: '5 5 * * *', keep: 5, keep_for: 5d}
         primary_start_timeout: 5
         master_start_timeout: 5
+        primary_stall_timeout: 5
         primary_stop_timeout: 5
         master_stop_timeout: 5
         primary_race_backoff: 5

@@ -17,6 +17,11 @@ extension SettingsTable {
             "How long a crashed primary may take to recover before another member takes over; 0: hand over at once if possible."
         ),
         SettingRow(
+            "primary_stall_timeout", .duration, default: 20, least: 0, most: year, ours: true,
+            "How long a primary may be unable to commit or to accept connections before a healthy standby takes over; 0: only warn. "
+                + "Less than 2s counts as 2s. Unless it is set, an asynchronous primary gives way only to a standby that has all its WAL."
+        ),
+        SettingRow(
             "primary_stop_timeout", .duration, default: 0, least: 0, most: year, formerly: ["master_stop_timeout"],
             "With synchronous_mode: how long PostgreSQL on the leader may take to stop before it is killed; 0: no limit."
         ),

@@ -177,6 +177,15 @@ enum FailsafeRules {
         guard let term = world.term, world.failsafe.isActive, world.isRunningPrimary, world.handover == nil,
             !world.isPaused
         else { return nil }
+        // Only the store can make this member the leader in `sync`, and until then the others may lead as before.
+        if world.isSynchronous, world.synchrony.acknowledgement.isBlocked, world.syncInForce.leader != world.me,
+            !world.syncInForce.isEmpty, world.now - world.failsafe.activeSince > VotingRules.blockedPatience
+        {
+            return Verdict(
+                "sync.giveWay", .warning,
+                "the store was lost during the promotion, so no commit can be acknowledged: giving way to a member that reaches it",
+                [Fact("fence", term.fence)], .stepDown("no commit can be acknowledged without the store"))
+        }
         let silent = world.failsafe.missing.keys.sorted().joined(separator: " and ")
         let without = world.failsafe.hasFailed ? "its last answers hold: waiting for" : "a majority agrees, without"
         return .wait(

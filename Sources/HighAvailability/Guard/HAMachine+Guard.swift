@@ -22,7 +22,7 @@ extension HAMachine {
     /// nil leaves the guard as it is.
     private var wantedPosture: GuardPosture? {
         // The stop of the handover has told it.
-        if world.handover?.isSilencing == true || world.server.shutDown != nil { return nil }
+        if world.handover?.isSilencing == true || world.server.shutDown != nil || world.server.isKilled { return nil }
         if world.view?.isPaused == true {
             // A promotion or a start is enforced to its end, in a pause too.
             if world.isBecomingPrimary || world.promotion.phase != .none { return nil }

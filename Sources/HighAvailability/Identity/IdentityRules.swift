@@ -13,6 +13,16 @@ enum IdentityRules {
         guard case .unusable(let why)? = world.dataDirectory, world.bootstrap.version == nil,
             world.bootstrap.undoing == nil
         else { return nil }
+        // An agent that exits leaves its leader key to expire.
+        switch world.lease.phase {
+        case .held:
+            return Verdict(
+                "identity.unusableData", .warning, "releasing the leader key: \(why)", [],
+                .stepDown("the data is unusable"))
+        case .ending: return DemotionRules.ending(world)
+        case .releasing: return LeaseRules.settling(world)
+        case .none, .acquiring, .unresolved, .proving: break
+        }
         return Verdict(
             "identity.unusableData", .warning, "refusing to work with this data directory: \(why)", [], .exit(1, why))
     }

@@ -10,6 +10,9 @@ public struct AgentStatus: Sendable {
     public var role: MemberRole
     /// The last sample of PostgreSQL; nil while it does not answer.
     public var sample: PostgresSample?
+    /// PostgreSQL has not answered the agent's queries since, so only the sample's role is still believed.
+    public var isSampleOld = false
+    public var health = HealthStatus()
     /// The last view of the store.
     public var view: ClusterView?
     public var storeLastSeen: WallTime?

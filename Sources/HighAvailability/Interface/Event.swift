@@ -267,6 +267,8 @@ public enum Event: Hashable, Sendable {
     case guardStopping(String)
     /// No process of our PostgreSQL is left.
     case guardSilent
+    /// Every process of our PostgreSQL has a pending SIGKILL, so none answers a client again. Some have not exited.
+    case guardKilled
     case guardLost(String)
     /// Why the configured watchdog cannot be used; nil if it can.
     case watchdogChecked(String?)
@@ -278,6 +280,9 @@ public enum Event: Hashable, Sendable {
     case sampleFailed(String)
     /// PostgreSQL runs, and does not let the agent log in.
     case sampleRefused(String)
+    case health(HealthReport)
+    /// A run of the operator's own check has ended; `failure` is nil if it passed.
+    case ownCheckEnded(failure: String?, beganAt: Instant)
     /// The command that the recovery of PostgreSQL waits for now; nil: none.
     case recoveryCalls(RecoveryCall?)
     /// The free space on each disk that PostgreSQL writes to.

@@ -42,6 +42,11 @@ public struct MachineSettings: Hashable, Sendable {
     public var maxTimelinesHistory: Int
     /// How long a crashed primary has to return before it gives way.
     public var primaryStartTimeout: Duration
+    /// How long a primary may be stalled before it gives way. 0: for ever; nil: the default, if nothing is lost by that.
+    public var stallTimeout: Duration?
+    public static let defaultStallTimeout = SettingsTable.duration("primary_stall_timeout")
+    /// After how many failures in a row the operator's own check counts as a stall; nil if there is none.
+    public var ownCheckFailures: Int?
     /// How long standbys that still receive WAL leave the leader key to the last leader.
     public var primaryRaceBackoff: Duration = .zero
     /// After how much silence the standbys of a synchronous leader end its term. 0: never; nil: they only note it.

@@ -24,6 +24,8 @@ package enum Intention: Hashable, Sendable {
     case giveWay
     /// This member cannot lead: it ends its term for this reason, and lets the others go first.
     case stepDown(String)
+    /// This leader's PostgreSQL is stalled: another member leads.
+    case replaceStalled(StallRules.Way)
     /// Asks for a switchover from this leader to any other member.
     case switchOver
     /// The same to this member of the preferred zone.

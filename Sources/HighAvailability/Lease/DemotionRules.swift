@@ -88,6 +88,19 @@ enum DemotionRules {
         return Verdict("lease.over", .action, "the lease has ended and PostgreSQL has stopped", facts, .release)
     }
 
+    /// No start, rewind or copy begins while a killed process may still write to the data.
+    static func killed(_ world: World) -> Verdict? {
+        guard world.server.isKilled, world.lease.isNone else { return nil }
+        // Its term may have ended by the guard's deadline, while no agent was running.
+        if world.server.mayAcknowledge, !world.isPaused {
+            return Verdict(
+                "lease.silencing", .routine, "waiting until PostgreSQL has stopped", [], .stopServer(.immediate))
+        }
+        return Verdict(
+            "postgres.killed", .warning,
+            "PostgreSQL was killed: waiting until its processes have exited, which they do when their disk answers")
+    }
+
     /// Another program has started PostgreSQL on data that is being rewound or replaced.
     static func startedOnUnfinishedData(_ world: World) -> Verdict? {
         guard world.isServerUp, let job = world.job else { return nil }

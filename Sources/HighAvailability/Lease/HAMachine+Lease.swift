@@ -6,6 +6,7 @@ extension HAMachine {
     static let renewalPause: Duration = .milliseconds(50)
 
     mutating func keepLease() {
+        keepKilled()
         keepPosture()
         keepGuarded()
         world.lease.limitSittingOut(ttl: world.settings.ttl, at: world.now)

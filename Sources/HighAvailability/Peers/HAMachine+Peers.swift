@@ -17,6 +17,9 @@ extension HAMachine {
                 world.store.reads.want()
             }
         }
+        if status.isStalled || world.peers[status.name]?.isStalled == true {
+            world.health.noteStalled(status.name, at: world.now)
+        }
         world.peers.heard(status)
         noteHandover(status)
         noteUnfenced(status)

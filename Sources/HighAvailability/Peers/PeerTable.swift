@@ -37,7 +37,7 @@ package struct PeerTable: Hashable, Sendable {
         if !status.isUnasked {
             measured[status.name] = status.askedAt
         } else if let answer = known[status.name], answer.isInRecovery == status.isInRecovery,
-            answer.timeline == status.timeline
+            answer.timeline == status.timeline, status.state != .unknown
         {
             // What it says by itself has the position that it last looked at.
             status.position = [answer.position, status.position].compactMap(\.self).max()
@@ -99,4 +99,9 @@ package struct PeerTable: Hashable, Sendable {
     mutating func askedLeader(at now: Instant) {
         leaderAskedAt = now
     }
+}
+
+extension PeerStatus {
+    /// Whether its PostgreSQL was last seen to run as a primary. One that does not answer its agent may still answer clients.
+    var mayBeRunningPrimary: Bool { isInRecovery == false && (state == .running || state == .unknown) && !isSilent }
 }

@@ -8,12 +8,15 @@ package enum Obstacle: Hashable, Sendable {
     case disk(FreeSpace)
     /// `state_dir` does not take the marker of a promotion.
     case stateDirectory(String)
+    /// A health check of this standby does not succeed. `isLasting`: PostgreSQL has been unable to work for the whole limit.
+    case stall(String, isLasting: Bool)
 
     /// Whether this member never leads with it. Otherwise it only lets a better member go first.
     var isStrict: Bool {
         switch self {
         case .watchdog, .stateDirectory: true
         case .disk: false
+        case .stall(_, let isLasting): isLasting
         }
     }
 
@@ -23,6 +26,7 @@ package enum Obstacle: Hashable, Sendable {
         case .watchdog: "its watchdog cannot be used"
         case .disk: "its disk is nearly full"
         case .stateDirectory: "its state_dir cannot be written"
+        case .stall: "it is stalled"
         }
     }
 
@@ -31,6 +35,7 @@ package enum Obstacle: Hashable, Sendable {
         case .watchdog(let why): "watchdog.mode is required, but the device cannot be used: \(why)"
         case .disk(let space): "only \(space.size) are free on the disk of \(space.path)"
         case .stateDirectory(let why): "state_dir cannot be written: \(why)"
+        case .stall(let why, _): why
         }
     }
 }
@@ -129,9 +134,18 @@ extension World {
         var found: [Obstacle] = []
         if settings.requiresWatchdog, let why = guardian.watchdogFailure { found.append(.watchdog(why)) }
         if let why = stateDiskTrouble { found.append(.stateDirectory(why)) }
+        if let stall = stallOfStandby { found.append(.stall(stall.reason, isLasting: isLasting(stall))) }
         if let space = disks.short { found.append(.disk(space)) }
         return found
     }
+
+    /// A leader's stall is a matter for ``StallRules``.
+    private var stallOfStandby: HealthStatus.Stall? {
+        term == nil && !server.mayAcknowledge && stallLimit > .zero ? health.status.stall : nil
+    }
+
+    /// The operator's own check may fail on all members at once, and one of them has to lead then.
+    private func isLasting(_ stall: HealthStatus.Stall) -> Bool { stall.isExceeded && !stall.isOwnCheck }
 
     /// The one with which it does not become the leader at all.
     var strictObstacle: Obstacle? { obstacles.first(where: \.isStrict) }
@@ -151,7 +165,7 @@ extension World {
     var publishedTags: Tags {
         var tags = settings.tags
         if isKeptFromLeading { tags.values["nofailover"] = true }
-        if isLeavingSynchrony {
+        if isLeavingSynchrony || isSynchronous && stallOfStandby.map(isLasting) == true {
             tags.values["nosync"] = true
             tags.values["sync_priority"] = 0
             if stopping.isAsked { tags.values["nofailover"] = true }

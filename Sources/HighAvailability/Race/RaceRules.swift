@@ -43,7 +43,7 @@ enum RaceRules {
         }
         if let verdict = VotingRules.letGo(world) { return verdict }
         if case .down(let facts) = world.server.phase { return whileDown(world, facts) }
-        guard world.isServerUp, let sample = world.sample else {
+        guard world.isServerUp, let sample = world.sample, !world.isSampleOld else {
             return .wait("race.noAnswer", "not competing to be the leader: PostgreSQL does not answer")
         }
         // PostgreSQL would end at its promotion.
@@ -283,7 +283,7 @@ enum RaceRules {
 
     /// Whether a member says that it is a running primary, and may take the leader key as such.
     static func isLivePrimary(_ peer: PeerStatus, _ world: World) -> Bool {
-        peer.isInRecovery == false && peer.state == .running && !peer.isSilent && peer.name != world.endedLeader
+        peer.mayBeRunningPrimary && peer.name != world.endedLeader
             && !peer.watchdogFailed && world.otherMembers.first { $0.name == peer.name }?.tags.isNoFailover != true
     }
 

@@ -81,8 +81,7 @@ enum RegistrationRules {
         world.peers.all.filter { peer in
             // After a rename, this member answers at the address of its former name.
             peer.name != world.me && !world.peers.isUnreachable(peer.name)
-                && peer.systemIdentifier == world.systemIdentifier && peer.isInRecovery == false
-                && peer.state == .running && !peer.isSilent
+                && peer.systemIdentifier == world.systemIdentifier && peer.mayBeRunningPrimary
                 && peer.timeline.map { $0 >= timeline } == true
         }.map(\.name).min()
     }

@@ -98,9 +98,9 @@ extension World {
         // Without such a PostgreSQL, no term may be ended early.
         let isSafe = sample.map { TakeoverReadiness.isSafe(serverVersion: $0.serverVersion) } ?? true
         member.lease = isSafe ? store.facts?.granted : nil
-        member.state = memberState
+        member.state = reportedState
         member.role = memberRole
-        if let sample, isServerUp {
+        if let sample, isServerUp, !isSampleOld {
             member.timeline = sample.timeline
             if sample.isInRecovery {
                 member.receiveLSN = sample.receiveLSN
@@ -138,7 +138,14 @@ extension World {
         return server.mayAcknowledge && guardian.armedTerm == nil ? .unfenced : .adopted
     }
 
+    /// The state as other members and operators see it.
+    var reportedState: MemberState {
+        let state = memberState
+        return state == .running && isSampleOld ? .unknown : state
+    }
+
     var memberState: MemberState {
+        if server.isKilled { return .stopping }
         if isMakingCluster, isServerUp { return .initializing }
         switch job?.job {
         case .bootstrap?, .postBootstrap?, .discardBootstrap?: return .initializing

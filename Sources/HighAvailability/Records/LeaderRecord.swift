@@ -166,10 +166,13 @@ package enum LeaderRecord: Hashable, Sendable {
 
     private static func status(_ world: World, _ now: Leading) -> Plan {
         let position = now.sample.position
-        guard position > .zero, !world.store.isCommitting(.unfenced) else { return .upToDate }
+        guard position > .zero, !world.store.isCommitting(.unfenced), !world.store.isCommitting(.finalStatus) else {
+            return .upToDate
+        }
         var status = world.describedStatus(now.view, now.sample, position)
         status.acknowledged = world.acknowledgedNow
         status.unfenced = now.view.status?.unfenced
+        status.stallFailovers = world.recentStallFailovers > 0 ? now.view.status?.stallFailovers : nil
         if let known = now.view.status, !status.isNews(after: known) { return .upToDate }
         let next = world.upkeep.nextStatusAt
         if world.now < next { return .later(next) }

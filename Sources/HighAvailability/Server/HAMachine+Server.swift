@@ -42,7 +42,7 @@ extension HAMachine {
     private mutating func ended(_ data: DataDirectoryFacts, _ exit: String?) {
         let wasUp = world.isServerUp
         let wasWritable = world.server.mayAcknowledge
-        let isTold = world.server.shutDown != nil
+        let isTold = world.server.shutDown != nil || world.server.isStopTold
         // A server that fails to start leaves the data as it was.
         let hadAnswered = world.sample != nil
         let isPlanned = world.server.isStopAsked || world.stopping.isAsked || world.job?.job.stopsServer == true
@@ -64,6 +64,16 @@ extension HAMachine {
         }
         world.server.expectStop(false)
         if case .promoting = world.promotion.phase { enterPromotion(.none) }
+    }
+
+    /// A primary that was killed on purpose counts as stopped, because processes that wait for a disk may never exit.
+    mutating func keepKilled() {
+        guard world.server.isKilled, world.server.mayAcknowledge, world.server.isStopAsked else { return }
+        if let term = world.term, world.handover?.isSilencing == true { end(term, "PostgreSQL had to be killed") }
+        guard world.term == nil else { return }
+        world.server.allowWrites(false)
+        world.server.noteStopTold()
+        tellStop(wasWritable: true)
     }
 
     private mutating func tellStop(wasWritable: Bool) {
@@ -116,7 +126,7 @@ extension HAMachine {
 
     mutating func handle(_ sample: PostgresSample) {
         world.server.samples.answered()
-        guard world.isServerUp else { return }
+        guard world.isServerUp, !world.server.isKilled else { return }
         guard world.server.samples.counts(sample) else { return world.server.samples.due(at: world.now) }
         let before = world.sample
         var sample = sample
@@ -128,7 +138,7 @@ extension HAMachine {
         world.callbacks.note(sample.position)
         let isStreaming = sample.receiver?.status == "streaming"
         world.server.samples.take(sample, nextAt: world.now + world.settings.loopWait)
-        world.server.sampled()
+        world.server.sampled(at: world.now)
         world.server.receiving.note(isStreaming: isStreaming, position: sample.position, at: world.now)
         keepComplete(sample)
         if isStreaming {
@@ -204,8 +214,9 @@ extension HAMachine {
         if let since = world.server.downSince, world.isPaused, world.term != nil {
             wake(at: since + PauseRules.returnLimit)
         }
+        if let oldAt = world.server.samples.oldAt { wake(at: oldAt) }
         guard world.isServerUp, !world.server.samples.isInFlight, !world.stopping.isLeaving,
-            world.server.shutDown == nil
+            world.server.shutDown == nil, !world.server.isKilled
         else { return }
         var due = world.server.samples.nextAt
         if world.race != nil || world.isLagging || isChangingTimeline || world.sample == nil {
@@ -230,8 +241,9 @@ extension HAMachine {
             world.server.samples.due(at: due)
             return wake(at: due)
         }
-        world.server.samples.sent(nextAt: world.now + world.settings.loopWait)
+        world.server.samples.sent(at: world.now, nextAt: world.now + world.settings.loopWait)
         emit(.sample)
+        if let oldAt = world.server.samples.oldAt { wake(at: oldAt) }
     }
 
     /// Whether a follower was last seen on an older timeline than the leader's. It changes to that within a moment.

@@ -87,6 +87,9 @@ enum LeaderRules {
         if let request = world.view?.failover, let verdict = SwitchoverRules.request(world, request) { return verdict }
         if let verdict = VotingRules.blocked(world, term) { return verdict }
         if let verdict = HostRules.move(world, term) ?? ZoneRules.wayBack(world, term) { return verdict }
+        if let stall = world.health.status.stall {
+            return .wait("stall.begin", "the leader, but stalled: \(stall.reason)", [Fact("fence", term.fence)])
+        }
         return .wait(
             "primary.leading", "no action. I am (\(world.me)), the leader with the lock",
             [Fact("fence", term.fence), Fact("timeline", sample.timeline)])

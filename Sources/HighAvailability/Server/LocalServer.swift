@@ -19,6 +19,12 @@ package struct LocalServer: Hashable, Sendable {
     private(set) var shutDown: ControlData?
     /// Whether the guard has reported that no process of PostgreSQL is left.
     private(set) var isGone = false
+    /// Whether the guard has killed all processes. They answer no client, but their writes may still reach the disk.
+    private(set) var isKilled = false
+    /// Whether the callback scripts were told of the stop before the last process had exited.
+    private(set) var isStopTold = false
+    /// When the running server was first seen to accept connections.
+    private(set) var servesSince: Instant?
     /// Whether the running server may have been told to promote. That it is in recovery now may change at any moment.
     private(set) var isPromoteSignalled = false
     /// Whether a job has seen the server accept connections, and nothing is known about it yet.
@@ -112,6 +118,7 @@ package struct LocalServer: Hashable, Sendable {
     private mutating func forgetRun() {
         controlBeforeStart = nil
         shutDown = nil
+        (isKilled, isStopTold, servesSince) = (false, false, nil)
         isJustStarted = false
         isPromoteSignalled = false
         samples.forget()
@@ -127,6 +134,17 @@ package struct LocalServer: Hashable, Sendable {
 
     mutating func noteGone(_ isGone: Bool) {
         self.isGone = isGone
+    }
+
+    mutating func noteKilled(at now: Instant) {
+        guard isUp else { return }
+        isKilled = true
+        isJustStarted = false
+        samples.forget(before: now)
+    }
+
+    mutating func noteStopTold() {
+        isStopTold = true
     }
 
     mutating func noteCrash(at now: Instant) {
@@ -188,7 +206,8 @@ package struct LocalServer: Hashable, Sendable {
     }
 
     /// The server has told itself what it is.
-    mutating func sampled() {
+    mutating func sampled(at now: Instant) {
+        servesSince = servesSince ?? now
         controlBeforeStart = nil
         isJustStarted = false
     }
@@ -215,84 +234,6 @@ package struct LocalServer: Hashable, Sendable {
 
     mutating func noteOwnStop(at now: Instant?) {
         ownStopAt = now
-    }
-}
-
-/// How this member looks at its PostgreSQL.
-package struct Samples: Hashable, Sendable {
-    /// The last look; nil if the server has not answered since it started.
-    package private(set) var latest: PostgresSample?
-    private(set) var isInFlight = false
-    private(set) var nextAt: Instant = .distantPast
-    /// How many looks in a row failed.
-    private(set) var failures = 0
-    /// How many in a row failed because the server does not let the agent log in.
-    private(set) var refusals = 0
-    /// Looks that were taken before this show a server that has changed since.
-    private var countFrom: Instant = .distantPast
-    /// Each look at a server that does not answer is a connection, and a line in its log.
-    private var retry = Backoff(first: .milliseconds(100), longest: .seconds(2))
-
-    package init() {}
-
-    mutating func begin(at now: Instant) {
-        forget(before: now)
-        (failures, refusals) = (0, 0)
-        retry.reset()
-        nextAt = now
-    }
-
-    mutating func forget() {
-        latest = nil
-    }
-
-    /// What was seen before now no longer holds.
-    mutating func forget(before now: Instant) {
-        latest = nil
-        countFrom = now
-    }
-
-    mutating func due(at instant: Instant) {
-        nextAt = instant
-    }
-
-    /// The next look comes at this time at the latest.
-    mutating func hurry(at instant: Instant) {
-        nextAt = min(nextAt, instant)
-    }
-
-    mutating func sent(nextAt next: Instant) {
-        isInFlight = true
-        nextAt = next
-    }
-
-    mutating func answered() {
-        isInFlight = false
-    }
-
-    /// When a look may come that is waited for: at once, unless the last one failed.
-    var soonest: Instant { failures == 0 ? .distantPast : nextAt }
-
-    /// Since when a running server has not answered, as far as that matters; nil: it has.
-    var silentSince: Instant? { latest == nil ? countFrom : nil }
-
-    func counts(_ sample: PostgresSample) -> Bool { sample.takenAt >= countFrom }
-
-    package mutating func take(_ sample: PostgresSample, nextAt next: Instant) {
-        (failures, refusals) = (0, 0)
-        retry.reset()
-        latest = sample
-        nextAt = next
-    }
-
-    mutating func failed(_ moment: Moment, isRefused: Bool = false) {
-        isInFlight = false
-        failures += 1
-        refusals = isRefused ? refusals + 1 : 0
-        // A server that does not answer keeps the role in which it was seen; only its position is no longer known.
-        if failures >= 3 { latest?.receiver = nil }
-        let pause = retry.pause(moment.random)
-        nextAt = moment.now + (latest == nil ? pause : max(pause, .milliseconds(500)))
     }
 }
 

@@ -49,8 +49,10 @@ enum PrimaryStartTimeout {
     /// The leader's PostgreSQL has been started, and does not answer.
     static func silent(_ world: World, _ term: Term) -> Verdict {
         let facts = [Fact("fence", term.fence)]
-        let limit = max(world.settings.primaryStartTimeout, leastPatience)
-        if let since = world.server.samples.silentSince, world.now - since > limit,
+        // After the crash of one backend, the postmaster recovers by itself.
+        let crashed = world.server.servesSince == nil ? nil : world.server.crashedSince
+        let limit = max(world.settings.primaryStartTimeout, crashed == nil ? leastPatience : .zero)
+        if let since = crashed ?? world.server.samples.silentSince, world.now - since > limit,
             let successor = RaceRules.likelySuccessor(world)
         {
             return Verdict(

@@ -162,6 +162,8 @@ extension World {
             isProven: synchrony.isProven, caughtUp: synchrony.caughtUp, sync: now.view.sync)
         plan.isWritten = synchrony.isWritten
         plan.awaitsFirst = firstStandbyUntil != nil
+        // A stalled primary could not apply another value, and would be left as the only member that may lead.
+        plan.keepsStandbys = isSampleOld || stall?.isOwnCheck == false
         plan.hasZone = settings.tags.zone != nil
         plan.position = now.sample.position
         return plan.next
@@ -170,7 +172,7 @@ extension World {
     /// The standbys for which commits may wait.
     private func synchronousStandbys(_ leading: LeaderRecord.Leading) -> [SynchronousPlan.Standby] {
         let logins = StandbyLogins(leading.sample.senders, named: synchrony.written?.folded ?? [])
-        return leading.view.members.compactMap { member in
+        let streaming: [SynchronousPlan.Standby] = leading.view.members.compactMap { member in
             // A Patroni answers only when it is asked, so its key in the store is newer.
             let peer = member.isMatriarch ? peers[member.name] : nil
             let tags = peer?.tags ?? member.tags
@@ -202,6 +204,12 @@ extension World {
             return SynchronousPlan.Standby(
                 member.name, login: login, priority: tags.syncPriority, isNoFailover: tags.isNoFailover,
                 position: position ?? .zero, isElsewhere: isElsewhere(tags))
+        }
+        // One that stands still gives its place to one that is ahead as soon as commits wait for it.
+        return streaming.filter { standby in
+            let isNamed = logins.named.contains(SynchronousNames.fold(standby.login))
+            return !synchrony.standsStill(standby.login) || isNamed && synchrony.blockedSince == nil
+                || !streaming.contains { $0.position > standby.position }
         }
     }
 

@@ -60,6 +60,8 @@ package struct SynchronousPlan: Hashable, Sendable {
     package var position = LSN.zero
     /// Whether a new primary still waits for its first standby.
     package var awaitsFirst = false
+    /// Whether the standbys stay as they are for now.
+    package var keepsStandbys = false
     /// Whether the leader is in a zone.
     package var hasZone = false
 
@@ -116,6 +118,7 @@ package struct SynchronousPlan: Hashable, Sendable {
 
     /// The value that suits the standbys that are here.
     package var wanted: SynchronousNames {
+        if keepsStandbys, written.number > 0 { return written }
         if awaitsFirst, written.number > 0, standbys.isEmpty || canBeProven { return written }
         var fit = standbys
         // A single standby is compared with the primary.

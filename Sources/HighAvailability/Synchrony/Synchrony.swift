@@ -41,6 +41,8 @@ package struct Synchrony: Hashable, Sendable {
     /// What each standby had at the last look, and when one last had more than before. Commits complete then, however late.
     private var flushed: [String: LSN] = [:]
     private(set) var advancedAt: Instant = .distantPast
+    /// Since when each standby has been behind without flushing anything.
+    private var standstills: [String: Instant] = [:]
     /// Whether the store was asked since then.
     private(set) var hasAskedStore = false
     /// When this member may give way again because of that. The pause grows, because the others may have the same trouble.
@@ -160,6 +162,7 @@ package struct Synchrony: Hashable, Sendable {
         proof = .needed
         caughtUp = []
         answered = [:]
+        standstills = [:]
         lastPosition = nil
     }
 
@@ -238,6 +241,8 @@ package struct Synchrony: Hashable, Sendable {
             if position >= lastPosition ?? .zero { answered[name] = now }
             if position > flushed[name] ?? position { advancedAt = now }
         }
+        let standing = reached.filter { $0.value < sample.position && $0.value == flushed[$0.key] }
+        standstills = Dictionary(uniqueKeysWithValues: standing.keys.map { ($0, standstills[$0] ?? now) })
         flushed = reached
         lastPosition = sample.writeLSN
         answered = answered.filter { now - $0.value < .seconds(60) }
@@ -267,6 +272,11 @@ package struct Synchrony: Hashable, Sendable {
     /// Whether a standby had answered at the last look at the server, or shortly before.
     func hasAnswered(_ name: String, within limit: Duration = patience) -> Bool {
         answered[SynchronousNames.fold(name)].map { lastLookAt - $0 < limit } ?? false
+    }
+
+    /// Whether a standby is connected, but flushes nothing of the WAL that it lacks, as when its disk hangs.
+    func standsStill(_ name: String) -> Bool {
+        standstills[SynchronousNames.fold(name)].map { lastLookAt - $0 >= Self.patience } ?? false
     }
 
     mutating func foundNamesake() {

@@ -1,0 +1,138 @@
+import ClusterModel
+
+/// Takes the results of the health checks, reports stalls, and replaces a stalled leader.
+extension HAMachine {
+    mutating func handle(_ report: HealthReport) {
+        world.health.take(report, at: world.now)
+        guard world.shouldServe, let sample = world.sample,
+            let refusal = report.findings.first(where: { $0.trouble == .recovering || $0.trouble == .shuttingDown }),
+            sample.takenAt < refusal.checkedAt
+        else { return }
+        // The postmaster is the same, but nothing else that the last sample shows.
+        world.server.samples.begin(at: world.now)
+        guard refusal.trouble == .recovering else {
+            return record(
+                "postgres.shuttingDown", .warning,
+                "another program has told PostgreSQL to shut down: it refuses new connections")
+        }
+        if !sample.isInRecovery { world.server.noteCrash(at: world.now) }
+        record(
+            "postgres.recovering", .warning,
+            "a process of PostgreSQL has crashed: the server refuses connections until it has recovered")
+    }
+
+    mutating func ownCheckEnded(failure: String?, beganAt: Instant) {
+        guard world.runsOwnCheck, world.health.takeOwnCheck(failure: failure, beganAt: beganAt) else { return }
+        guard let failure else { return record("healthCheck.passed", .action, "health_check passes again") }
+        record("healthCheck.failed", .warning, "health_check has failed: \(failure)")
+    }
+
+    mutating func keepHealth() {
+        if world.health.status.ownCheck != nil, !world.runsOwnCheck || world.settings.ownCheckFailures == nil {
+            world.health.forgetOwnCheck()
+        }
+        let stall = world.stall
+        reportStall(stall)
+        guard let stall else { return }
+        // The built-in checks report often enough by themselves.
+        if stall.isOwnCheck { wake(at: world.now + .milliseconds(250)) }
+        guard world.term != nil, !world.isPaused, world.stallLimit > .zero,
+            stall.lasted >= world.stallLimit - StallRules.askInterval,
+            world.now - world.health.askedAt >= StallRules.askInterval
+        else { return }
+        world.health.asked(at: world.now)
+        askPeers()
+    }
+
+    private mutating func reportStall(_ stall: Stall?) {
+        let shown = stall.map { stall in
+            var shown = HealthStatus.Stall(
+                reason: stall.reason, since: world.wall + (stall.since - world.now), lasted: stall.lasted,
+                isExceeded: stall.lasted >= world.reportedStallLimit, isOwnCheck: stall.isOwnCheck)
+            if shown.isExceeded, world.term != nil, world.handover == nil,
+                case .stay(let why) = StallRules.choice(world, stall)
+            {
+                shown.stays = why
+            }
+            return shown
+        }
+        let before = world.health.show(shown, at: world.wall)
+        guard let shown else {
+            guard let before else { return }
+            return record(
+                "stall.end", .action, "the stall has ended",
+                [Fact("reason", before.reason), Fact("lasted_ms", milliseconds: before.lasted)])
+        }
+        if before == nil {
+            record(
+                "stall.begin", .warning, "this member is stalled: \(shown.reason)",
+                [Fact("primary_stall_timeout_ms", milliseconds: world.stallLimit)])
+        }
+        if let why = shown.stays, why != before?.stays {
+            record(
+                "stall.stays", .warning, "staying the leader although \(shown.reason): \(why)",
+                [Fact("lasted_ms", milliseconds: shown.lasted)])
+        }
+    }
+
+    /// Nothing here touches a disk: the store is written, and PostgreSQL gets signals.
+    mutating func replaceStalled(_ way: StallRules.Way) -> Bool {
+        guard let term = world.term, let view = world.view else { return false }
+        if way == .ordered {
+            // The request stays in the store, and is answered when its candidate leads.
+            world.succession.endHandover()
+        } else {
+            var status = view.status ?? ClusterStatus()
+            status.stallFailovers = StallFailovers(
+                count: world.recentStallFailovers + 1, at: world.wall, limit: world.stallLimit)
+            var writes: [ClusterWrite] = [.putStatus(status)]
+            // The candidate of a switchover would lead without comparing its position.
+            if view.failover?.isSwitchover == true, view.failover?.scheduledAt ?? world.wall <= world.wall {
+                writes.append(.putFailover(nil))
+            }
+            world.store.expect(status)
+            commit(ClusterChange(if: world.leaderIsOurs(term.fence), writes), .finalStatus)
+        }
+        return perform(way == .switchover ? .switchOver : .stepDown("PostgreSQL is stalled"))
+    }
+}
+
+extension World {
+    /// Whether the running server has served clients, and nothing that this agent does keeps it from that now.
+    package var shouldServe: Bool {
+        isServerUp && server.servesSince != nil && !server.isStopAsked && !server.isKilled && server.shutDown == nil
+            && job?.job.stopsServer != true
+    }
+
+    package var runsOwnCheck: Bool { shouldServe }
+
+    /// Whether the disks are checked. The check keeps a file open, which would prevent an unmount while PostgreSQL is down.
+    package var checksDisks: Bool { (isServerUp || term != nil && !isPaused) && job?.job.isDataCopy != true }
+
+    /// How often the built-in checks run.
+    package var checkInterval: Duration { min(max(reportedStallLimit / 10, .milliseconds(250)), .seconds(2)) }
+
+    /// `primary_stall_timeout`; zero: a stall is only reported.
+    var stallLimit: Duration { settings.stallTimeout ?? MachineSettings.defaultStallTimeout }
+
+    /// After this time a stall changes the answers to load balancers.
+    var reportedStallLimit: Duration { stallLimit > .zero ? stallLimit : MachineSettings.defaultStallTimeout }
+
+    var stall: Stall? {
+        if !health.report.findings.isEmpty, checksDisks,
+            let stall = health.stall(serverSince: shouldServe ? server.servesSince : nil)
+        {
+            return stall
+        }
+        // A new leader gets the whole limit, because the check may depend on the role.
+        return settings.ownCheckFailures.flatMap {
+            health.ownStall(after: $0, from: term?.since ?? .distantPast, at: now)
+        }
+    }
+
+    /// How many leaders in a row have just given way because of a stall.
+    var recentStallFailovers: Int { view?.status?.stallFailovers?.count(limit: stallLimit, at: wall) ?? 0 }
+
+    /// Whether the agent's query has been unanswered for so long that the last sample shows nothing about the present.
+    var isSampleOld: Bool { isServerUp && server.samples.oldAt.map { now >= $0 } == true }
+}

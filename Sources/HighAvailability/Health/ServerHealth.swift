@@ -1,0 +1,103 @@
+import ClusterModel
+
+/// For how long this member's PostgreSQL has been unable to serve clients, and why.
+struct Stall: Hashable, Sendable {
+    var reason: String
+    var since: Instant
+    /// Up to the latest report, because nothing is known of the time after it.
+    var lasted: Duration
+    /// Whether only the operator's own check fails.
+    var isOwnCheck = false
+
+    /// A shorter one is neither logged, nor counted, nor reported to other members.
+    static let least: Duration = .seconds(1)
+}
+
+/// What the checks of this member's PostgreSQL have found.
+package struct ServerHealth: Hashable, Sendable {
+    private(set) var report = HealthReport()
+    private var reportedAt: Instant = .distantPast
+    /// Nothing before this counts, because the agent was not watching.
+    private var watchedSince: Instant = .distantPast
+    /// When the first of the own check's failures in a row began.
+    private var failingSince: Instant = .distantPast
+    private(set) var status = HealthStatus()
+    /// When each other member was last known to be stalled.
+    private var othersStalledAt: [String: Instant] = [:]
+    /// When a stalled leader last asked the other members for their positions.
+    private(set) var askedAt: Instant = .distantPast
+
+    /// After a longer gap between two reports, the agent itself was held up, as when its whole host is suspended.
+    private static let longestGap: Duration = .seconds(2)
+
+    package init() {}
+
+    // MARK: - Checks
+
+    mutating func take(_ next: HealthReport, at now: Instant) {
+        if report.findings.isEmpty || now - reportedAt > Self.longestGap { watchedSince = now - Stall.least }
+        report = next
+        reportedAt = now
+    }
+
+    /// Returns whether the result differs from the one before. A first run that passes is no news.
+    mutating func takeOwnCheck(failure: String?, beganAt: Instant) -> Bool {
+        let before = status.ownCheck ?? HealthStatus.OwnCheck()
+        if before.failures == 0 { failingSince = beganAt }
+        status.ownCheck = HealthStatus.OwnCheck(failures: failure == nil ? 0 : before.failures + 1, failure: failure)
+        return (failure == nil) != (before.failure == nil)
+    }
+
+    mutating func forgetOwnCheck() {
+        status.ownCheck = nil
+    }
+
+    /// The longest stall that the built-in checks show.
+    ///
+    /// - Parameter serverSince: since when the running server should serve clients; nil if only the disks count.
+    func stall(serverSince: Instant?) -> Stall? {
+        report.findings.compactMap { finding -> Stall? in
+            guard let from = finding.trouble.isOfDisk ? .distantPast : serverSince else { return nil }
+            let since = max(finding.since, finding.progressedAt, watchedSince, from)
+            return Stall(reason: finding.trouble.text, since: since, lasted: reportedAt - since)
+        }.min { $0.since < $1.since }.flatMap { $0.lasted >= Stall.least ? $0 : nil }
+    }
+
+    /// The stall that the own check shows after so many failures in a row. Nothing before `from` counts.
+    func ownStall(after failures: Int, from: Instant, at now: Instant) -> Stall? {
+        guard let check = status.ownCheck, let failure = check.failure, check.failures >= failures else { return nil }
+        let since = max(failingSince, from)
+        return Stall(reason: "health_check fails: \(failure)", since: since, lasted: now - since, isOwnCheck: true)
+    }
+
+    // MARK: - What is reported
+
+    /// Returns the stall that was reported until now.
+    mutating func show(_ stall: HealthStatus.Stall?, at wall: WallTime) -> HealthStatus.Stall? {
+        let before = status.stall
+        status.stall = stall
+        if let before, stall != nil { status.stall?.since = before.since }
+        if before == nil, stall != nil { status.stallCount += 1 }
+        if let before, stall == nil, !before.isExceeded {
+            if status.shortStalls.count >= 1000 { status.shortStalls.removeFirst() }
+            status.shortStalls.append(HealthStatus.ShortStall(at: before.since, lasted: before.lasted))
+        }
+        while let oldest = status.shortStalls.first, wall - oldest.at > .seconds(7 * 86_400) {
+            status.shortStalls.removeFirst()
+        }
+        return before
+    }
+
+    // MARK: - Other members
+
+    mutating func noteStalled(_ name: String, at now: Instant) {
+        othersStalledAt = othersStalledAt.filter { now - $0.value < .seconds(60) }
+        othersStalledAt[name] = now
+    }
+
+    func wasStalled(_ name: String, since: Instant) -> Bool { othersStalledAt[name].map { $0 > since } ?? false }
+
+    mutating func asked(at now: Instant) {
+        askedAt = now
+    }
+}
