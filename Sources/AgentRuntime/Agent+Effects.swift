@@ -271,6 +271,7 @@ extension Agent {
         var runner = makeRunner { yield(.jobProgress(id, $0)) }
         runner.shutDown = { yield(.shutDown(id, $0)) }
         runner.hasAskedHooks = hasAskedHooks
+        runner.monitor = monitor
         hasAskedHooks = false
         let judged = machine.world.control
         jobTasks[id] = Task { [runner] in

@@ -85,6 +85,7 @@ extension Agent {
             let (spaces, freeForState) = await blocking { [state] in
                 (DiskSpace.spaces(of: directory), DiskSpace.free(state.path))
             }
+            if !spaces.isEmpty { health.disks = Dictionary(spaces.map { ($0.path, $0.holdsWAL) }) { $0 || $1 } }
             if freeForState == 0 { yield(.stateDirectoryIsFull) }
             let isShort = spaces.contains { $0.bytes < inForce.machine.minimumFreeSpace }
             let now = SystemClock.now()

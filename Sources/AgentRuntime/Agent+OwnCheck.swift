@@ -4,6 +4,7 @@ import ConfigurationTree
 import HighAvailability
 import Logging
 import PluginInterfaces
+import PostgresControl
 
 /// The operator's own check, `health_check`.
 extension Agent {

@@ -72,6 +72,7 @@ public actor Agent {
     /// The placeholder histories: whether those that count as archived were looked for, and for which an operator was asked.
     var histories: (isChecked: Bool, told: [String]) = (false, [])
     var archiveLook = ArchiveLook()
+    var health = HealthChecks()
     /// Removes what an unfinished copy has left. The next one waits for it.
     var cleaning: Task<Void, Never>?
     /// Whether diverged data is being removed.
@@ -216,6 +217,8 @@ public actor Agent {
                 group.addTask { await self.link.tellPostures() }
                 group.addTask { await self.keepHouse() }
                 group.addTask { await self.watchDisks() }
+                group.addTask { await self.watchHealth() }
+                group.addTask { await self.runOwnCheck() }
                 group.addTask { await self.watchArchive() }
                 group.addTask { await self.watchRecovery() }
                 // Not before the machine runs: the disk may not answer.
@@ -354,15 +357,18 @@ public actor Agent {
         let isVote =
             status.hasLetGo != shared.status.hasLetGo || status.ballot != shared.status.ballot
             || status.silentTerm != shared.status.silentTerm
+        // Time alone changes these.
+        let isHealthNews = status.isSampleOld != shared.status.isSampleOld || status.tags != shared.status.tags
         shared.publish(
-            status, isNews: isVote || !reaction.decisions.isEmpty || isStatusEvent(event, before: sample))
+            status,
+            isNews: isVote || isHealthNews || !reaction.decisions.isEmpty || isStatusEvent(event, before: sample))
     }
 
     /// Whether peers may need a new status.
     private func isStatusEvent(_ event: Event, before: PostgresSample?) -> Bool {
         switch event {
         case .wake, .peer, .peerLate, .peerPunctual, .peerAnswers, .peerSilent, .peerEnded, .store(_, .renewed),
-            .store(_, .changed), .store(_, .glimpse):
+            .store(_, .changed), .store(_, .glimpse), .health, .ownCheckEnded:
             return false
         case .sample:
             guard var same = before, let sample = machine.world.sample else { return true }

@@ -223,8 +223,9 @@ final class GuardLink: Sendable {
 
     private func take(_ report: GuardReport, _ client: GuardClient) async {
         switch report {
-        case .status:
-            break
+        case .status(let status):
+            // The first report may be older than the adoption of the next server.
+            if status.isKilled, client.latestStatus.isKilled { events(.guardKilled) }
         case .started(let pid):
             state.withLock {
                 $0.exit = nil
@@ -254,6 +255,8 @@ final class GuardLink: Sendable {
                 defer { state.exit = nil }
                 return state.exit
             }
+            // The next steps read the data directory. If its disk does not answer, no other server can start there either.
+            if await !search.diskAnswers(within: .seconds(1)) { events(.guardKilled) }
             // Unless another program has started the next server already: then nothing is silent.
             if await adopt(client) { break }
             let facts = await blocking { [search] in DataFacts.look(search.dataDirectory, search.state) }

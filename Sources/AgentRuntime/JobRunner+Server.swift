@@ -232,7 +232,7 @@ extension JobRunner {
         if !outcome.changed.isEmpty { try await server.reload(process) }
         if upstream == nil {
             // The startup process would end the receiver only after it has replayed everything.
-            try await PostgresOperations(layout: layout, logger: logger).endReceiver(within: .seconds(3))
+            try await (monitor ?? PostgresMonitor(layout: layout, logger: logger)).endReceiver(within: .seconds(3))
         }
         return .done
     }

@@ -36,6 +36,8 @@ struct JobRunner: Sendable {
     var shutDown: @Sendable (ControlData) -> Void = { _ in }
     /// Whether `before_stop` has run already.
     var hasAskedHooks = false
+    /// Has the agent's permanent session with its server.
+    var monitor: PostgresMonitor?
     /// Judges the parameters that are written into PostgreSQL's files.
     var judge: ParameterJudge?
     /// The settings with which PostgreSQL last ran, and whether this job uses them.

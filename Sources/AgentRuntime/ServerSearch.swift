@@ -29,6 +29,14 @@ struct ServerSearch: Sendable {
             pid: process.processID, isStandby: Files.exists(dataDirectory + "/standby.signal"), isStarting: !isOpen)
     }
 
+    /// Whether the files that describe the server can be read in time.
+    func diskAnswers(within limit: Duration) async -> Bool {
+        await blocking(within: limit) {
+            _ = PostmasterFile.read(dataDirectory: dataDirectory)
+            return DataFacts.look(dataDirectory, state)
+        } != nil
+    }
+
     /// What is there without a guard.
     func look() async -> ServerFacts {
         await blocking { find().map(ServerFacts.found) ?? .down(DataFacts.look(dataDirectory, state), exit: nil) }
@@ -73,6 +81,8 @@ struct ServerSearch: Sendable {
     /// What the guard watches, after it has adopted a server that another program or an earlier guard started.
     func takeOver(_ client: GuardClient, _ status: GuardStatus) async throws(GuardError) -> ServerFacts {
         if let pid = status.postmaster { return .running(pid: pid, isAdopted: status.isAdopted) }
+        // Only the postmaster has exited. The others may wait for a disk for ever, and the machine has a key to release.
+        if status.isKilled { return .running(pid: 0, isAdopted: status.isAdopted) }
         var before: Set<Int32> = []
         var rounds = 0
         while !Task.isCancelled {

@@ -26,6 +26,8 @@ extension PeerStatus {
             status.fenceState = own["fence"]?.string.flatMap(FenceState.init(rawValue:))
             status.isSilent = own["silent"]?.bool ?? false
             status.isAccepting = own["accepting"]?.bool ?? status.isAccepting
+            status.isStalled = own["stall"]?.object != nil
+            status.isInRecovery = status.isInRecovery ?? own["was_in_recovery"]?.bool
             status.hasLetGo = own["let_go"]?.bool ?? false
             status.ballot = own["ballot"]?.string.flatMap { EntryVersion($0) }
             status.silentTerm = own["silent_term"]?.string.flatMap { Fence($0) }

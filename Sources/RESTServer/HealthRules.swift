@@ -14,14 +14,16 @@ public enum HealthRules {
     static func isHealthy(path: String, query: QueryItems, live: LiveStatus) -> Bool {
         let status = live.status
         let role = live.role
-        let isRunning = live.state == .running
+        let isRunning = live.isRunning
+        if live.isStalled { return false }
         let hasView = live.view != nil
 
         var leaderOK = false
         var primaryOK = false
         var standbyLeaderOK = false
         var replicaOK =
-            !status.tags.isNoLoadBalance && role == .replica && isRunning && !isLagging(query: query, live: live)
+            !status.tags.isNoLoadBalance && role == .replica && isRunning && !live.isUnfitForReads
+            && !isLagging(query: query, live: live)
         if let wanted = query["replication_state"], wanted != live.replicationState?.rawValue { replicaOK = false }
 
         if !hasView, status.isPaused {
@@ -35,7 +37,7 @@ public enum HealthRules {
                 standbyLeaderOK = role == .replica || role == .standbyLeader
             } else {
                 // Patroni says so in recovery, too. A client that writes there gets an error.
-                primaryOK = role == .primary
+                primaryOK = role == .primary && (live.sample != nil || status.isAccepting)
             }
         }
 
@@ -75,15 +77,15 @@ public enum HealthRules {
     public static func isLive(status: AgentStatus, now: Instant) -> Bool {
         if status.isPaused { return true }
         let live = LiveStatus(status, now: now)
-        let patience = live.role == .primary && live.state == .running ? status.ttl : status.ttl + status.ttl
+        let patience = live.role == .primary && live.isRunning ? status.ttl : status.ttl + status.ttl
         return status.nextRunBy + patience > now
     }
 
     /// Whether the member is ready: it leads, or streams with little lag.
     public static func isReady(query: QueryItems, status: AgentStatus, now: Instant) -> Bool {
         let live = LiveStatus(status, now: now)
-        if live.holdsLease { return true }
-        guard live.state == .running, live.replicationState == .streaming else { return false }
+        if live.holdsLease { return !live.isStalled }
+        guard live.isRunning, !live.isUnfitForReads, live.replicationState == .streaming else { return false }
         // The leader's position is unknown, so the lag is too.
         guard live.view != nil || live.sample?.receiver?.latestEndLSN != nil else { return false }
         let limit = query["lag"].flatMap(ByteSize.parse) ?? status.maximumLagOnFailover

@@ -48,6 +48,18 @@ struct LiveStatus {
 
     var sample: PostgresSample? { status.sample }
 
+    /// The sample, unless its positions are too old to be reported.
+    var recentSample: PostgresSample? { status.isSampleOld ? nil : status.sample }
+
+    /// Whether PostgreSQL runs. That one query of the agent is slow says nothing against it.
+    var isRunning: Bool { state == .running || state == .unknown && status.isSampleOld && sample != nil }
+
+    /// Whether PostgreSQL has been unable to serve clients for longer than the limit.
+    var isStalled: Bool { status.health.stall.map { $0.isExceeded && !$0.isOwnCheck } ?? false }
+
+    /// The same, or the operator's own check has failed for as long. Other members can serve the reads of a standby.
+    var isUnfitForReads: Bool { status.health.stall?.isExceeded == true }
+
     /// There is no leader, or it is unknown.
     var isUnlocked: Bool { view?.leader == nil }
 

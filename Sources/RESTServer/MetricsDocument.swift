@@ -12,7 +12,7 @@ public enum MetricsDocument {
         let isPrimary = live.role == .primary
         page.gauge(
             "patroni_version", "Patroni version that this API is compatible with, without periods.", paddedVersion)
-        page.flag("patroni_postgres_running", "1 if PostgreSQL runs.", live.state == .running)
+        page.flag("patroni_postgres_running", "1 if PostgreSQL runs.", live.isRunning)
         page.gauge(
             "patroni_postmaster_start_time", "Epoch seconds since PostgreSQL started.",
             epoch(sample?.postmasterStartTime))
@@ -71,7 +71,27 @@ public enum MetricsDocument {
             "patroni_failover_priority", "Failover priority of this member, 0 if it may not lead.",
             String(status.tags.failoverPriority))
         addOwn(&page, live, callbacks, now)
+        addHealth(&page, live)
         return page.text
+    }
+
+    private static func addHealth(_ page: inout Page, _ live: LiveStatus) {
+        func seconds(_ duration: Duration) -> String { String(Double(max(0, duration.milliseconds)) / 1000) }
+        let health = live.status.health
+        page.flag("matriarch_stalled", "1 if a health check of this member does not succeed.", health.stall != nil)
+        page.gauge(
+            "matriarch_stall_seconds", "How long the present stall has lasted; 0 if there is none.",
+            seconds(health.stall?.lasted ?? .zero))
+        page.count("matriarch_stalls_total", "Stalls of a second or more, since the agent started.", health.stallCount)
+        if let sample = live.sample {
+            page.gauge(
+                "matriarch_sample_age_seconds", "Time since PostgreSQL last answered the agent's query.",
+                seconds(live.now - sample.takenAt))
+        }
+        guard let check = health.ownCheck else { return }
+        page.flag("matriarch_health_check_passing", "1 if the last run of health_check passed.", check.failure == nil)
+        page.gauge(
+            "matriarch_health_check_failures", "Runs of health_check that failed in a row.", String(check.failures))
     }
 
     /// What only Matriarch has.

@@ -128,7 +128,7 @@ struct RequestHandler: Sendable {
         if !request.wantsFresh, SampleAge.suffices(status, now: now()) {
             return document(status)
         }
-        let patience = patience.sample
+        let (patience, askedAt) = (patience.sample, now())
         let fresh =
             await withDeadline(patience) { [control, samples] in
                 await samples.result { await control.freshSample(within: patience) }
@@ -136,6 +136,14 @@ struct RequestHandler: Sendable {
         status = control.status()
         // Never older than what the agent has seen in the meantime.
         if let fresh, fresh.takenAt >= status.sample?.takenAt ?? fresh.takenAt { status.sample = fresh }
+        if fresh != nil, status.isSampleOld {
+            status.isSampleOld = false
+            if status.state == .unknown { status.state = .running }
+        } else if fresh == nil, request.wantsFresh, let sample = status.sample, sample.takenAt < askedAt {
+            // A member that asks for an election must not take an earlier position for the present one.
+            status.isSampleOld = true
+            if status.state == .running { status.state = .unknown }
+        }
         return document(status)
     }
 

@@ -14,7 +14,7 @@ public enum StatusDocument {
             document["postmaster_start_time"] = .string(sample.postmasterStartTime)
         }
         document["role"] = .string(live.role.rawValue)
-        if let sample = live.sample { put(sample, live: live, into: &document) }
+        if let sample = live.recentSample { put(sample, live: live, into: &document) }
         if status.isPaused { document["pause"] = true }
         if live.isUnlocked { document["cluster_unlocked"] = true }
         if status.isFailsafeActive { document["failsafe_mode_is_active"] = true }
@@ -97,7 +97,9 @@ public enum StatusDocument {
         if !status.keptFromLeadingBy.isEmpty {
             own["kept_from_leading_by"] = .array(status.keptFromLeadingBy.map(JSONValue.string))
         }
-        if let sample = live.sample { own["position"] = .integer(Int64(clamping: sample.position.bytes)) }
+        if let sample = live.recentSample { own["position"] = .integer(Int64(clamping: sample.position.bytes)) }
+        if status.isSampleOld, let sample = live.sample { own["was_in_recovery"] = .bool(sample.isInRecovery) }
+        put(status.health, into: &own)
         // If slots are the cause, they are named with the remedy.
         let warnings =
             (status.tightSlots.isEmpty ? status.disks.warnings : status.tightSlots.map(\.text))
@@ -110,6 +112,30 @@ public enum StatusDocument {
         if let job = status.job { own["job"] = .string(job) }
         if let progress = status.progress { own["progress"] = .object(progress) }
         return own
+    }
+
+    private static func put(_ health: HealthStatus, into own: inout JSONObject) {
+        if let stall = health.stall {
+            var object: JSONObject = [
+                "reason": .string(stall.reason), "since": .string(stall.since.iso8601(fractionDigits: 0)),
+                "exceeded": .bool(stall.isExceeded), "own_check": .bool(stall.isOwnCheck),
+            ]
+            object["stays"] = stall.stays.map(JSONValue.string)
+            own["stall"] = .object(object)
+        }
+        if let last = health.shortStalls.last {
+            own["short_stalls"] = [
+                "last_days": .integer(Int64(health.shortStalls.count)),
+                "longest_ms": .integer(health.shortStalls.map(\.lasted.milliseconds).max() ?? 0),
+                "last_at": .string(last.at.iso8601(fractionDigits: 0)),
+            ]
+        }
+        if let check = health.ownCheck {
+            own["health_check"] = [
+                "passing": .bool(check.failure == nil), "failures": .integer(Int64(check.failures)),
+                "result": .string(check.failure ?? "passed"),
+            ]
+        }
     }
 
     /// What only the page needs, and members do not tell each other.

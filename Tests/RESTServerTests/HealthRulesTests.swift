@@ -18,6 +18,20 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        Case("primary, slow query", "/primary", 200), Case("primary, slow query", "/health", 200),
+        Case("replica, slow query", "/replica", 200), Case("primary, short stall", "/primary", 200),
+        Case("primary, stalled", "/primary", 503), Case("primary, stalled", "/health", 503),
+        Case("primary, stalled", "/read-only", 503), Case("replica, stalled", "/replica", 503),
+        Case("primary, own check", "/primary", 200), Case("replica, own check", "/replica", 503),
+        Case("replica, own check", "/health", 200),
+    ])
+    func `the answer is 503 once clients are not served`(_ row: Case) {
+        let code = HealthRules.answer(
+            path: row.request, query: QueryItems(""), status: Self.member(row.member), now: Sample.now)
+        #expect(code == row.code)
+    }
+
     /// The members that the table speaks of.
     static func member(_ word: String) -> AgentStatus {
         var status = word.hasPrefix("primary") ? Sample.primary() : Sample.replica()
@@ -37,6 +51,12 @@ import Testing
             status.view = nil
             status.leaderUntil = nil
             status.isPaused = true
+        case "primary, slow query", "replica, slow query": (status.state, status.isSampleOld) = (.unknown, true)
+        case "primary, short stall", "primary, stalled", "replica, stalled", "primary, own check", "replica, own check":
+            status.health.stall = HealthStatus.Stall(
+                reason: word, since: WallTime(microseconds: 0), lasted: .seconds(5),
+                isExceeded: !word.contains("short"),
+                isOwnCheck: word.contains("own"))
         case "primary, cut off": status.isCutOff = true
         case "replica, paused, store lost":
             status.view = nil
@@ -89,9 +109,9 @@ import Testing
         Case("primary", "/read-only-quorum", 200), Case("primary", "/nothing", 503), Case("primary", "/patroni", 503),
         Case("primary, lease over", "/primary", 503), Case("primary, lease over", "/leader", 503),
         Case("primary, lease over", "/health", 200),
-        // The lease decides, whatever state PostgreSQL is in.
-        Case("primary, dead server", "/primary", 200), Case("primary, dead server", "/health", 503),
-        Case("primary, server silent", "/health", 503), Case("primary, server silent", "/primary", 200),
+        // The lease alone does not serve a client.
+        Case("primary, dead server", "/primary", 503), Case("primary, dead server", "/health", 503),
+        Case("primary, server silent", "/health", 503), Case("primary, server silent", "/primary", 503),
         Case("primary, store lost", "/primary", 200),
         // It refuses writes.
         Case("primary, not yet promoted", "/primary", 503), Case("primary, not yet promoted", "/read-write", 503),

@@ -15,6 +15,7 @@ import Testing
         status.isSilent = true
         status.tags = Tags(["nofailover": true])
         let agent = FakeAgent(status)
+        agent.state.withLock { [status] in $0.freshSample = status.sample }
         try await withServer(agent) { _ in
         } body: { port, _ in
             let client = try PeerClient(logger: silentLogger)
@@ -28,6 +29,10 @@ import Testing
             #expect(peer.timeline == Timeline(5))
             #expect(peer.tags.isNoFailover)
             #expect(peer.fenceState == .guarded)
+            // A position that was not measured for this request is of no use in an election.
+            agent.state.withLock { $0.freshSample = nil }
+            let unknown = try await client.status(of: "pg2", apiURL: base, within: .seconds(5)).get()
+            #expect(unknown.state == .unknown && unknown.position == nil && unknown.isInRecovery == true)
             #expect(peer.isSilent)
             #expect(peer.systemIdentifier == "7268616322854375442")
             // The code of a health check does not matter, only its document.

@@ -1,0 +1,141 @@
+import ClusterModel
+import HighAvailability
+import PostgresControl
+
+/// Which health checks are under way, and which have not succeeded since when. Pure.
+struct HealthLedger {
+    enum Check: Hashable {
+        case connection
+        case session
+        case activity
+        case disk(String)
+    }
+
+    /// When each check that is under way began.
+    private var pending: [Check: Instant] = [:]
+    private var failed: [Check: HealthReport.Finding] = [:]
+    /// The directories that are checked, and whether each holds the WAL.
+    private var disks: [String: Bool] = [:]
+    /// The postmaster that the results are about; nil while only the disks are checked.
+    private var server: Int32?
+    private var serverSince = Instant.distantPast
+    /// Whether a new connection has ever been answered by this postmaster. Otherwise the check itself may be at fault.
+    private var hasAnswered = false
+    private var flushed: LSN?
+    private var advancedAt = Instant.distantPast
+    private var activity: ServerActivity?
+    private var busyAt = Instant.distantPast
+    private var recoveredAt = Instant.distantPast
+
+    /// Sets what is checked from now on. A disk whose writes fail stays, because it may have vanished from the list for that.
+    mutating func watch(server: Int32?, disks: [String: Bool]?, at now: Instant) {
+        if server != self.server {
+            (self.server, serverSince, hasAnswered, activity) = (server, now, false, nil)
+            (failed[.connection], failed[.session]) = (nil, nil)
+            // The last position still counts while a primary that has crashed is down.
+            if server != nil { (flushed, advancedAt) = (nil, .distantPast) }
+        }
+        let failing = self.disks.filter { failed[.disk($0.key)] != nil || pending[.disk($0.key)] != nil }
+        self.disks = disks?.merging(failing) { new, _ in new } ?? [:]
+        failed = failed.filter { check, _ in
+            if case .disk(let path) = check { self.disks[path] != nil } else { true }
+        }
+    }
+
+    /// Begins the checks that are not under way, and returns them.
+    mutating func begin(at now: Instant) -> [Check] {
+        var due = disks.keys.map(Check.disk)
+        if server != nil {
+            due += [.connection, .session]
+            if failed[.session] != nil || finding(of: .connection, .noAnswer, at: now) != nil { due.append(.activity) }
+        }
+        due.removeAll { pending[$0] != nil }
+        for check in due { pending[check] = now }
+        return due
+    }
+
+    // MARK: - Results
+
+    /// Returns when the check began; nil if it was about an earlier server.
+    private mutating func end(_ check: Check) -> Instant? {
+        guard let began = pending.removeValue(forKey: check) else { return nil }
+        if case .disk(let path) = check { return disks[path] == nil ? nil : began }
+        return server != nil && began >= serverSince ? began : nil
+    }
+
+    private mutating func note(_ trouble: HealthReport.Trouble?, of check: Check, began: Instant) {
+        let since = failed[check].flatMap {
+            ($0.trouble == .walNotFlushed) == (trouble == .walNotFlushed) ? $0.since : nil
+        }
+        failed[check] = trouble.map { HealthReport.Finding($0, since: since ?? began, checkedAt: began) }
+    }
+
+    mutating func connectionEnded(isAnswered: Bool) {
+        guard let began = end(.connection) else { return }
+        hasAnswered = hasAnswered || isAnswered
+        note(isAnswered ? nil : .noAnswer, of: .connection, began: began)
+    }
+
+    mutating func sessionEnded(_ result: SessionCheck, at now: Instant) {
+        guard let began = end(.session) else { return }
+        switch result {
+        case .answered(let position, let isAwaited):
+            let hasAdvanced = position != flushed
+            if hasAdvanced, flushed != nil { advancedAt = now }
+            flushed = position
+            note(isAwaited && !hasAdvanced ? .walNotFlushed : nil, of: .session, began: began)
+        case .recovering: note(.recovering, of: .session, began: began)
+        case .shuttingDown: note(.shuttingDown, of: .session, began: began)
+        case .refused: note(nil, of: .session, began: began)
+        // A slow query is no stall, and nothing is known about the WAL without an answer.
+        case .noAnswer: if failed[.session]?.trouble == .walNotFlushed { failed[.session] = nil }
+        }
+    }
+
+    mutating func activityEnded(_ next: ServerActivity, at now: Instant) {
+        guard end(.activity) != nil else { return }
+        if let activity {
+            // A postmaster that answers is kept busy by the clients that it refuses.
+            if next.isPostmasterBusy(since: activity), finding(of: .connection, .noAnswer, at: now) != nil {
+                busyAt = now
+            }
+            if next.hasRecoveryAdvanced(since: activity) { recoveredAt = now }
+        }
+        activity = next
+    }
+
+    mutating func writeEnded(in path: String, _ outcome: DiskProbe.Outcome) {
+        guard let began = end(.disk(path)) else { return }
+        let trouble: HealthReport.Trouble? =
+            if case .failed(let error) = outcome { .writeFails(path, error: error) } else { nil }
+        note(trouble, of: .disk(path), began: began)
+    }
+
+    // MARK: - Report
+
+    /// The failure of a check, or this trouble if it is overdue.
+    private func finding(of check: Check, _ trouble: HealthReport.Trouble, at now: Instant) -> HealthReport.Finding? {
+        if let finding = failed[check] { return finding }
+        guard let began = pending[check], now - began >= HealthReport.patience else { return nil }
+        return HealthReport.Finding(trouble, since: began, checkedAt: began)
+    }
+
+    func report(at now: Instant) -> HealthReport {
+        var findings: [HealthReport.Finding] = []
+        for (path, holdsWAL) in disks.sorted(by: { $0.key < $1.key }) {
+            guard var finding = finding(of: .disk(path), .writeHangs(path), at: now) else { continue }
+            if holdsWAL { finding.progressedAt = advancedAt }
+            findings.append(finding)
+        }
+        let refusal = failed[.session].flatMap { $0.trouble == .walNotFlushed ? nil : $0 }
+        if var finding = refusal {
+            finding.progressedAt = max(busyAt, recoveredAt)
+            findings.append(finding)
+        } else if hasAnswered, var finding = finding(of: .connection, .noAnswer, at: now) {
+            finding.progressedAt = busyAt
+            findings.append(finding)
+        }
+        if refusal == nil, let finding = failed[.session] { findings.append(finding) }
+        return HealthReport(findings, flushed: flushed, advancedAt: advancedAt)
+    }
+}
