@@ -51,6 +51,8 @@ package enum Excuse: String, CaseIterable, Sendable {
     case onlyHolderOfCommitsIsGone = "a failover needs an order, because only unavailable members may have all commits"
     case behindPublishedPosition = "a failover needs an order, because the members are behind the published position"
     case notInFailsafeList = "a failover needs an order, because the failsafe list lacks the remaining members"
+    case stallWithoutHeir = "a stalled leader stays, because no other member could commit"
+    case stallWithPossibleLoss = "a stalled leader is replaced only by an order, because commits could be lost"
     case noMajority = "a failover needs an order, because too few members answer for failsafe_majority"
 }
 

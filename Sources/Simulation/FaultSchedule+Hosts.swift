@@ -3,7 +3,7 @@ import HighAvailability
 
 extension FaultSchedule.Stage {
     /// Changes a setting on every member.
-    fileprivate func configure(_ change: (inout MachineSettings, SimulatedMember) -> Void) {
+    func configure(_ change: (inout MachineSettings, SimulatedMember) -> Void) {
         for member in cluster.all {
             var settings = member.settings
             change(&settings, member)
@@ -18,10 +18,10 @@ extension FaultSchedule.Stage {
     }
 
     /// Waits until some member has acknowledged writes for five seconds.
-    fileprivate func waitForWrites(within limit: Duration) {
+    func waitForWrites(within limit: Duration) {
         var refusedAt = cluster.now
         wait("clients can write", within: limit + .seconds(5)) { cluster in
-            if !cluster.all.contains(where: { $0.canAcknowledge && cluster.isAcknowledged(by: $0) }) {
+            if !cluster.all.contains(where: { $0.servesNewClients && cluster.isAcknowledged(by: $0) }) {
                 refusedAt = cluster.now
             }
             return cluster.now - refusedAt >= .seconds(5)
@@ -35,7 +35,19 @@ extension FaultSchedule {
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
         hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
         leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL, lateCutOver, storeLostInPause, restartAfterSetBack,
+        storeLostInPromotion,
     ]
+
+    private static let storeLostInPromotion = FaultSchedule(
+        name: "host: a new leader loses the store for good during its promotion", hasFailsafe: true, placings: 1
+    ) { stage in
+        let (cluster, next) = (stage.cluster, stage.others[0])
+        cluster.ask(stage.old.name, .switchover(leader: stage.old.name, candidate: next.name, scheduledAt: nil))
+        stage.wait("the promotion begins", within: .seconds(10)) { _ in next.guardian.hasPromoted }
+        stage.wait(40)
+        cluster.cutStore(next)
+        stage.waitForWrites(within: .seconds(90))
+    }
 
     private static let storeLostInPause = FaultSchedule(
         name: "host: the leader loses the store for good during a pause", placings: 2

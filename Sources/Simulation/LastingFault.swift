@@ -12,6 +12,11 @@ package struct LastingFault: Sendable, CustomStringConvertible {
         case stateDirFull, stateDirHangs, promotionFails
         /// The host reboots with older data, or with an older snapshot of all its disks.
         case dataRestored, hostRolledBack
+        case diskHangs, diskReadOnly, postmasterStopped, serverFrozen, recoveryHangs, smartShutdown, ownCheckFails
+        /// The one fault that ends: the disk hangs, and answers again at about the moment of the failover.
+        case diskWakes
+
+        var sickness: Sickness? { self == .diskWakes ? .diskHangs : Sickness(rawValue: rawValue) }
     }
 
     /// Which member has the fault, by its role when the run begins.
@@ -86,6 +91,9 @@ extension Scenario {
         if random.percent(35) { fault.at += gap } else { fault.triggerAt += gap }
         fault.triggerLasts = scenario.ttl / 2 + random.duration(upTo: scenario.ttl * 2)
         if fault.trigger == .pausedUpgrade { fault.triggerLasts += scenario.ttl * 2 }
+        if fault.kind.sickness != nil {
+            scenario.tuning.stallTimeout = random.percent(25) ? nil : .seconds(2 + random.below(2))
+        }
         scenario.lasting = fault
         return scenario
     }
@@ -153,6 +161,19 @@ extension SimulatedCluster {
             guard let backup else { return }
             restore(backup, on: node)
             after(reboot) { [unowned self, unowned node] in self.startHost(node) }
+        case .diskHangs, .diskReadOnly, .postmasterStopped, .serverFrozen, .recoveryHangs, .smartShutdown,
+            .ownCheckFails,
+            .diskWakes:
+            guard let sickness = fault.kind.sickness else { return }
+            sicken(node, sickness)
+            if sickness == .diskHangs, (fault.choice >> 8) % 2 == 0 { setStateDisk(of: node, .hanging) }
+            guard fault.kind == .diskWakes else { return }
+            let limit = node.settings.stallTimeout ?? MachineSettings.defaultStallTimeout
+            after(limit - .milliseconds(200) + .milliseconds((fault.choice >> 16) % 1500)) {
+                [unowned self, unowned node] in
+                self.setStateDisk(of: node, .working)
+                self.cure(node)
+            }
         }
     }
 

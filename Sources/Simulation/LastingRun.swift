@@ -26,7 +26,12 @@ final class LastingRun {
     /// leader, one for a candidate that fails, one for failsafe grants, and the waits that the settings ask for.
     private var limit: Duration {
         lease * 3 + scenario.primaryStartTimeout + scenario.tuning.primaryRaceBackoff + scenario.loopWait * 2
-            + .seconds(15)
+            + .seconds(15) + stallLimit
+    }
+
+    private var stallLimit: Duration {
+        guard scenario.lasting?.kind.sickness != nil else { return .zero }
+        return scenario.tuning.stallTimeout ?? MachineSettings.defaultStallTimeout
     }
 
     /// Writes have returned once they have succeeded for this long. That is longer than a lease, so a leader that is
@@ -43,8 +48,8 @@ final class LastingRun {
         cluster.isHealed = true
         cluster.startAll()
         if writesReturn() { return }
-        if cluster.excusesBlockedCommits() { return }
-        guard cluster.orderFailoverIfNoMemberMayLead() else {
+        if cluster.excusesBlockedCommits() || cluster.excusesStallWithoutHeir() { return }
+        guard cluster.orderFailoverIfNoMemberMayLead() || cluster.orderFailoverIfStalledLeaderMayStay() else {
             return cluster.complain(
                 "no writes \(limit.milliseconds) ms after \(fault.kind.rawValue) on \(victim.name), although a member may lead"
             )
@@ -55,7 +60,7 @@ final class LastingRun {
 
     private func write() {
         cluster.clientsWrite(scenario.writeBytes)
-        if !cluster.all.contains(where: { $0.canAcknowledge && cluster.isAcknowledged(by: $0) }) {
+        if !cluster.all.contains(where: { $0.servesNewClients && cluster.isAcknowledged(by: $0) }) {
             refusedAt = cluster.now
         }
         cluster.after(scenario.writeEvery) { [weak self] in self?.write() }

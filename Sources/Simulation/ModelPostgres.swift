@@ -25,6 +25,8 @@ package struct ModelPostgres {
         package var isReady = true
         /// Whether it has written its shutdown checkpoint.
         var hasShutDown = false
+        /// Whether its processes have a pending SIGKILL, and wait for their disk.
+        var isKilled = false
         package var started: Int
         /// A standby that lost its upstream does not connect again before this instant, unless it is woken.
         package var nextTryAt = Instant.distantPast

@@ -84,8 +84,15 @@ extension SimulatedCluster {
         case .askToTurnAway(let id, let peers, let request, let within): askToTurnAway(node, id, peers, request, within)
         case .answerGrant(let id, let answer): answerGrant(node, id, answer)
         case .answerCopy(let id, let refusal): node.copyQuestions.removeValue(forKey: id)?(refusal)
+        case .checkpoint where node.sickness == .diskHangs:
+            let instance = node.instance
+            whenDataDiskAnswers(node) { [unowned self, unowned node] in
+                if node.instance == instance { self.carryOut(node, effect, fault) }
+            }
         case .checkpoint(let id):
-            let isUp = node.postgres.run?.isReady == true && !node.isServerFrozen
+            let isUp =
+                node.postgres.run?.isReady == true && !node.isServerFrozen && node.takesConnections
+                && !node.isDiskBroken
             let started = node.postgres.run?.started
             after(.milliseconds(20)) { [unowned node] in
                 guard isUp, node.postgres.run?.started == started else { return }
@@ -212,7 +219,7 @@ extension SimulatedCluster {
     private func sample(_ node: SimulatedMember, _ fault: Mishap?) {
         var delay: Duration = .milliseconds(2)
         if case .late(let more)? = fault { delay = more }
-        guard !node.isServerFrozen else {
+        guard !node.isServerFrozen, node.sickness != .smartShutdown else {
             deliver(node, .sampleFailed("it does not answer"), after: .seconds(1))
             return
         }
@@ -253,12 +260,13 @@ extension SimulatedCluster {
                     return
                 }
                 // The API asks PostgreSQL for its current state.
-                if let sample = other.isServerFrozen ? nil : other.postgres.sample(at: self.now, upstream: nil) {
+                let answers = !other.isServerFrozen && other.sickness != .smartShutdown
+                if let sample = answers ? other.postgres.sample(at: self.now, upstream: nil) : nil {
                     status.isInRecovery = sample.isInRecovery
                     status.position = sample.position
                     status.timeline = sample.timeline
                 } else {
-                    status.isInRecovery = nil
+                    if status.state == .running { status.state = .unknown }
                     status.position = nil
                 }
                 self.deliver(node, .peer(status), after: .milliseconds(1))

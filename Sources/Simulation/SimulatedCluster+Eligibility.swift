@@ -9,12 +9,17 @@ extension SimulatedMember {
     fileprivate var canLead: Bool {
         isPresent && guardian.isUp && !isGuardFrozen && stateDisk.condition == .working
             && postgres.promotionFailure == nil && postgres.identifier != nil && !settings.tags.isNoFailover
+            && !isStalled
     }
+
+    /// Whether its PostgreSQL cannot work. A check of the operator's that fails does not show that.
+    fileprivate var isStalled: Bool { sickness != nil && sickness != .ownCheckFails }
 
     /// Whether it can stream from a new primary. It may have to be rewound or started first, which needs `state_dir`
     /// and a guard.
     fileprivate var canFollow: Bool {
-        isPresent && (postgres.isStreaming || stateDisk.condition == .working && guardian.isUp && !isGuardFrozen)
+        isPresent && !isStalled
+            && (postgres.isStreaming || stateDisk.condition == .working && guardian.isUp && !isGuardFrozen)
     }
 }
 
@@ -27,13 +32,13 @@ extension SimulatedCluster {
         else { return false }
         // A leader gives way only if it is cut off from all other members, and one of them may lead.
         let connected = all.first { primary in
-            primary.canAcknowledge && holdsLeaderKey(primary)
+            primary.canAcknowledge && !primary.isStalled && holdsLeaderKey(primary)
                 && (store.sync?.value == SyncState(leader: primary.name)
                     || all.contains { $0 !== primary && $0.isPresent && reachable($0, primary) })
         }
         let hasPair = (connected.map { [$0] } ?? all).contains { primary in
             (primary.canLead && !primary.settings.tags.isNoSync && !isBehindCheckedTimeline(primary)
-                || primary.canAcknowledge && primary.isPresent)
+                || primary.canAcknowledge && !primary.isStalled && primary.isPresent)
                 && all.contains { standby in
                     standby !== primary && standby.canFollow && reachable(standby, primary)
                         && !standby.settings.tags.isNoSync && !cascades(standby, past: primary)
@@ -48,13 +53,45 @@ extension SimulatedCluster {
     @discardableResult
     func orderFailoverIfNoMemberMayLead() -> Bool {
         let able = all.filter(\.canLead)
-        func data(_ node: SimulatedMember) -> (Timeline, LSN) { (node.postgres.branch.timeline, node.postgres.lsn) }
-        guard store.leader == nil, let best = able.max(by: { data($0) < data($1) }) else { return false }
+        guard store.leader == nil, let best = mostAdvanced(able) else { return false }
         let reasons = able.compactMap(whyNeedsOrder)
         guard reasons.count == able.count, let reason = whyNeedsOrder(best) else { return false }
         excuse(reason)
         onLine?("OPERATOR: failover to \(best.name): \(reason.rawValue)")
         ask(best.name, .failoverWithoutOthers(candidate: best.name))
+        return true
+    }
+
+    private func mostAdvanced(_ members: [SimulatedMember]) -> SimulatedMember? {
+        func data(_ node: SimulatedMember) -> (Timeline, LSN) { (node.postgres.branch.timeline, node.postgres.lsn) }
+        return members.max { data($0) < data($1) }
+    }
+
+    /// The leader, if it is sick, and the running standbys that could replace it.
+    private var sickLeader: (node: SimulatedMember, heirs: [SimulatedMember])? {
+        guard let node = leader.flatMap(member), node.sickness != nil else { return nil }
+        return (node, all.filter { $0 !== node && $0.canLead && $0.postgres.run?.isReady == true })
+    }
+
+    /// Whether a sick leader stays because no other member could lead, or only without a standby in a strict mode.
+    func excusesStallWithoutHeir() -> Bool {
+        guard let (node, heirs) = sickLeader else { return false }
+        let isStrict = node.settings.synchronous.isOn && node.settings.synchronous.isStrict
+        let standbys = all.count { $0 !== node && $0.postgres.run?.isReady == true && !$0.settings.tags.isNoSync }
+        return isExcused(.stallWithoutHeir, if: heirs.isEmpty || node.isStalled && isStrict && standbys < 2)
+    }
+
+    /// If a sick leader may stay because a failover could lose commits, counts the excuse, and an operator orders one.
+    /// Returns whether that has happened.
+    func orderFailoverIfStalledLeaderMayStay() -> Bool {
+        guard let (node, heirs) = sickLeader, let best = mostAdvanced(heirs) else { return false }
+        let isAsynchronous = !node.settings.synchronous.isOn || store.sync?.value.isEmpty != false
+        let mayLose = node.canAcknowledge || best.postgres.lsn < node.postgres.lsn
+        let isKeptByDefault = isAsynchronous && node.settings.stallTimeout == nil && node.isStalled && mayLose
+        guard isExcused(.stallWithPossibleLoss, if: isKeptByDefault || heirs.allSatisfy { whyNeedsOrder($0) != nil })
+        else { return false }
+        onLine?("OPERATOR: failover to \(best.name)")
+        ask(best.name, .failover(candidate: best.name))
         return true
     }
 
@@ -76,12 +113,13 @@ extension SimulatedCluster {
         if isRestored, !hasPublishedWAL(node) { return .behindPublishedPosition }
         if last === node { return nil }
         let votes = answering.count { voter in
-            voter !== node && voter.isPresent && voter.postgres.run != nil && sync.standbys.contains(voter.name)
+            voter !== node && voter.isPresent && !voter.isStalled && voter.postgres.run != nil
+                && sync.standbys.contains(voter.name)
                 && (!isRestored || hasPublishedWAL(voter, toLead: false))
         }
         if sync.standbys.contains(node.name), votes >= sync.quorum { return nil }
         // A member that `/sync` names alone has to undo that if it never became the primary, unless its agent cannot.
-        let mayHaveCommits = last === lastPrimary || !last.isPresent || last.wentBackAt != nil
+        let mayHaveCommits = last === lastPrimary || !last.isPresent || last.wentBackAt != nil || last.isStalled
         return mayHaveCommits || last.canLead || !sync.standbys.isEmpty ? .onlyHolderOfCommitsIsGone : nil
     }
 

@@ -381,6 +381,7 @@ extension SimulatedCluster {
             (member.isShortOfSpace, member.isWatchdogBroken) = (false, false)
             reportHost(of: member)
             if member.isHostPaused { resumeHost(member) }
+            cure(member)
             thawServer(member)
             thawGuard(member)
             thaw(member)

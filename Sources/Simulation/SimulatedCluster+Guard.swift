@@ -99,7 +99,9 @@ extension SimulatedCluster {
         if let why = orders.stops { deliverInOrder(node, .guardStopping(String(cString: why))) }
         if orders.kills {
             crashPostgres(node)
-        } else if orders.quits, node.postgres.run != nil, !node.isServerFrozen, !node.isHostPaused {
+        } else if orders.quits, node.postgres.run != nil, !node.isServerFrozen, !node.isHostPaused,
+            node.sickness != .diskHangs
+        {
             node.postgres.crash()
             silent(node, exit: "ended by signal 3")
         }

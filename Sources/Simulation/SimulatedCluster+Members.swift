@@ -69,6 +69,7 @@ extension SimulatedCluster {
                 isAdopting: adopted, isPaused: guardian.posture == .paused, armed: armed,
                 isPromoting: node.postgres.run != nil && guardian.hasPromoted, newest: guardian.term),
             after: .milliseconds(2))
+        if node.postgres.run?.isKilled == true { deliverInOrder(node, .guardKilled, after: .milliseconds(2)) }
     }
 
     /// Kills the agent. The guard and PostgreSQL go on.
@@ -106,6 +107,7 @@ extension SimulatedCluster {
         node.isHostDown = true
         node.job = nil
         node.isServerFrozen = false
+        if node.sickness?.isOfServer == true { node.sickness = nil }
         node.isGuardFrozen = false
         node.isHostPaused = false
         node.postgres.crash()
@@ -140,6 +142,7 @@ extension SimulatedCluster {
 
     package func crashPostgres(_ node: SimulatedMember) {
         guard node.postgres.run != nil else { return }
+        if node.sickness == .diskHangs { return killWithoutExit(node) }
         node.isServerFrozen = false
         node.postgres.crash()
         silent(node, exit: "ended by signal 9")
@@ -264,6 +267,7 @@ extension SimulatedCluster {
     func freezeServer(_ node: SimulatedMember) {
         guard node.postgres.run != nil else { return }
         node.isServerFrozen = true
+        watchHealth(node)
     }
 
     func thawServer(_ node: SimulatedMember) {

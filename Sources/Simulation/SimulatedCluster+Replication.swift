@@ -52,7 +52,7 @@ extension SimulatedCluster {
             complain("\(node.name) streams from another timeline with the same number")
         }
         node.postgres.isStreaming = true
-        if node.postgres.isReplicationHeld { return false }
+        if node.postgres.isReplicationHeld || node.isDiskBroken { return false }
         if node.postgres.lsn == source.postgres.lsn, node.postgres.branch == source.postgres.branch { return false }
         node.postgres.lsn = source.postgres.lsn
         node.postgres.branch = source.postgres.branch
@@ -79,7 +79,7 @@ extension SimulatedCluster {
     /// What a standby's upstream says about itself.
     func examine(_ node: SimulatedMember, _ target: UpstreamTarget) -> UpstreamAnswer {
         guard let source = member(target.name), let run = source.postgres.run, run.isReady, !source.isServerFrozen,
-            reachable(node, source), let identifier = source.postgres.identifier
+            source.takesConnections, reachable(node, source), let identifier = source.postgres.identifier
         else { return .silent("connection refused") }
         return .facts(
             UpstreamFacts(
@@ -101,6 +101,7 @@ extension SimulatedCluster {
     func silent(_ node: SimulatedMember, exit: String?) {
         digest?.note(now, node.name, "stopped", exit ?? "")
         node.isServerFrozen = false
+        if node.sickness?.isOfServer == true { node.sickness = nil }
         // Only the guard reports it. A stopped guard reports it when it runs again.
         tellSilence(node, exit)
     }

@@ -15,7 +15,7 @@ extension SimulatedCluster {
             guard node.postgres.run?.started == started else { return }
             if node.guardian.isUp, !node.isGuardFrozen {
                 self.ask(node, MG_EVENT_STOP, lasting: .milliseconds(500))
-            } else if !node.isServerFrozen {
+            } else if !node.isServerFrozen, node.sickness != .diskHangs {
                 self.crash(node, exit: "ended by signal 3")
             }
         }
@@ -37,7 +37,9 @@ extension SimulatedCluster {
     /// `checkpointed`: called when a primary has written its shutdown checkpoint. It then takes a moment to end.
     func cleanStop(_ node: SimulatedMember, checkpointed: (() -> Void)? = nil, _ done: @escaping () -> Void) {
         guard let started = node.postgres.run?.started else { return done() }
-        if node.postgres.hangsInStop || node.isServerFrozen {
+        if node.postgres.hangsInStop || node.isServerFrozen || node.isDiskBroken
+            || node.sickness == .postmasterStopped || node.sickness == .recoveryHangs
+        {
             // Only a kill from outside ends it.
             after(.milliseconds(20)) { [unowned self, unowned node] in
                 if node.postgres.run?.started == started { self.cleanStop(node, done) } else { done() }
@@ -46,7 +48,7 @@ extension SimulatedCluster {
         }
         after(node.postgres.stopTakes) { [unowned self, unowned node] in
             guard node.postgres.run?.started == started else { return done() }
-            if node.isServerFrozen || node.isHostPaused { return self.cleanStop(node, done) }
+            if node.isServerFrozen || node.isHostPaused || node.isDiskBroken { return self.cleanStop(node, done) }
             node.postgres.beginCleanStop()
             self.replicate()
             let end = { [unowned self, unowned node] in
@@ -59,7 +61,11 @@ extension SimulatedCluster {
             checkpointed()
             self.after(self.lingers) { [unowned self, unowned node] in
                 guard node.postgres.run?.started == started else { return done() }
-                if node.isServerFrozen || node.isHostPaused { self.cleanStop(node, done) } else { end() }
+                if node.isServerFrozen || node.isHostPaused || node.isDiskBroken {
+                    self.cleanStop(node, done)
+                } else {
+                    end()
+                }
             }
         }
     }
@@ -95,8 +101,13 @@ extension SimulatedCluster {
         // The cluster owns the scheduled actions, so they must not retain the cluster.
         let later: Later = { [unowned self, unowned node] delay, action in
             self.after(delay) { [unowned self, unowned node] in
-                let step = { [unowned node] in
-                    if node.instance == instance, node.job?.id == id, !node.isHostDown { action() }
+                let act = { [unowned self, unowned node] in
+                    guard node.instance == instance, node.job?.id == id, !node.isHostDown else { return }
+                    guard node.sickness == .diskReadOnly, job.writesData else { return action() }
+                    self.end(node, id, .failed("read-only file system"))
+                }
+                let step = { [unowned self, unowned node] in
+                    job.writesData ? self.whenDataDiskAnswers(node, act) : act()
                 }
                 if job.stateDirectoryUse == .nothing { step() } else { self.whenStateDiskAnswers(node, step) }
             }
@@ -106,6 +117,9 @@ extension SimulatedCluster {
             return
         }
         judgeDestruction(node, job)
+        if node.postgres.run?.isKilled == true, job.needsStoppedServer {
+            complain("\(node.name): \(job.name) while killed processes may still write")
+        }
         if job.stateDirectoryUse == .record, node.stateDisk.condition == .full {
             later(.milliseconds(20)) { [unowned self] in self.end(node, id, .failed("no space left in state_dir")) }
             return
@@ -184,7 +198,7 @@ extension SimulatedCluster {
     }
 
     /// No destructive job runs on the leader, or on what may be the last copy of the data.
-    private func judgeDestruction(_ node: SimulatedMember, _ job: Job) {
+    func judgeDestruction(_ node: SimulatedMember, _ job: Job) {
         guard job.isDataCopy || job == .discardBootstrap else { return }
         switch job {
         // The remote cluster has the data.
@@ -218,91 +232,6 @@ extension SimulatedCluster {
             store.initialize?.value ?? node.postgres.identifier ?? all.compactMap(\.postgres.identifier).first
         let others = all.filter { $0 !== node && $0.postgres.identifier == identifier }
         if others.isEmpty { complain("\(node.name): \(job.name) of what may be the last copy") }
-    }
-
-    private func runBootstrap(_ node: SimulatedMember, _ id: EffectID, _ later: @escaping Later) {
-        let make = { [unowned self, unowned node] in
-            node.postgres = self.fresh(node.postgres)
-            node.postgres.identifier = "70000000000000\(self.random.next() % 100_000)"
-        }
-        // The data exists before the job ends, so an agent that dies in between leaves it behind.
-        let isEarly = node.settings.hasPostBootstrap
-        if isEarly { later(.milliseconds(200), make) }
-        later(.milliseconds(300)) { [unowned self] in
-            if !isEarly { make() }
-            self.end(node, id, node.postgres.control.map(JobEnd.made) ?? .failed("no data"))
-        }
-    }
-
-    private func runPostBootstrap(_ node: SimulatedMember, _ id: EffectID, _ later: @escaping Later) {
-        later(node.postgres.scriptTakes) { [unowned self] in
-            guard node.canAcknowledge else { return self.end(node, id, .failed("PostgreSQL does not answer")) }
-            if node.postgres.scriptFailures > 0 {
-                node.postgres.scriptFailures -= 1
-                return self.end(node, id, .failed("post_bootstrap exited with status 1"))
-            }
-            node.postgres.isPrepared = true
-            self.end(node, id, .done)
-        }
-    }
-
-    private func runCopy(
-        _ node: SimulatedMember, _ id: EffectID, _ target: UpstreamTarget?, _ takes: Duration, isRewind: Bool,
-        _ later: @escaping Later
-    ) {
-        // A copy waits for the records that were queued before it.
-        later(max(takes, node.stateDisk.freeAt - now)) { [unowned self] in
-            guard let target else { return self.end(node, id, .failed("there is no backup")) }
-            if let planned = isRewind ? node.postgres.rewindEnd : node.postgres.cloneEnd {
-                return self.end(node, id, planned)
-            }
-            guard let source = self.member(target.name), source.postgres.run?.isReady == true, !source.isServerFrozen,
-                self.reachable(node, source), !isRewind || source.postgres.isWritable
-            else { return self.end(node, id, .failed("\(target.name) does not answer")) }
-            if node.postgres.run != nil {
-                self.complain("\(node.name): \(isRewind ? "rewind" : "clone") while its server runs")
-            }
-            if source.settings.hasPostBootstrap, !source.postgres.isPrepared {
-                self.complain("\(node.name): copies \(source.name) before its bootstrap has ended")
-            }
-            if !isRewind, node.postgres.lacksRoom, node.postgres.identifier != nil {
-                return self.askForRoom(node, id, source, later)
-            }
-            node.postgres.copy(source.postgres)
-            if !isRewind { node.postgres.loseEnd() }
-            self.end(node, id, node.postgres.control.map(JobEnd.made) ?? .failed("no data"))
-        }
-    }
-
-    /// Asks as the runtime does: before the work that a copy needs, and again when only the old data is in the way.
-    private func askForRoom(
-        _ node: SimulatedMember, _ id: EffectID, _ source: SimulatedMember, isReady: Bool = false,
-        _ later: @escaping Later
-    ) {
-        lastRequest += 1
-        let question = RequestID(lastRequest)
-        var failure = CopyFailure("the new copy does not fit")
-        failure.lacksRoom = true
-        node.copyQuestions[question] = { [unowned self, unowned node, unowned source] refusal in
-            if let refusal {
-                failure.text += "; \(refusal)"
-                return self.end(node, id, isReady ? .failed(failure.text) : .noCopy(failure))
-            }
-            guard isReady else {
-                return later(.milliseconds(100)) { self.askForRoom(node, id, source, isReady: true, later) }
-            }
-            if let job = node.job?.job { self.judgeDestruction(node, job) }
-            node.postgres.removeData()
-            later(.milliseconds(500)) {
-                guard source.postgres.run?.isReady == true, self.reachable(node, source) else {
-                    failure.isDataGone = true
-                    return self.end(node, id, .noCopy(failure))
-                }
-                node.postgres.copy(source.postgres)
-                self.end(node, id, node.postgres.control.map(JobEnd.made) ?? .failed("no data"))
-            }
-        }
-        deliverInOrder(node, .copyLacksRoom(question, failure.text, isReady: isReady))
     }
 
     private func runStart(_ node: SimulatedMember, _ id: EffectID, _ role: StartRole, _ later: @escaping Later) {
@@ -345,7 +274,7 @@ extension SimulatedCluster {
         let instance = node.instance
         after(takes) { [unowned self, unowned node] in
             let isOurs = node.postgres.run?.started == started
-            if isOurs, node.isServerFrozen || node.isHostPaused {
+            if isOurs, node.isServerFrozen || node.isHostPaused || node.isDiskBroken {
                 return self.becomeReady(node, id, started, .milliseconds(100))
             }
             if isOurs, node.postgres.run?.isPrimary == false, self.waitsForCommand(node) {
@@ -397,7 +326,7 @@ extension SimulatedCluster {
                 self.end(node, id, isPromoted ? .done : .failed("it ended during its promotion"))
                 return
             }
-            if node.isServerFrozen || node.isHostPaused {
+            if node.isServerFrozen || node.isHostPaused || node.isDiskBroken || node.sickness == .recoveryHangs {
                 return self.becomePrimary(node, id, started, branch, .milliseconds(100))
             }
             if self.waitsForCommand(node) { return self.becomePrimary(node, id, started, branch, .seconds(1)) }
@@ -426,17 +355,5 @@ extension SimulatedCluster {
         }
         deliver(node, .recoveryCalls(RecoveryCall(command, process: 4242)), after: .milliseconds(1))
         return true
-    }
-
-    private func fresh(_ before: ModelPostgres) -> ModelPostgres {
-        var made = ModelPostgres()
-        made.startTakes = before.startTakes
-        made.stopTakes = before.stopTakes
-        made.promoteTakes = before.promoteTakes
-        made.scriptFailures = before.scriptFailures
-        made.scriptTakes = before.scriptTakes
-        made.walKept = before.walKept
-        made.branch.number = newBranch()
-        return made
     }
 }

@@ -333,6 +333,7 @@ package final class SimulatedCluster {
         if decision.rule == "switchover.release", let name = decision["confirmed"]?.string, !member.isServerUnheard {
             confirmed = (name, member.postgres.branch, member.postgres.lsn)
         }
+        if decision.rule == "stall.giveWay" { judgeGivingWay(member) }
         if decision.rule == "switchover.release" { tally["handovers", default: 0] += 1 }
         if decision.rule == "migration.movedAway" {
             after(.seconds(3)) { [unowned self, unowned member] in self.correctConfiguration(member) }

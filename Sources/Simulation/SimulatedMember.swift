@@ -106,6 +106,11 @@ package final class SimulatedMember {
     var isGuardFrozen = false
     /// Every process of PostgreSQL is stopped.
     var isServerFrozen = false
+    package internal(set) var sickness: Sickness?
+    /// What waits for the disk of the data, in its order.
+    var blockedByDisk: [() -> Void] = []
+    /// Whether the next report of its health checks is scheduled.
+    var isHealthWatched = false
     /// The whole machine is stopped, including its timers.
     var isHostPaused = false
     /// A residual risk is being tried on this host, so its acknowledgements are counted separately.
@@ -172,7 +177,7 @@ package final class SimulatedMember {
 
     /// Whether a client that is connected here can get a commit acknowledged at this moment.
     var canAcknowledge: Bool {
-        postgres.isWritable && !isHostDown && !isServerFrozen && !isHostPaused
+        postgres.isWritable && !isHostDown && !isServerFrozen && !isHostPaused && !isDiskBroken
     }
 
     /// When this standby was last on a branch from a promotion by hand while its agent could not act.

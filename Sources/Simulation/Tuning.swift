@@ -15,6 +15,7 @@ struct Tuning: Sendable {
     var differsByRole = false
     var copiesWithoutLeader = false
     var archives = true
+    var stallTimeout: Duration?
     /// More tags, by the member's number.
     var tags: [JSONObject] = []
 
@@ -44,6 +45,7 @@ struct Tuning: Sendable {
             if index >= 2, random.percent(15) { tags["replicatefrom"] = .string("pg\(1 + random.below(index))") }
             return tags
         }
+        if random.percent(60) { stallTimeout = .seconds(random.pick([0, 2, 2, 3]) ?? 2) }
     }
 
     func apply(to settings: inout MachineSettings, member index: Int) {
@@ -59,6 +61,8 @@ struct Tuning: Sendable {
         settings.differsByRole = differsByRole
         settings.copiesWithoutLeader = copiesWithoutLeader
         settings.archives = archives
+        settings.stallTimeout = stallTimeout
+        settings.ownCheckFailures = 2
         guard tags.indices.contains(index) else { return }
         for (name, value) in tags[index].members { settings.tags.values[name] = value }
     }

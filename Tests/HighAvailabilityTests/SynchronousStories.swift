@@ -255,9 +255,10 @@ struct SynchronousStories {
 
     /// `maximum_lag_on_failover` limits what may be lost. Here nothing is.
     @Test func `a synchronous standby leads, however much unacknowledged WAL it lacks`() throws {
-        let (cluster, leader, _) = try cluster(.on)
+        let (cluster, leader, others) = try cluster(.on)
         let standby = try #require(cluster.storeCopy.sync?.value.standbys.first)
-        cluster[standby].postgres.isReplicationHeld = true
+        // A standby that is ahead would take its place.
+        for name in others { cluster[name].postgres.isReplicationHeld = true }
         cluster.clientsWrite(100 << 20)
         cluster.run(for: .seconds(5))
         cluster.killHost(cluster[leader])

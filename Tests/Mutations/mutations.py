@@ -59,8 +59,9 @@ RECORDS = "HighAvailability/Records/LeaderRecord.swift"
 ROLLBACK = "HighAvailability/ReturnedStore/HAMachine+Rollback.swift"
 SESSIONCHANGE = "HighAvailability/Store/HAMachine+SessionChange.swift"
 SIMULATEDSTORE = "Simulation/SimulatedCluster+Store.swift"
+STALL = "HighAvailability/Health/StallRules.swift"
 STARTTIMEOUT = "HighAvailability/Server/PrimaryStartTimeout.swift"
-SERVER = "HighAvailability/Server/LocalServer.swift"
+SERVER = "HighAvailability/Server/Samples.swift"
 SERVEREVENTS = "HighAvailability/Server/HAMachine+Server.swift"
 STATEDISK = "HighAvailability/Storage/StateDisk.swift"
 STOPPING = "HighAvailability/Stopping/StoppingRules.swift"
@@ -638,6 +639,53 @@ MUTATIONS = [
      "        if isUnlisted, world.isFailsafeOn,", "        if !@, isUnlisted, world.isFailsafeOn,",
      "a failover to a member that the key `failsafe` does not list is accepted and ignored",
      Found("schedules --only 'failsafe list lacks'", by="clients can write", at=0, ci=True)),
+    # Stalls.
+    ("stalled-leader-stays", STALL,
+     "        guard stall.lasted >= world.stallLimit, case", "        guard !@, stall.lasted >= world.stallLimit, case",
+     "a stalled leader never gives way",
+     Found("--lasting", by="although a member may lead", ci=True)),
+    ("key-waits-for-exit", SERVEREVENTS,
+     "        guard world.server.isKilled, world.server.mayAcknowledge,", "        guard !@, world.server.isKilled, world.server.mayAcknowledge,",
+     "the leader key is released only after the killed processes have exited",
+     Found("schedules --only 'the leader is sick'", by="clients can write", at=0, ci=True)),
+    ("key-released-before-kill", SERVEREVENTS,
+     "            emit(.stopServer(mode))", "            emit(.stopServer(mode))\n            if @ { world.server.noteKilled(at: world.now) }",
+     "the leader key is released as soon as PostgreSQL is told to stop",
+     Found("schedules --only 'disk wakes up'", by="can acknowledge", ci=True)),
+    ("default-loses-commits", STALL,
+     "        guard world.settings.stallTimeout == nil,", "        guard !@, world.settings.stallTimeout == nil,",
+     "by default an asynchronous leader gives way to a standby that lacks WAL",
+     Found("schedules --only 'by default no commit is lost'", by="can lose commits", at=0, ci=True)),
+    ("stall-failover-in-pause", [STALL, "HighAvailability/Health/HAMachine+Health.swift"],
+     ["        if world.isPaused { return .stay(", "        guard world.term != nil, !world.isPaused,"],
+     ["        if !@, world.isPaused { return .stay(", "        guard world.term != nil, @ || !world.isPaused,"],
+     "a stalled leader gives way during a pause",
+     Found("schedules --only 'in a pause, or with'", by="during a pause", at=0)),
+    ("recovered-standby-takes-over", STALL,
+     "                !world.health.wasStalled(", "                @ || !world.health.wasStalled(",
+     "after a stall of all disks, the first standby that recovers takes over",
+     Found("schedules --only 'all disks hang'", by="only just recovered", at=0, ci=True)),
+    ("no-stall-backoff", STALL,
+     "(1 << min(world.recentStallFailovers, 6))", "(@ ? 1 : 1 << min(world.recentStallFailovers, 6))",
+     "repeated failovers for a stall do not back off",
+     Found("schedules --only 'cause follows'", by="must back off", at=0)),
+    ("ordered-failover-waits-for-disk", STALL,
+     "        if !stall.isOwnCheck, stall.lasted >= min(", "        if !@, !stall.isOwnCheck, stall.lasted >= min(",
+     "an ordered failover waits for the checkpoint of a primary whose disk hangs",
+     Found("schedules --only 'by default no commit is lost'", by="clients can write", at=0)),
+    ("stalled-standby-awaited", SYNCHRONYSTATE,
+     "{ lastLookAt - $0 >= Self.patience }", "{ !@ && lastLookAt - $0 >= Self.patience }",
+     "commits wait for a synchronous standby that flushes nothing",
+     Found("schedules --only 'synchronous standby hangs'", by="clients can write", at=0, ci=True)),
+    ("old-sample-elects", RACE,
+     "let sample = world.sample, !world.isSampleOld else", "let sample = world.sample, @ || !world.isSampleOld else",
+     "a standby whose PostgreSQL no longer answers competes with its last position",
+     Found("schedules --only 'best standby is frozen'", by="by an old sample", at=0, ci=True)),
+    ("blocked-failsafe-leader-stays", FAILSAFERULES,
+     "        if world.isSynchronous, world.synchrony.acknowledgement.isBlocked,",
+     "        if !@, world.isSynchronous, world.synchrony.acknowledgement.isBlocked,",
+     "a leader that lost the store during its promotion stays, although no commit can complete",
+     Found("schedules --only 'during its promotion'", by="clients can write", at=0)),
     # The guard's own rules.
     ("guard-deadline-passes", GUARDRULES,
      "        if (!rules->lease.armed) return \"it is a primary without a lease\";\n        return passed ?",

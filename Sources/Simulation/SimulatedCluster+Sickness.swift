@@ -1,0 +1,163 @@
+import ClusterModel
+import HighAvailability
+
+/// Why a member's PostgreSQL does not serve clients although its host, its agent and its guard run.
+package enum Sickness: String, CaseIterable, Sendable {
+    /// Every write to the data directory blocks, and a process that waits for one survives SIGKILL.
+    case diskHangs
+    case diskReadOnly
+    /// No new connection is answered. Sessions that exist go on.
+    case postmasterStopped
+    case serverFrozen
+    /// One backend has crashed, and the recovery after it stands still.
+    case recoveryHangs
+    /// New connections are refused. Sessions that exist go on.
+    case smartShutdown
+    case ownCheckFails
+
+    /// Whether it ends with the processes of the server.
+    var isOfServer: Bool {
+        switch self {
+        case .postmasterStopped, .serverFrozen, .recoveryHangs, .smartShutdown: true
+        case .diskHangs, .diskReadOnly, .ownCheckFails: false
+        }
+    }
+}
+
+extension SimulatedMember {
+    /// Whether nothing can be written to the data directory.
+    var isDiskBroken: Bool { sickness == .diskHangs || sickness == .diskReadOnly }
+
+    /// Whether the postmaster lets a client in.
+    var takesConnections: Bool { sickness != .postmasterStopped && sickness != .smartShutdown }
+
+    /// Whether the agent can see that sessions go on committing, although no new one is accepted.
+    var servesOldSessions: Bool { canAcknowledge && sickness == .postmasterStopped }
+
+    /// Whether a client that connects now can commit, on a member that the operator considers healthy.
+    var servesNewClients: Bool { canAcknowledge && takesConnections && sickness != .ownCheckFails }
+}
+
+/// Stalls, and what the runtime's health checks report of them.
+extension SimulatedCluster {
+    package func sicken(_ node: SimulatedMember, _ sickness: Sickness) {
+        guard !sickness.isOfServer || node.postgres.run?.isReady == true else { return }
+        node.sickness = sickness
+        switch sickness {
+        case .serverFrozen: freezeServer(node)
+        case .recoveryHangs:
+            node.postgres.run?.isReady = false
+            node.postgres.isStreaming = false
+        case .ownCheckFails: runOwnCheck(node)
+        case .diskHangs, .diskReadOnly, .postmasterStopped, .smartShutdown: break
+        }
+        watchHealth(node)
+    }
+
+    package func cure(_ node: SimulatedMember) {
+        guard let sickness = node.sickness else { return }
+        node.sickness = nil
+        switch sickness {
+        case .serverFrozen: thawServer(node)
+        case .recoveryHangs: node.postgres.run?.isReady = true
+        case .smartShutdown: cleanStop(node) {}
+        case .diskHangs: if node.postgres.run?.isKilled == true { crashPostgres(node) }
+        case .diskReadOnly, .postmasterStopped, .ownCheckFails: break
+        }
+        while !node.blockedByDisk.isEmpty { node.blockedByDisk.removeFirst()() }
+        replicate()
+    }
+
+    /// Runs `action` at once, or when the disk of the data no longer hangs.
+    func whenDataDiskAnswers(_ node: SimulatedMember, _ action: @escaping () -> Void) {
+        if node.sickness == .diskHangs { node.blockedByDisk.append(action) } else { action() }
+    }
+
+    /// Processes that wait for the disk have got SIGKILL. They answer nobody, and do not exit.
+    func killWithoutExit(_ node: SimulatedMember) {
+        guard node.postgres.run?.isKilled == false else { return }
+        node.postgres.run?.isKilled = true
+        node.postgres.run?.isReady = false
+        node.postgres.isStreaming = false
+        deliverInOrder(node, .guardKilled, after: .milliseconds(15))
+    }
+
+    /// A leader gives way for a stall by itself only if it is stalled, outside a pause, and as far as the site has agreed.
+    func judgeGivingWay(_ node: SimulatedMember) {
+        tally["failovers for a stall", default: 0] += 1
+        if node.witness.isPaused { complain("\(node.name): gives way for a stall during a pause") }
+        if node.settings.stallTimeout == .zero {
+            complain("\(node.name): gives way although primary_stall_timeout is 0")
+        }
+        guard node.settings.stallTimeout == nil, !node.settings.synchronous.isOn, remote == nil, node.sickness != nil,
+            node.postgres.run?.isPrimary == true
+        else { return }
+        if !all.contains(where: { $0 !== node && $0.postgres.lsn >= node.postgres.lsn }) || node.servesOldSessions {
+            complain("\(node.name): gives way by default, although that can lose commits")
+        }
+    }
+
+    // MARK: - Health checks
+
+    /// Reports to the agent for as long as a check does not succeed, and once more afterwards.
+    func watchHealth(_ node: SimulatedMember) {
+        guard !node.isHealthWatched else { return }
+        node.isHealthWatched = true
+        let (since, flushed) = (now, node.postgres.lsn)
+        after(HealthReport.patience) { [unowned self, unowned node] in
+            self.reportHealth(node, since: since, last: (flushed, since))
+        }
+    }
+
+    private func reportHealth(_ node: SimulatedMember, since: Instant, last: (flushed: LSN, at: Instant)) {
+        let answers = node.postgres.isWritable && !node.isServerFrozen && node.sickness != .smartShutdown
+        let latest = answers && node.postgres.lsn != last.flushed ? (node.postgres.lsn, now) : last
+        let findings = trouble(of: node).map {
+            [HealthReport.Finding($0, since: node.local(since), checkedAt: node.local(now))]
+        }
+        if !node.isFrozen, !node.isHostPaused {
+            let isPrimary = node.postgres.run?.isPrimary == true
+            let report = HealthReport(
+                findings ?? [], flushed: isPrimary ? latest.0 : nil, advancedAt: node.local(latest.1))
+            deliverInOrder(node, .health(report))
+        } else if findings == nil {
+            deliverInOrder(node, .health(HealthReport()))
+        }
+        node.isHealthWatched = findings != nil
+        guard node.isHealthWatched else { return }
+        after(.milliseconds(250)) { [unowned self, unowned node] in self.reportHealth(node, since: since, last: latest)
+        }
+    }
+
+    private func trouble(of node: SimulatedMember) -> HealthReport.Trouble? {
+        if node.isServerFrozen { return .noAnswer }
+        switch node.sickness {
+        case .diskHangs?: return .writeHangs("/data")
+        case .diskReadOnly?: return .writeFails("/data", error: "Read-only file system")
+        case .postmasterStopped?, .serverFrozen?: return .noAnswer
+        case .recoveryHangs?: return .recovering
+        case .smartShutdown?: return .shuttingDown
+        case .ownCheckFails?, nil: return nil
+        }
+    }
+
+    private func runOwnCheck(_ node: SimulatedMember) {
+        let fails = node.sickness == .ownCheckFails
+        deliverInOrder(node, .ownCheckEnded(failure: fails ? "exit status 1" : nil, beganAt: node.local(now)))
+        if fails { after(.seconds(1)) { [unowned self, unowned node] in self.runOwnCheck(node) } }
+    }
+}
+
+extension Job {
+    /// Whether the agent itself writes to the data directory for it. A stop only sends signals.
+    var writesData: Bool {
+        switch self {
+        case .stop, .demote, .prePromote, .postBootstrap: false
+        case .bootstrap, .discardBootstrap, .clone, .start, .promote, .rewind, .follow, .restart, .reload,
+            .nameStandbys:
+            true
+        }
+    }
+
+    var needsStoppedServer: Bool { if case .start = self { true } else { isDataCopy } }
+}
