@@ -77,6 +77,9 @@ package final class LoopDisk: Sendable {
             try Self.run(["umount", path])
             return true
         }
+        // Another mount namespace may still have the aborted file system. A new file gets a new loop device.
+        try Self.run(["cp", "--sparse=always", image, image + ".new"])
+        try Self.run(["mv", image + ".new", image])
         // 1: errors were corrected.
         try Self.run(["e2fsck", "-y", image], highestStatus: 1)
         try attach()
