@@ -42,6 +42,8 @@ package final class CallbackQueue: Sendable {
     private static let handlerMark = "MATRIARCH_CALLBACK"
     /// How long a script waits for the disk. Clients must find the new primary even if the disk hangs.
     private static let saveLimit: Duration = .seconds(5)
+    /// The same for a member that may have to give up an address before the next leader takes it.
+    private static let yieldingLimit: Duration = .milliseconds(100)
     /// How long events that an earlier instance left wait for this one to know its role.
     private static let roleLimit: Duration = .seconds(10)
 
@@ -167,7 +169,7 @@ package final class CallbackQueue: Sendable {
                 _ = await wait { $0.backlog.canBegin(lane) || $0.isClosed }
                 continue
             }
-            await save()
+            await save(within: event.action == .onStop || event.role == .replica ? Self.yieldingLimit : Self.saveLimit)
             let output = CallbackOutput(event.action.rawValue, logger)
             let end = await run(event, output)
             // Ended because the agent stops: the next instance tells it again.
@@ -284,7 +286,7 @@ package final class CallbackQueue: Sendable {
     // MARK: - Disk
 
     /// Waits until the queue is on disk, but not for a disk that hangs.
-    private func save() async {
+    private func save(within limit: Duration = saveLimit) async {
         await withCheckedContinuation { waiter in
             let number = state.withLock { state in
                 let number = state.newNumber()
@@ -298,7 +300,7 @@ package final class CallbackQueue: Sendable {
                 self.write()
                 finish()
             }
-            DispatchQueue.global().asyncAfter(deadline: .now() + Self.saveLimit.seconds, execute: finish)
+            DispatchQueue.global().asyncAfter(deadline: .now() + limit.seconds, execute: finish)
         }
     }
 
