@@ -137,7 +137,9 @@ enum FailsafeRules {
     /// The store has lost our leader key, and no member has it. It is taken again, without a gap in the leadership.
     static func retake(_ world: World) -> Verdict? {
         guard let term = world.term, let lost = world.failsafe.leaseLost, world.handover == nil,
-            world.migration == nil, !world.hasForeignData
+            world.migration == nil, !world.hasForeignData,
+            // The guard holds a start or a promotion to its term, and the new key has another number.
+            !world.isBecomingPrimary
         else { return nil }
         guard case .none = world.failsafe.retake, world.isGranted, !world.isPaused, world.store.facts != nil,
             world.isViewFresh, let view = world.view, view.leader == nil,
