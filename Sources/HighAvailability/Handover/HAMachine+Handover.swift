@@ -31,7 +31,7 @@ extension HAMachine {
             world.succession.endHandover()
             return false
         case .clearFailover(let why):
-            refuseSwitchover(why)
+            if let why { refuseSwitchover(why) }
             clearFailover()
             return false
         case .lastSteps:

@@ -27,8 +27,8 @@ enum SwitchoverRules {
         }
         if request.candidate == world.me {
             return Verdict(
-                "switchover.toItself", .warning, "dropping a request for the leader itself", facts,
-                .clearFailover("the candidate is already the leader"))
+                "switchover.toItself", .action, "removing the request, because its candidate is the leader", facts,
+                .clearFailover(nil))
         }
         return Verdict(
             "switchover.begin", .action, "switchover: asking the candidates", facts,

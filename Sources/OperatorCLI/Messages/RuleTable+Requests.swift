@@ -144,7 +144,7 @@ extension RuleTable {
         The message says why. `matriarch plan switchover` shows who could take over.
 
         switchover.notLeader switchover.stale switchover.toItself
-        A request no longer fits the cluster, and is dropped.
+        A request is removed, because it is fulfilled or no longer fits the cluster.
 
         switchover.prepare switchover.preparing switchover.prepared
         The candidate gets ready to take over, while the primary still accepts writes.
