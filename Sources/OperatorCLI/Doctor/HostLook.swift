@@ -21,6 +21,12 @@ enum HostLook {
         if facts.isServerRunning {
             // It may not let this account in; then nothing is known.
             let server = operations(settings)
+            do throws(PostgresError) {
+                try await server.logIn(within: .seconds(3))
+            } catch {
+                // Each further question would wait as long for a server that is stalled.
+                if error.kind == .timedOut { return facts }
+            }
             facts.weakerCommits = (try? await server.weakerCommits(within: .seconds(3))) ?? []
             facts.refusedSettings = (try? await server.refusedSettings(within: .seconds(3))) ?? []
             facts.keptWAL = (try? await server.walKeptBySlots(within: .seconds(3))) ?? []
