@@ -58,6 +58,9 @@ struct DynamicDecoding {
         // A wrong value is no agreement to lose commits.
         settings.primaryStallTimeout =
             lenient("primary_stall_timeout", Duration?.none) { $0.duration($1).map(Optional.some) } ?? nil
+        if let limit = settings.primaryStallTimeout, limit > .zero, limit < .seconds(2) {
+            reader.warn("primary_stall_timeout", "less than 2s counts as 2s")
+        }
         settings.primaryStopTimeout = duration("primary_stop_timeout")
         settings.primaryRaceBackoff = duration("primary_race_backoff")
         settings.takeoverAfter = lenient("takeover_after", .zero) { $0.duration($1) }

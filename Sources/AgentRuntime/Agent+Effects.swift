@@ -19,6 +19,7 @@ extension Agent {
         case .applyConfiguration(let configuration, let isMixed): apply(configuration, isMixed: isMixed)
         case .stopServer(let mode):
             link.stop(mode)
+        case .killPostmaster: link.killPostmaster()
         case .startJob(let id, let job):
             start(id, job)
         case .cancelJob(let id):

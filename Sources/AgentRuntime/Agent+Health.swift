@@ -14,6 +14,7 @@ struct HealthChecks {
     var probes: [String: DiskProbe] = [:]
     /// Where this postmaster listens. It is kept, because reading it again would wait for the disk and for the agent's session.
     var endpoints: (postmaster: Int32, all: [ServerEndpoint])?
+    var isFindingEndpoints = false
     /// The directories of which the log has said that they cannot be checked.
     var unchecked: Set<String> = []
 }
@@ -57,6 +58,16 @@ extension Agent {
         Task { await blocking { _ = probes.take() } }
     }
 
+    private func findEndpoints(of postmaster: Int32) {
+        guard !health.isFindingEndpoints, let monitor else { return }
+        health.isFindingEndpoints = true
+        Task {
+            let all = await monitor.endpoints()
+            health.endpoints = all.isEmpty ? nil : (postmaster, all)
+            health.isFindingEndpoints = false
+        }
+    }
+
     private func run(_ check: HealthLedger.Check, postmaster: Int32?) {
         switch check {
         case .disk(let path):
@@ -72,12 +83,13 @@ extension Agent {
                 }
             }
         case .connection:
+            guard let known = health.endpoints, known.postmaster == postmaster else {
+                health.ledger.connectionEnded(isAnswered: nil)
+                return findEndpoints(of: postmaster ?? 0)
+            }
             Task {
-                if let postmaster, health.endpoints?.postmaster != postmaster, let monitor {
-                    health.endpoints = (postmaster, await monitor.endpoints)
-                }
-                var isAnswered = false
-                for endpoint in health.endpoints?.all ?? [] where !isAnswered {
+                var isAnswered: Bool? = false
+                for endpoint in known.all where isAnswered == false {
                     isAnswered = await ReadinessProbe.knock(endpoint, within: .seconds(10))
                 }
                 health.ledger.connectionEnded(isAnswered: isAnswered)

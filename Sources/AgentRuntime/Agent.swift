@@ -313,6 +313,8 @@ public actor Agent {
         start.isIncomplete = !state.lines(of: .incomplete).isEmpty
         let stamp = StandbyStamp(await inForce.layout)
         start.wasStandby = await blocking { stamp.showsPromotion }
+        let directory = setup.settings.postgresql.dataDirectory
+        start.isServerReady = await blocking { PostmasterFile.read(dataDirectory: directory)?.status == .ready }
         start.isDemoted = state.demoting() != nil
         start.isHalfRewound = state.isHalfRewound(DataDirectory(setup.settings.postgresql.dataDirectory))
         start.hasOldData = !state.oldData(.replaced).isEmpty

@@ -310,6 +310,11 @@ final class GuardLink: Sendable {
         return .over
     }
 
+    /// The guard ends the processes that are left.
+    func killPostmaster() {
+        if let pid = client?.latestStatus.postmaster, pid > 1 { kill(pid, SIGKILL) }
+    }
+
     /// Stops PostgreSQL outside of a job. If the guard hangs, signals PostgreSQL directly.
     func stop(_ mode: HighAvailability.StopMode) {
         if let pid = client?.latestStatus.postmaster, pid > 1 { kill(pid, mode == .fast ? SIGINT : SIGQUIT) }

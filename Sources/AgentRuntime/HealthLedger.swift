@@ -19,8 +19,12 @@ struct HealthLedger {
     /// The postmaster that the results are about; nil while only the disks are checked.
     private var server: Int32?
     private var serverSince = Instant.distantPast
-    /// Whether a new connection has ever been answered by this postmaster. Otherwise the check itself may be at fault.
-    private var hasAnswered = false
+    /// Whether this postmaster has ever answered the check's connection, and the agent's session. If only the session works, the
+    /// check itself may be at fault.
+    private var hasAnswered = (connection: false, session: false)
+    /// Whether the last check of the session has shown the flush position, or that no session can commit.
+    private var isFlushKnown = true
+    private var hasUnseenWrites = false
     private var flushed: LSN?
     private var advancedAt = Instant.distantPast
     private var activity: ServerActivity?
@@ -30,10 +34,10 @@ struct HealthLedger {
     /// Sets what is checked from now on. A disk whose writes fail stays, because it may have vanished from the list for that.
     mutating func watch(server: Int32?, disks: [String: Bool]?, at now: Instant) {
         if server != self.server {
-            (self.server, serverSince, hasAnswered, activity) = (server, now, false, nil)
+            (self.server, serverSince, hasAnswered, activity) = (server, now, (false, false), nil)
             (failed[.connection], failed[.session]) = (nil, nil)
             // The last position still counts while a primary that has crashed is down.
-            if server != nil { (flushed, advancedAt) = (nil, .distantPast) }
+            if server != nil { (flushed, advancedAt, hasUnseenWrites) = (nil, .distantPast, false) }
         }
         let failing = self.disks.filter { failed[.disk($0.key)] != nil || pending[.disk($0.key)] != nil }
         self.disks = disks?.merging(failing) { new, _ in new } ?? [:]
@@ -70,26 +74,42 @@ struct HealthLedger {
         failed[check] = trouble.map { HealthReport.Finding($0, since: since ?? began, checkedAt: began) }
     }
 
-    mutating func connectionEnded(isAnswered: Bool) {
+    /// - Parameter isAnswered: nil if the check could not be made.
+    mutating func connectionEnded(isAnswered: Bool?) {
         guard let began = end(.connection) else { return }
-        hasAnswered = hasAnswered || isAnswered
-        note(isAnswered ? nil : .noAnswer, of: .connection, began: began)
+        if isAnswered == true { hasAnswered.connection = true }
+        note(isAnswered == false ? .noAnswer : nil, of: .connection, began: began)
     }
 
     mutating func sessionEnded(_ result: SessionCheck, at now: Instant) {
         guard let began = end(.session) else { return }
+        isFlushKnown = result == .recovering
+        // A server that accepts connections may commit anything while the agent has no session.
+        if result == .refused || result == .noAnswer && finding(of: .connection, .noAnswer, at: now) == nil {
+            hasUnseenWrites = true
+        }
         switch result {
         case .answered(let position, let isAwaited):
-            let hasAdvanced = position != flushed
-            if hasAdvanced, flushed != nil { advancedAt = now }
-            flushed = position
+            hasAnswered.session = true
+            let hasAdvanced = see(position, at: now)
             note(isAwaited && !hasAdvanced ? .walNotFlushed : nil, of: .session, began: began)
         case .recovering: note(.recovering, of: .session, began: began)
-        case .shuttingDown: note(.shuttingDown, of: .session, began: began)
-        case .refused: note(nil, of: .session, began: began)
+        case .shuttingDown(let position):
+            if position != nil { _ = see(position, at: now) }
+            note(.shuttingDown, of: .session, began: began)
+        case .refused:
+            hasAnswered.session = true
+            note(nil, of: .session, began: began)
         // A slow query is no stall, and nothing is known about the WAL without an answer.
         case .noAnswer: if failed[.session]?.trouble == .walNotFlushed { failed[.session] = nil }
         }
+    }
+
+    /// Takes the flush position. Returns whether it differs from the last one.
+    private mutating func see(_ position: LSN?, at now: Instant) -> Bool {
+        defer { (flushed, isFlushKnown, hasUnseenWrites) = (position, true, false) }
+        if position != flushed, flushed != nil { advancedAt = now }
+        return position != flushed
     }
 
     mutating func activityEnded(_ next: ServerActivity, at now: Instant) {
@@ -99,6 +119,7 @@ struct HealthLedger {
             if next.isPostmasterBusy(since: activity), finding(of: .connection, .noAnswer, at: now) != nil {
                 busyAt = now
             }
+            if !isFlushKnown, next.hasWritten(since: activity) { hasUnseenWrites = true }
             if next.hasRecoveryAdvanced(since: activity) { recoveredAt = now }
         }
         activity = next
@@ -125,17 +146,22 @@ struct HealthLedger {
         for (path, holdsWAL) in disks.sorted(by: { $0.key < $1.key }) {
             guard var finding = finding(of: .disk(path), .writeHangs(path), at: now) else { continue }
             if holdsWAL { finding.progressedAt = advancedAt }
+            finding.isOfTablespace = path.split(separator: "/").dropLast().last == "pg_tblspc"
             findings.append(finding)
         }
         let refusal = failed[.session].flatMap { $0.trouble == .walNotFlushed ? nil : $0 }
         if var finding = refusal {
             finding.progressedAt = max(busyAt, recoveredAt)
             findings.append(finding)
-        } else if hasAnswered, var finding = finding(of: .connection, .noAnswer, at: now) {
+        } else if hasAnswered.connection || !hasAnswered.session,
+            var finding = finding(of: .connection, .noAnswer, at: now)
+        {
             finding.progressedAt = busyAt
             findings.append(finding)
         }
         if refusal == nil, let finding = failed[.session] { findings.append(finding) }
-        return HealthReport(findings, flushed: flushed, advancedAt: advancedAt)
+        var report = HealthReport(findings, flushed: flushed, advancedAt: advancedAt)
+        report.hasUnseenWrites = hasUnseenWrites
+        return report
     }
 }

@@ -133,6 +133,7 @@ extension HAMachine {
         resumeGrants(start.grants)
         if let marker = world.lineage.marker { world.memory.heard(of: marker.fence) }
         handle(start.server)
+        if start.isServerReady, world.isServerUp { world.server.noteServing(at: world.now) }
         if start.isDemoted, !world.isServerUp { world.server.demoted() }
         if let last = start.lastCall { world.callbacks.resume(last, isServerUp: world.isServerUp) }
         switch world.control?.state {

@@ -34,7 +34,7 @@ struct ReportedHealth: Hashable, Sendable {
     func stallText(of name: String) -> String? {
         guard let stall else { return nil }
         let since = stall.since.map { " since \($0)" } ?? ""
-        return "\(name) has been stalled\(since)\(stall.isExceeded ? ", longer than the limit" : ""): \(stall.reason)"
+        return "\(name) has been stalled\(since): \(stall.reason)"
     }
 
     func stayingText(of name: String) -> String? {

@@ -7,7 +7,8 @@ public enum SessionCheck: Hashable, Sendable {
     case answered(flushed: LSN?, isAwaited: Bool)
     /// The server refuses new sessions.
     case recovering
-    case shuttingDown
+    /// `flushed`: the position, while a smart shutdown waits for other sessions.
+    case shuttingDown(flushed: LSN?)
     /// It has refused the login or has no free connection, so it accepts connections as such.
     case refused
     case noAnswer
@@ -18,9 +19,7 @@ extension PostgresMonitor {
     public func checkSession(within time: Duration) async -> SessionCheck {
         let until = SystemClock.now() + time
         if PostmasterFile.read(dataDirectory: dataDirectory)?.status == .stopping {
-            // A smart shutdown would wait for this session for ever.
-            await disconnect()
-            return .shuttingDown
+            return await leaveLast(until: until)
         }
         for _ in 0..<2 {
             do throws(PostgresError) {
@@ -33,7 +32,7 @@ extension PostgresMonitor {
                 case .connectionLost: continue
                 case .notAccepting:
                     let isStopping = PostmasterFile.read(dataDirectory: dataDirectory)?.status ?? .stopping == .stopping
-                    return isStopping ? .shuttingDown : .recovering
+                    return isStopping ? .shuttingDown(flushed: nil) : .recovering
                 case .notAuthorized: return .refused
                 default: return .noAnswer
                 }
@@ -42,11 +41,38 @@ extension PostgresMonitor {
         return .noAnswer
     }
 
-    /// Where new connections reach the running server.
-    public var endpoints: [ServerEndpoint] {
-        let endpoint = localEndpoint
-        return [endpoint] + [endpoint.fallback].compactMap(\.self)
+    /// A smart shutdown would wait for this session for ever. But only this session shows what the others still commit.
+    private func leaveLast(until: Instant) async -> SessionCheck {
+        let result = try? await connection?.query(Self.othersStatement, within: until - SystemClock.now())
+        if result?["others"] != "t" { await disconnect() }
+        return .shuttingDown(flushed: result?["flushed"].flatMap { LSN(text: $0) })
     }
+
+    /// The numeric addresses at which new connections reach the running server; none if its name cannot be resolved.
+    ///
+    /// The server has resolved its name when it started, so a later failure of the DNS says nothing about it.
+    public func endpoints() async -> [ServerEndpoint] {
+        let (named, postmaster) = (localEndpoint, PostmasterFile.read(dataDirectory: dataDirectory)?.processID)
+        if let known = resolved, known.postmaster == postmaster, known.named == named { return known.all }
+        var all: [ServerEndpoint] = []
+        for endpoint in [named] + [named.fallback].compactMap(\.self) {
+            do throws(PostgresError) {
+                let addresses = try await HostResolver.addresses(
+                    of: endpoint.host, until: SystemClock.now() + .seconds(3))
+                all.append(ServerEndpoint(host: addresses ?? endpoint.host, port: endpoint.port))
+            } catch {
+                return all
+            }
+        }
+        resolved = (postmaster, named, all)
+        return all
+    }
+
+    private static let othersStatement = """
+        SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()::text END AS flushed,
+          EXISTS (SELECT 1 FROM pg_stat_get_activity(NULL) a
+            WHERE a.backend_type = 'client backend' AND a.pid <> pg_backend_pid()) AS others
+        """
 
     /// The names of wait events have another case since PostgreSQL 17.
     private static let flushStatement = """

@@ -15,8 +15,8 @@ extension PostgresMonitor {
         // This session may have been signalled before the startup process, which asks for receivers. The postmaster takes
         // the next connection only after it has signalled all its processes.
         var isSignalled = false
-        for endpoint in endpoints where !isSignalled {
-            isSignalled = await ReadinessProbe.knock(endpoint, within: until - SystemClock.now())
+        for endpoint in await endpoints() where !isSignalled {
+            isSignalled = await ReadinessProbe.knock(endpoint, within: until - SystemClock.now()) == true
         }
         guard isSignalled else { throw PostgresError(.timedOut, "the postmaster does not answer a new connection") }
         var end = ReceiverEnd()

@@ -12,7 +12,9 @@ public actor PostgresMonitor {
     private var layout: PostgresLayout
     private var scope: ListeningScope
     private let logger: Logger
-    private var connection: PostgresConnection?
+    private(set) var connection: PostgresConnection?
+    /// The addresses of the server, as they were resolved for this postmaster.
+    var resolved: (postmaster: Int32?, named: ServerEndpoint, all: [ServerEndpoint])?
     private var target: ConnectionTarget?
     /// Whether the connection uses TCP because the socket cannot be used.
     private var avoidsSocket = false

@@ -19,43 +19,46 @@ public enum ReadinessProbe {
     public static func ask(_ endpoint: ServerEndpoint, user: String = "postgres", within time: Duration) async
         -> Readiness
     {
-        await probe(endpoint, within: time) { ask(host: $0, port: endpoint.port, user: user, until: $1) }
+        await probe(endpoint, within: time, failure: .noResponse) {
+            ask(host: $0, port: endpoint.port, user: user, until: $1)
+        }
     }
 
-    /// Whether the postmaster starts a process for a new connection. Sends no message, so the server logs no failed login,
-    /// and needs no free connection.
-    public static func knock(_ endpoint: ServerEndpoint, within time: Duration) async -> Bool {
-        let found = await probe(endpoint, within: time) { host, until in
+    /// Whether the postmaster starts a process for a new connection; nil if this process lacks the resources to try. Sends no
+    /// message, so the server logs no failed login, and needs no free connection.
+    public static func knock(_ endpoint: ServerEndpoint, within time: Duration) async -> Bool? {
+        await probe(endpoint, within: time, failure: false) { host, until -> Bool? in
             let socket = open(host: host, port: endpoint.port, until: until)
-            guard socket >= 0 else { return .noResponse }
+            guard socket >= 0 else {
+                return [EMFILE, ENFILE, ENOBUFS, ENOMEM, EADDRNOTAVAIL].contains(errno) ? nil : false
+            }
             defer { close(socket) }
             // The new process reads the end of the stream, and closes the connection.
             shutdown(socket, Int32(SHUT_WR))
             var byte: UInt8 = 0
-            return wait(socket, Int16(POLLIN), until) && recv(socket, &byte, 1, 0) >= 0 ? .accepting : .noResponse
+            return wait(socket, Int16(POLLIN), until) && recv(socket, &byte, 1, 0) >= 0
         }
-        return found != .noResponse
     }
 
     /// Tries each address until one answers.
-    private static func probe(
-        _ endpoint: ServerEndpoint, within time: Duration,
-        _ ask: @escaping @Sendable (_ host: String, _ until: Instant) -> Readiness
-    ) async -> Readiness {
+    private static func probe<Answer: Equatable & Sendable>(
+        _ endpoint: ServerEndpoint, within time: Duration, failure: Answer,
+        _ ask: @escaping @Sendable (_ host: String, _ until: Instant) -> Answer
+    ) async -> Answer {
         let until = SystemClock.now() + time
         let addresses: String?
         do throws(PostgresError) {
             addresses = try await HostResolver.addresses(of: endpoint.host, until: until)
         } catch {
-            return .noResponse
+            return failure
         }
-        let answer = Once<Readiness>()
+        let answer = Once<Answer>()
         DispatchQueue(label: "matriarch.postgres.readiness").async {
-            var found = Readiness.noResponse
+            var found = failure
             let hosts = (addresses ?? endpoint.host ?? "").split(separator: ",").map(String.init)
             for host in hosts.isEmpty ? [""] : hosts {
                 found = ask(host, until)
-                if found != .noResponse { break }
+                if found != failure { break }
             }
             answer.finish(found)
         }

@@ -4,6 +4,8 @@ public struct ServerActivity: Hashable, Sendable {
     var postmaster: UInt64
     /// Grows while the startup process or the checkpointer does anything.
     var recovery: UInt64
+    /// How many bytes each process has written.
+    var written: [Int32: UInt64] = [:]
 
     /// Reads /proc. Blocks.
     public static func read(postmaster: Int32) -> ServerActivity {
@@ -11,6 +13,7 @@ public struct ServerActivity: Hashable, Sendable {
         let children = (try? Files.readText("/proc/\(postmaster)/task/\(postmaster)/children")) ?? ""
         for pid in children.split(whereSeparator: \.isWhitespace).compactMap({ Int32($0) }) {
             guard let title = try? Files.readText("/proc/\(pid)/cmdline") else { continue }
+            if !title.contains(": logger") { activity.written[pid] = sum(["wchar"], in: "/proc/\(pid)/io") }
             let isStartup = RecoveryProgress.isStartup(title)
             guard isStartup || title.contains(": checkpointer") else { continue }
             activity.recovery &+=
@@ -30,6 +33,11 @@ public struct ServerActivity: Hashable, Sendable {
 
     /// Whether the postmaster has been busy since. The connections of the checks themselves cost it far less.
     public func isPostmasterBusy(since before: ServerActivity) -> Bool { postmaster >= before.postmaster &+ 5 }
+
+    /// Whether a process that existed then has written anything since, which may have been a commit.
+    public func hasWritten(since before: ServerActivity) -> Bool {
+        written.contains { pid, bytes in before.written[pid].map { $0 != bytes } ?? false }
+    }
 
     /// Whether a recovery or a shutdown checkpoint has advanced since.
     public func hasRecoveryAdvanced(since before: ServerActivity) -> Bool { recovery != before.recovery }

@@ -37,7 +37,7 @@ public enum HealthRules {
                 standbyLeaderOK = role == .replica || role == .standbyLeader
             } else {
                 // Patroni says so in recovery, too. A client that writes there gets an error.
-                primaryOK = role == .primary && (live.sample != nil || status.isAccepting)
+                primaryOK = role == .primary && live.state != .stopping && (live.sample != nil || status.isAccepting)
             }
         }
 

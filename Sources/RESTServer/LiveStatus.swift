@@ -55,9 +55,9 @@ struct LiveStatus {
     var isRunning: Bool { state == .running || state == .unknown && status.isSampleOld && sample != nil }
 
     /// Whether PostgreSQL has been unable to serve clients for longer than the limit.
-    var isStalled: Bool { status.health.stall.map { $0.isExceeded && !$0.isOwnCheck } ?? false }
+    var isStalled: Bool { status.health.stall?.isDisabling == true }
 
-    /// The same, or the operator's own check has failed for as long. Other members can serve the reads of a standby.
+    /// The same, or a tablespace or the operator's own check has failed for as long. Other members can serve the reads of a standby.
     var isUnfitForReads: Bool { status.health.stall?.isExceeded == true }
 
     /// There is no leader, or it is unknown.

@@ -125,7 +125,8 @@ struct RequestHandler: Sendable {
             return .json(.object(document))
         }
         var status = control.status()
-        if !request.wantsFresh, SampleAge.suffices(status, now: now()) {
+        // The agent keeps asking a server that does not answer, so nothing is gained by waiting for it here.
+        if status.isSampleOld || !request.wantsFresh && SampleAge.suffices(status, now: now()) {
             return document(status)
         }
         let (patience, askedAt) = (patience.sample, now())
@@ -136,10 +137,7 @@ struct RequestHandler: Sendable {
         status = control.status()
         // Never older than what the agent has seen in the meantime.
         if let fresh, fresh.takenAt >= status.sample?.takenAt ?? fresh.takenAt { status.sample = fresh }
-        if fresh != nil, status.isSampleOld {
-            status.isSampleOld = false
-            if status.state == .unknown { status.state = .running }
-        } else if fresh == nil, request.wantsFresh, let sample = status.sample, sample.takenAt < askedAt {
+        if fresh == nil, request.wantsFresh, let sample = status.sample, sample.takenAt < askedAt {
             // A member that asks for an election must not take an earlier position for the present one.
             status.isSampleOld = true
             if status.state == .running { status.state = .unknown }

@@ -36,7 +36,7 @@ package enum Excuse: String, CaseIterable, Sendable {
 
     // MARK: Recovery
 
-    case stopDelayed = "an agent that was asked to stop waited for a job, a cut-over or a frozen process"
+    case stopDelayed = "an agent that was asked to stop waited for a job, a cut-over, a frozen process or a stall"
     case unlistedName = "a renamed member was not listed, so an operator turned failsafe mode off"
     case leaderChangedLate = "the leader key changed after the faults had ended, so the records were judged later"
     case unattendedStandby = "a standby on a timeline from a promotion by hand had no agent to disconnect it"
@@ -53,6 +53,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     case notInFailsafeList = "a failover needs an order, because the failsafe list lacks the remaining members"
     case stallWithoutHeir = "a stalled leader stays, because no other member could commit"
     case stallWithPossibleLoss = "a stalled leader is replaced only by an order, because commits could be lost"
+    case stalledPrimaryOfPause = "a failover needs an order, because a stalled primary from a pause has no agent"
     case noMajority = "a failover needs an order, because too few members answer for failsafe_majority"
 }
 

@@ -61,7 +61,7 @@ package struct MishapSource {
             .examineUpstream, .lookAtSlots:
             return nil
         // These fail when the guard is dead or stopped.
-        case .arm, .succeed, .shorten, .endTerm, .posture, .stopServer: return nil
+        case .arm, .succeed, .shorten, .endTerm, .posture, .stopServer, .killPostmaster: return nil
         // These fail when PostgreSQL is down or stopped.
         case .wakeReceiver, .checkpoint, .changeSlots, .changeLogicalSlots, .proveSynchronous, .readHistory: return nil
         // These stay inside the agent, or no election depends on their outcome.

@@ -44,6 +44,13 @@ extension SimulatedCluster {
         case .endTerm: endTerm(node)
         case .posture(let posture): setPosture(node, posture)
         case .stopServer(let mode): stopServer(node, mode)
+        case .killPostmaster:
+            // Its backends go on until the guard has killed them too.
+            let started = node.postgres.run?.started
+            after(.milliseconds(150)) { [unowned self, unowned node] in
+                guard node.postgres.run?.started == started, node.guardian.isUp, !node.isGuardFrozen else { return }
+                self.crashPostgres(node)
+            }
         case .startJob(let id, let job): startJob(node, id, job, fault)
         case .cancelJob(let id): cancelJob(node, id)
         case .sample: sample(node, fault)
@@ -219,7 +226,7 @@ extension SimulatedCluster {
     private func sample(_ node: SimulatedMember, _ fault: Mishap?) {
         var delay: Duration = .milliseconds(2)
         if case .late(let more)? = fault { delay = more }
-        guard !node.isServerFrozen, node.sickness != .smartShutdown else {
+        guard !node.isServerFrozen else {
             deliver(node, .sampleFailed("it does not answer"), after: .seconds(1))
             return
         }
@@ -260,8 +267,7 @@ extension SimulatedCluster {
                     return
                 }
                 // The API asks PostgreSQL for its current state.
-                let answers = !other.isServerFrozen && other.sickness != .smartShutdown
-                if let sample = answers ? other.postgres.sample(at: self.now, upstream: nil) : nil {
+                if let sample = other.isServerFrozen ? nil : other.postgres.sample(at: self.now, upstream: nil) {
                     status.isInRecovery = sample.isInRecovery
                     status.position = sample.position
                     status.timeline = sample.timeline
@@ -288,6 +294,7 @@ extension Effect {
         case .endTerm: "endTerm"
         case .posture: "posture"
         case .stopServer: "stopServer"
+        case .killPostmaster: "killPostmaster"
         case .startJob: "startJob"
         case .cancelJob: "cancelJob"
         case .sample: "sample"
@@ -337,7 +344,8 @@ extension Effect {
             .changeLogicalSlots(let id, _), .lookAtSlots(let id, _, _), .askServer(let id, _, _):
             id
         case .changeSessions, .changeStores, .applyConfiguration, .arm, .succeed, .shorten, .endTerm, .posture,
-            .stopServer, .cancelJob, .answerCopy, .sample, .wakeReceiver, .queryPeers, .watchPeers, .persistBootstrap,
+            .stopServer, .killPostmaster, .cancelJob, .answerCopy, .sample, .wakeReceiver, .queryPeers, .watchPeers,
+            .persistBootstrap,
             .answerGrant, .removeOldData, .removeKeptData, .useStandbyNames, .useLastSettings, .persistSlotNames,
             .persistCompleteSlots, .persistIncomplete, .persistTwin, .callback, .makeBackup, .answer, .probeDuplicate,
             .exit:

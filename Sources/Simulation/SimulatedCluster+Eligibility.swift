@@ -13,7 +13,7 @@ extension SimulatedMember {
     }
 
     /// Whether its PostgreSQL cannot work. A check of the operator's that fails does not show that.
-    fileprivate var isStalled: Bool { sickness != nil && sickness != .ownCheckFails }
+    var isStalled: Bool { sickness != nil && sickness != .ownCheckFails }
 
     /// Whether it can stream from a new primary. It may have to be rewound or started first, which needs `state_dir`
     /// and a guard.
@@ -33,7 +33,7 @@ extension SimulatedCluster {
         // A leader gives way only if it is cut off from all other members, and one of them may lead.
         let connected = all.first { primary in
             primary.canAcknowledge && !primary.isStalled && holdsLeaderKey(primary)
-                && (store.sync?.value == SyncState(leader: primary.name)
+                && (!all.contains { $0 !== primary && $0.canLead && store.sync?.value.admits($0.name) != false }
                     || all.contains { $0 !== primary && $0.isPresent && reachable($0, primary) })
         }
         let hasPair = (connected.map { [$0] } ?? all).contains { primary in
@@ -98,6 +98,9 @@ extension SimulatedCluster {
     /// Why this member leads only when an operator orders it; nil if it has to lead by itself.
     private func whyNeedsOrder(_ node: SimulatedMember) -> Excuse? {
         let answering = all.filter { $0 === node || $0.hasMachine && !$0.isFrozen && reachable(node, $0) }
+        if all.contains(where: { $0.isStalled && $0.isUnfenced && $0.postgres.isWritable && !$0.hasMachine }) {
+            return .stalledPrimaryOfPause
+        }
         if let list = store.failsafeList {
             if list.members[node.name] == nil { return .notInFailsafeList }
             // A member turns away from the last leader only with a record on disk.

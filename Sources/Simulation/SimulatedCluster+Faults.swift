@@ -270,7 +270,7 @@ extension SimulatedCluster {
             // The agent may wait for a cut-over that is in progress. The lease limits that time.
             let isDisturbed =
                 node.isFrozen || node.isGuardFrozen || node.isServerFrozen || node.isHostPaused || node.job != nil
-                || node.witness.cutOverFrom != nil
+                || node.witness.cutOverFrom != nil || node.isStalled
             if !self.isExcused(.stopDelayed, if: isDisturbed), undisturbed >= Self.mostSecondsToLeave {
                 self.complain("\(node.name): still running \(undisturbed) s after it was asked to stop")
                 return

@@ -53,6 +53,7 @@ extension SimulatedCluster {
             hasSavedSession: resume, bootstrapVersion: node.bootstrapVersion, grants: grantFile(node),
             migration: record(of: node), slotNames: node.slotNames)
         begin.twin = node.twin
+        begin.isServerReady = node.postgres.run?.isReady == true || node.sickness == .recoveryHangs
         begin.wasStandby =
             node.postgres.isPromotedByHand
         begin.isIncomplete = node.isIncomplete

@@ -32,7 +32,7 @@ extension SimulatedMember {
     var takesConnections: Bool { sickness != .postmasterStopped && sickness != .smartShutdown }
 
     /// Whether the agent can see that sessions go on committing, although no new one is accepted.
-    var servesOldSessions: Bool { canAcknowledge && sickness == .postmasterStopped }
+    var servesOldSessions: Bool { canAcknowledge && !takesConnections }
 
     /// Whether a client that connects now can commit, on a member that the operator considers healthy.
     var servesNewClients: Bool { canAcknowledge && takesConnections && sickness != .ownCheckFails }
@@ -110,7 +110,7 @@ extension SimulatedCluster {
     }
 
     private func reportHealth(_ node: SimulatedMember, since: Instant, last: (flushed: LSN, at: Instant)) {
-        let answers = node.postgres.isWritable && !node.isServerFrozen && node.sickness != .smartShutdown
+        let answers = node.postgres.isWritable && !node.isServerFrozen
         let latest = answers && node.postgres.lsn != last.flushed ? (node.postgres.lsn, now) : last
         let findings = trouble(of: node).map {
             [HealthReport.Finding($0, since: node.local(since), checkedAt: node.local(now))]

@@ -60,12 +60,38 @@ struct HealthLedgerTests {
         #expect(troubles(ledger, at: 900) == [.writeFails("/wal", error: "Read-only file system")])
     }
 
-    @Test func `a postmaster that has never answered the check is not blamed`() {
+    @Test(arguments: [false, true])
+    func `a postmaster that never answered the check is blamed unless the session works`(
+        hasSession: Bool
+    ) {
         var ledger = HealthLedger()
         ledger.watch(server: 7, disks: nil, at: at(0))
         _ = ledger.begin(at: at(0))
         ledger.connectionEnded(isAnswered: false)
-        #expect(troubles(ledger, at: 9000).isEmpty)
+        ledger.sessionEnded(hasSession ? .answered(flushed: nil, isAwaited: false) : .noAnswer, at: at(10))
+        #expect(troubles(ledger, at: 9000) == (hasSession ? [] : [.noAnswer]))
+    }
+
+    @Test(arguments: [SessionCheck.refused, .noAnswer])
+    func `without a session, the flush position of a server that accepts connections is unknown`(result: SessionCheck) {
+        var ledger = begun()
+        ledger.connectionEnded(isAnswered: true)
+        ledger.sessionEnded(result, at: at(100))
+        #expect(ledger.report(at: at(100)).hasUnseenWrites)
+    }
+
+    @Test func `writes after the session was lost make the flush position unreliable until it is seen again`() {
+        var ledger = begun()
+        ledger.connectionEnded(isAnswered: false)
+        ledger.sessionEnded(.noAnswer, at: at(100))
+        for bytes in [UInt64(10), 20, 20] {
+            _ = ledger.begin(at: at(200))
+            ledger.activityEnded(ServerActivity(postmaster: 0, recovery: 0, written: [9: bytes]), at: at(200))
+        }
+        #expect(ledger.report(at: at(300)).hasUnseenWrites)
+        ledger.sessionEnded(.shuttingDown(flushed: LSN(300)), at: at(400))
+        let report = ledger.report(at: at(400))
+        #expect(!report.hasUnseenWrites && report.flushed == LSN(300) && report.advancedAt == at(400))
     }
 
     @Test(arguments: [false, true]) func `only the recovery's own work is progress, not that of refusing clients`(

@@ -97,6 +97,15 @@ struct StallStories {
         #expect(cluster.leader != leader.name && cluster.clients.lostBytes == 0)
     }
 
+    @Test func `failures of the own check from before a restart of the primary cause no switchover`() throws {
+        let (cluster, leader, _) = try cluster()
+        for _ in 0..<2 { cluster.deliver(leader, .ownCheckEnded(failure: "exit status 1", beganAt: cluster.now)) }
+        cluster.run(for: .seconds(1))
+        cluster.crashPostgres(leader)
+        cluster.run(for: .seconds(20))
+        #expect(cluster.primary == leader.name && !cluster.said(leader.name, "stall.switchover"), "\(cluster.story())")
+    }
+
     @Test func `an own check that fails everywhere moves no leader, and prevents no election`() throws {
         let (cluster, leader, _) = try cluster()
         for member in cluster.all { cluster.sicken(member, .ownCheckFails) }
@@ -104,6 +113,28 @@ struct StallStories {
         #expect(leader.machine?.status.health.stall?.stays == "no standby is healthy", "\(cluster.story())")
         cluster.killHost(leader)
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(40)) != nil, "\(cluster.story())")
+    }
+
+    @Test func `a tablespace that hangs on all members prevents no election`() throws {
+        let (cluster, leader, others) = try cluster()
+        var finding = HealthReport.Finding(.writeHangs("/data/pg_tblspc/1"), since: cluster.now, checkedAt: cluster.now)
+        finding.isOfTablespace = true
+        for second in 0..<50 {
+            for member in cluster.all { cluster.deliver(member, .health(HealthReport([finding]))) }
+            cluster.run(for: .seconds(1))
+            if second == 10 { cluster.killHost(leader) }
+        }
+        #expect(others.allSatisfy { $0.machine?.status.health.stall?.isExceeded == true })
+        #expect(cluster.primary != nil, "\(cluster.story())")
+    }
+
+    @Test func `an agent that restarts during a stall applies the limit`() throws {
+        let (cluster, leader, _) = try cluster()
+        cluster.sicken(leader, .serverFrozen)
+        cluster.killAgent(leader)
+        cluster.start(leader, resume: true)
+        cluster.run(for: .seconds(6))
+        #expect(cluster.said(leader.name, "stall.giveWay"), "\(cluster.story())")
     }
 
     @Test func `a member whose query is not answered reports no position`() throws {

@@ -85,7 +85,7 @@ import Testing
         #expect(await fake.run("list", url) == 0)
         #expect(fake.output.contains("| running, stalled |"), "\(fake.output)")
         let wanted = """
-             pg1 has been stalled since \(Self.since), longer than the limit: \(Self.reason)
+             pg1 has been stalled since \(Self.since): \(Self.reason)
              pg1 stays the leader: no standby is healthy
 
             """

@@ -16,7 +16,7 @@ struct HealthCheckTests {
             try await server.start(.primary)
             let monitor = PostgresMonitor(layout: server.layout, logger: Logger(label: "test"))
             let directory = server.layout.dataDirectory + "/pg_wal"
-            let endpoint = try #require(await monitor.endpoints.first)
+            let endpoint = try #require(await monitor.endpoints().first)
             let counters = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text || pg_current_wal_insert_lsn()::text"
             // The server writes a record by itself now and then, so one quiet round is enough.
             var isQuiet = false
@@ -27,7 +27,7 @@ struct HealthCheckTests {
                     let (outcome, next) = DiskProbe.write(in: directory, with: probe)
                     probe = next
                     #expect(outcome == .written)
-                    #expect(await ReadinessProbe.knock(endpoint, within: .seconds(10)))
+                    #expect(await ReadinessProbe.knock(endpoint, within: .seconds(10)) == true)
                     guard case .answered(.some, false) = await monitor.checkSession(within: .seconds(10)) else {
                         throw TestFailure("no flush position")
                     }
@@ -47,11 +47,11 @@ struct HealthCheckTests {
             try await server.start(.primary)
             let monitor = PostgresMonitor(layout: server.layout, logger: Logger(label: "test"))
             let (process, endpoint) = try (
-                #require(server.postmaster.running()), #require(await monitor.endpoints.first)
+                #require(server.postmaster.running()), #require(await monitor.endpoints().first)
             )
             _ = try await monitor.sample(within: .seconds(10)).get()
             kill(process.processID, SIGSTOP)
-            #expect(await !ReadinessProbe.knock(endpoint, within: .milliseconds(300)))
+            #expect(await ReadinessProbe.knock(endpoint, within: .milliseconds(300)) == false)
             kill(process.processID, SIGCONT)
             kill(process.processID, SIGTERM)
             let until = SystemClock.now() + .seconds(30)

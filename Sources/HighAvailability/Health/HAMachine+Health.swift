@@ -3,18 +3,18 @@ import ClusterModel
 /// Takes the results of the health checks, reports stalls, and replaces a stalled leader.
 extension HAMachine {
     mutating func handle(_ report: HealthReport) {
+        let wasShuttingDown = world.isShuttingDownByHand
         world.health.take(report, at: world.now)
-        guard world.shouldServe, let sample = world.sample,
-            let refusal = report.findings.first(where: { $0.trouble == .recovering || $0.trouble == .shuttingDown }),
-            sample.takenAt < refusal.checkedAt
-        else { return }
-        // The postmaster is the same, but nothing else that the last sample shows.
-        world.server.samples.begin(at: world.now)
-        guard refusal.trouble == .recovering else {
-            return record(
+        if world.isShuttingDownByHand, !wasShuttingDown {
+            record(
                 "postgres.shuttingDown", .warning,
                 "another program has told PostgreSQL to shut down: it refuses new connections")
         }
+        guard world.shouldServe, let sample = world.sample,
+            report.findings.contains(where: { $0.trouble == .recovering && sample.takenAt < $0.checkedAt })
+        else { return }
+        // The postmaster is the same, but nothing else that the last sample shows.
+        world.server.samples.begin(at: world.now)
         if !sample.isInRecovery { world.server.noteCrash(at: world.now) }
         record(
             "postgres.recovering", .warning,
@@ -28,9 +28,8 @@ extension HAMachine {
     }
 
     mutating func keepHealth() {
-        if world.health.status.ownCheck != nil, !world.runsOwnCheck || world.settings.ownCheckFailures == nil {
-            world.health.forgetOwnCheck()
-        }
+        // A failure outlasts a restart of PostgreSQL, or the member would look healthy after it has given way.
+        if world.settings.ownCheckFailures == nil, world.health.status.ownCheck != nil { world.health.forgetOwnCheck() }
         let stall = world.stall
         reportStall(stall)
         guard let stall else { return }
@@ -49,16 +48,20 @@ extension HAMachine {
             var shown = HealthStatus.Stall(
                 reason: stall.reason, since: world.wall + (stall.since - world.now), lasted: stall.lasted,
                 isExceeded: stall.lasted >= world.reportedStallLimit, isOwnCheck: stall.isOwnCheck)
-            if shown.isExceeded, world.term != nil, world.handover == nil,
+            shown.isOfTablespace = stall.isOfTablespace
+            let isSwitchingOver = world.handover != nil || stall.isOwnCheck && world.now < world.upkeep.nextMoveAt
+            if shown.isExceeded, world.term != nil, !isSwitchingOver,
                 case .stay(let why) = StallRules.choice(world, stall)
             {
                 shown.stays = why
             }
             return shown
         }
+        let hasGivenWay = world.health.hasGivenWay
         let before = world.health.show(shown, at: world.wall)
         guard let shown else {
-            guard let before else { return }
+            // A stall that ends with the server is no recovery.
+            guard let before, world.shouldServe || !hasGivenWay else { return }
             return record(
                 "stall.end", .action, "the stall has ended",
                 [Fact("reason", before.reason), Fact("lasted_ms", milliseconds: before.lasted)])
@@ -93,7 +96,10 @@ extension HAMachine {
             world.store.expect(status)
             commit(ClusterChange(if: world.leaderIsOurs(term.fence), writes), .finalStatus)
         }
-        return perform(way == .switchover ? .switchOver : .stepDown("PostgreSQL is stalled"))
+        world.health.gaveWay()
+        if way == .switchover { return perform(.switchOver) }
+        if world.isServerUp, world.server.mayAcknowledge { emit(.killPostmaster) }
+        return perform(.stepDown("PostgreSQL is stalled"))
     }
 }
 
@@ -104,7 +110,15 @@ extension World {
             && job?.job.stopsServer != true
     }
 
-    package var runsOwnCheck: Bool { shouldServe }
+    package var runsOwnCheck: Bool { shouldServe && sample != nil }
+
+    /// Whether the server refuses new connections, because another program has told it to shut down.
+    var isShuttingDownByHand: Bool {
+        health.report.findings.contains {
+            $0.trouble == .shuttingDown && $0.checkedAt >= server.servesSince ?? .distantFuture
+        }
+            && shouldServe
+    }
 
     /// Whether the disks are checked. The check keeps a file open, which would prevent an unmount while PostgreSQL is down.
     package var checksDisks: Bool { (isServerUp || term != nil && !isPaused) && job?.job.isDataCopy != true }
@@ -124,10 +138,10 @@ extension World {
         {
             return stall
         }
-        // A new leader gets the whole limit, because the check may depend on the role.
-        return settings.ownCheckFailures.flatMap {
-            health.ownStall(after: $0, from: term?.since ?? .distantPast, at: now)
-        }
+        guard let failures = settings.ownCheckFailures else { return nil }
+        // A new primary gets the whole limit: the check may depend on the role, or its cause may have been repaired.
+        let from = term.map { max($0.since, server.servesSince ?? .distantFuture) } ?? .distantPast
+        return health.ownStall(after: failures, from: from, at: now)
     }
 
     /// How many leaders in a row have just given way because of a stall.

@@ -8,6 +8,7 @@ struct Stall: Hashable, Sendable {
     var lasted: Duration
     /// Whether only the operator's own check fails.
     var isOwnCheck = false
+    var isOfTablespace = false
 
     /// A shorter one is neither logged, nor counted, nor reported to other members.
     static let least: Duration = .seconds(1)
@@ -21,11 +22,16 @@ package struct ServerHealth: Hashable, Sendable {
     private var watchedSince: Instant = .distantPast
     /// When the first of the own check's failures in a row began.
     private var failingSince: Instant = .distantPast
+    /// When its latest run began.
+    private var ownCheckedAt: Instant = .distantPast
     private(set) var status = HealthStatus()
     /// When each other member was last known to be stalled.
     private var othersStalledAt: [String: Instant] = [:]
     /// When a stalled leader last asked the other members for their positions.
     private(set) var askedAt: Instant = .distantPast
+
+    /// Whether this member has given way during the present stall, which so is no example of a harmless one.
+    private(set) var hasGivenWay = false
 
     /// After a longer gap between two reports, the agent itself was held up, as when its whole host is suspended.
     private static let longestGap: Duration = .seconds(2)
@@ -43,6 +49,7 @@ package struct ServerHealth: Hashable, Sendable {
     /// Returns whether the result differs from the one before. A first run that passes is no news.
     mutating func takeOwnCheck(failure: String?, beganAt: Instant) -> Bool {
         let before = status.ownCheck ?? HealthStatus.OwnCheck()
+        ownCheckedAt = beganAt
         if before.failures == 0 { failingSince = beganAt }
         status.ownCheck = HealthStatus.OwnCheck(failures: failure == nil ? 0 : before.failures + 1, failure: failure)
         return (failure == nil) != (before.failure == nil)
@@ -52,20 +59,25 @@ package struct ServerHealth: Hashable, Sendable {
         status.ownCheck = nil
     }
 
-    /// The longest stall that the built-in checks show.
+    /// The longest stall that the built-in checks show. One of the whole server comes first.
     ///
     /// - Parameter serverSince: since when the running server should serve clients; nil if only the disks count.
     func stall(serverSince: Instant?) -> Stall? {
-        report.findings.compactMap { finding -> Stall? in
+        let stalls = report.findings.compactMap { finding -> Stall? in
             guard let from = finding.trouble.isOfDisk ? .distantPast : serverSince else { return nil }
             let since = max(finding.since, finding.progressedAt, watchedSince, from)
-            return Stall(reason: finding.trouble.text, since: since, lasted: reportedAt - since)
-        }.min { $0.since < $1.since }.flatMap { $0.lasted >= Stall.least ? $0 : nil }
+            guard reportedAt - since >= Stall.least else { return nil }
+            return Stall(
+                reason: finding.trouble.text, since: since, lasted: reportedAt - since,
+                isOfTablespace: finding.isOfTablespace)
+        }
+        return stalls.min { ($0.isOfTablespace ? 1 : 0, $0.since) < ($1.isOfTablespace ? 1 : 0, $1.since) }
     }
 
     /// The stall that the own check shows after so many failures in a row. Nothing before `from` counts.
     func ownStall(after failures: Int, from: Instant, at now: Instant) -> Stall? {
-        guard let check = status.ownCheck, let failure = check.failure, check.failures >= failures else { return nil }
+        guard let check = status.ownCheck, let failure = check.failure, check.failures >= failures, ownCheckedAt >= from
+        else { return nil }
         let since = max(failingSince, from)
         return Stall(reason: "health_check fails: \(failure)", since: since, lasted: now - since, isOwnCheck: true)
     }
@@ -78,7 +90,8 @@ package struct ServerHealth: Hashable, Sendable {
         status.stall = stall
         if let before, stall != nil { status.stall?.since = before.since }
         if before == nil, stall != nil { status.stallCount += 1 }
-        if let before, stall == nil, !before.isExceeded {
+        defer { if stall == nil { hasGivenWay = false } }
+        if let before, stall == nil, !before.isExceeded, !hasGivenWay {
             if status.shortStalls.count >= 1000 { status.shortStalls.removeFirst() }
             status.shortStalls.append(HealthStatus.ShortStall(at: before.since, lasted: before.lasted))
         }
@@ -86,6 +99,10 @@ package struct ServerHealth: Hashable, Sendable {
             status.shortStalls.removeFirst()
         }
         return before
+    }
+
+    mutating func gaveWay() {
+        hasGivenWay = true
     }
 
     // MARK: - Other members

@@ -41,7 +41,8 @@ package enum StallRules {
         guard stall.lasted >= world.stallLimit, case .giveWay(let successor) = choice(world, stall) else { return nil }
         guard stall.isOwnCheck else {
             return Verdict(
-                "stall.giveWay", .warning, "\(stall.reason): killing PostgreSQL, and giving way to \(successor)",
+                "stall.giveWay", .warning,
+                "\(stall.reason): \(world.server.mayAcknowledge ? "killing PostgreSQL" : "releasing the leader key"), so that a standby can take over",
                 facts + [Fact("successor", successor)], .replaceStalled(.failover))
         }
         guard world.isRunningPrimary || world.isStandbyLeader, world.handover == nil, world.job == nil,
@@ -109,6 +110,7 @@ package enum StallRules {
             return nil
         }
         let remedy = ". To accept a loss of commits, set primary_stall_timeout or run `matriarch failover`"
+        if report.hasUnseenWrites { return "its flush position is unknown, and replication is asynchronous" + remedy }
         if world.now - report.advancedAt < answerLasts + world.checkInterval {
             return "its sessions still write, and replication is asynchronous" + remedy
         }

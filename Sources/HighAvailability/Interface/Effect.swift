@@ -165,6 +165,9 @@ public enum Effect: Hashable, Sendable {
     case posture(GuardPosture)
     /// Stops PostgreSQL now, whatever job is running. The answer is that it is down.
     case stopServer(StopMode)
+    /// Sends SIGKILL to the postmaster before it is stopped. After any other signal it would first write to its disk, and keep
+    /// its port open while it waits for that.
+    case killPostmaster
     case startJob(EffectID, Job)
     case cancelJob(EffectID)
     /// Whether the old data may be removed before there is a new copy. `refusal`: why it stays; nil if it may go.

@@ -163,6 +163,8 @@ public struct InstanceStart: Hashable, Sendable {
     public var twin: Timeline?
     /// Whether an agent has last seen this data as this member's standby, although it has no `standby.signal`.
     public var wasStandby = false
+    /// Whether `postmaster.pid` says that the running server has begun to accept connections.
+    public var isServerReady = false
     /// Whether pg_rewind was interrupted: the data is a mixture of two servers'.
     public var isHalfRewound = false
     /// Whether the data was replaced, and had not had everything yet that its leader had.

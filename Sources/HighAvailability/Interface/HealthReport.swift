@@ -29,6 +29,8 @@ public struct HealthReport: Hashable, Sendable {
         public var checkedAt: Instant
         /// When the part that is checked was last seen to do other work.
         public var progressedAt: Instant = .distantPast
+        /// Whether it is about a file system that holds only tablespaces. Sessions that do not use them go on.
+        public var isOfTablespace = false
 
         public init(_ trouble: Trouble, since: Instant, checkedAt: Instant) {
             self.trouble = trouble
@@ -41,6 +43,8 @@ public struct HealthReport: Hashable, Sendable {
     /// The last flush position of a primary, and when it was last seen to advance.
     public var flushed: LSN?
     public var advancedAt: Instant
+    /// Whether the server's processes may have committed something since the agent could last ask for that position.
+    public var hasUnseenWrites = false
 
     public init(_ findings: [Finding] = [], flushed: LSN? = nil, advancedAt: Instant = .distantPast) {
         self.findings = findings

@@ -10,6 +10,8 @@ public struct HealthStatus: Hashable, Sendable {
         public var isExceeded: Bool
         /// Whether only the operator's own check fails, so that clients may still be served.
         public var isOwnCheck: Bool
+        /// Whether only a tablespace is stalled, so that other sessions go on.
+        public var isOfTablespace = false
         /// Why this leader does not give way although the limit is exceeded.
         public var stays: String?
 
@@ -20,6 +22,9 @@ public struct HealthStatus: Hashable, Sendable {
             self.isExceeded = isExceeded
             self.isOwnCheck = isOwnCheck
         }
+
+        /// Whether the whole server has been unable to serve clients for the limit. Otherwise it is better than none.
+        public var isDisabling: Bool { isExceeded && !isOwnCheck && !isOfTablespace }
     }
 
     public struct ShortStall: Hashable, Sendable {

@@ -80,7 +80,8 @@ package enum Intention: Hashable, Sendable {
     /// The leader of a standby cluster only releases the leader key.
     case handOverKey([String])
     case cancelHandover(String)
-    case clearFailover(String)
+    /// Removes the request from the store, with the reason for its refusal; nil if it is fulfilled.
+    case clearFailover(String?)
     /// The candidate is ready: the hooks run, and the last checkpoint.
     case lastSteps
     case stopForHandover

@@ -134,7 +134,7 @@ extension World {
         var found: [Obstacle] = []
         if settings.requiresWatchdog, let why = guardian.watchdogFailure { found.append(.watchdog(why)) }
         if let why = stateDiskTrouble { found.append(.stateDirectory(why)) }
-        if let stall = stallOfStandby { found.append(.stall(stall.reason, isLasting: isLasting(stall))) }
+        if let stall = stallOfStandby { found.append(.stall(stall.reason, isLasting: stall.isDisabling)) }
         if let space = disks.short { found.append(.disk(space)) }
         return found
     }
@@ -143,9 +143,6 @@ extension World {
     private var stallOfStandby: HealthStatus.Stall? {
         term == nil && !server.mayAcknowledge && stallLimit > .zero ? health.status.stall : nil
     }
-
-    /// The operator's own check may fail on all members at once, and one of them has to lead then.
-    private func isLasting(_ stall: HealthStatus.Stall) -> Bool { stall.isExceeded && !stall.isOwnCheck }
 
     /// The one with which it does not become the leader at all.
     var strictObstacle: Obstacle? { obstacles.first(where: \.isStrict) }
@@ -165,7 +162,7 @@ extension World {
     var publishedTags: Tags {
         var tags = settings.tags
         if isKeptFromLeading { tags.values["nofailover"] = true }
-        if isLeavingSynchrony || isSynchronous && stallOfStandby.map(isLasting) == true {
+        if isLeavingSynchrony || isSynchronous && stallOfStandby?.isDisabling == true {
             tags.values["nosync"] = true
             tags.values["sync_priority"] = 0
             if stopping.isAsked { tags.values["nofailover"] = true }

@@ -127,8 +127,6 @@ enum VotingRules {
             world.now > world.synchrony.nextGivingWayAt,
             world.settings.synchronous.isStrict
         else { return nil }
-        // No other member may lead.
-        if world.syncInForce == SyncState(leader: world.me) { return nil }
         // Commits wait for another zone, and this member is not the one that is cut off.
         if world.settings.synchronous.isZoneStrict, world.sample?.senders.isEmpty == false { return nil }
         // The network may fail in one direction only. A member may be down because it cannot rewind to this one.
@@ -140,7 +138,7 @@ enum VotingRules {
         }
         // One of them leads, and it needs a standby of its own. One is enough, whatever `synchronous_node_count` is.
         guard others.count > (areAlive ? 1 : max(1, world.settings.synchronous.count)),
-            others.contains(where: { !$0.tags.isNoFailover })
+            others.contains(where: { !$0.tags.isNoFailover && world.syncInForce.admits($0.name) })
         else { return nil }
         return Verdict(
             "sync.giveWay", .warning,

@@ -141,7 +141,8 @@ extension World {
     /// The state as other members and operators see it.
     var reportedState: MemberState {
         let state = memberState
-        return state == .running && isSampleOld ? .unknown : state
+        guard state == .running else { return state }
+        return isShuttingDownByHand ? .stopping : isSampleOld ? .unknown : .running
     }
 
     var memberState: MemberState {

@@ -20,7 +20,7 @@ package struct LocalServer: Hashable, Sendable {
     /// Whether the guard has reported that no process of PostgreSQL is left.
     private(set) var isGone = false
     /// Whether the guard has killed all processes. They answer no client, but their writes may still reach the disk.
-    private(set) var isKilled = false
+    package private(set) var isKilled = false
     /// Whether the callback scripts were told of the stop before the last process had exited.
     private(set) var isStopTold = false
     /// When the running server was first seen to accept connections.
@@ -205,9 +205,13 @@ package struct LocalServer: Hashable, Sendable {
         isPromoteSignalled = true
     }
 
+    mutating func noteServing(at now: Instant) {
+        servesSince = servesSince ?? now
+    }
+
     /// The server has told itself what it is.
     mutating func sampled(at now: Instant) {
-        servesSince = servesSince ?? now
+        noteServing(at: now)
         controlBeforeStart = nil
         isJustStarted = false
     }

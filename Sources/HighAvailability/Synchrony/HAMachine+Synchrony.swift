@@ -163,7 +163,7 @@ extension World {
         plan.isWritten = synchrony.isWritten
         plan.awaitsFirst = firstStandbyUntil != nil
         // A stalled primary could not apply another value, and would be left as the only member that may lead.
-        plan.keepsStandbys = isSampleOld || stall?.isOwnCheck == false
+        plan.keepsStandbys = isSampleOld || stall.map { !$0.isOwnCheck && !$0.isOfTablespace } == true
         plan.hasZone = settings.tags.zone != nil
         plan.position = now.sample.position
         return plan.next
