@@ -72,7 +72,7 @@ extension SimulatedCluster {
         case .watchPeers(let peers):
             let fresh = Set(peers.map(\.name)).subtracting(node.watches)
             node.watches = Set(peers.map(\.name))
-            query(node, peers.filter { fresh.contains($0.name) }, .seconds(2))
+            query(node, peers.filter { fresh.contains($0.name) }, .seconds(2), failed: Event.peerEnded)
         case .persistMarker(let id, let marker):
             // Sometimes the disk is busy with other work first.
             let wait = diskBusy > .zero && random.percent(20) ? random.duration(upTo: diskBusy) : .zero
@@ -241,7 +241,11 @@ extension SimulatedCluster {
 
     // MARK: - Peers
 
-    private func query(_ node: SimulatedMember, _ peers: [PeerAddress], _ within: Duration) {
+    /// - Parameter failed: the event for a member that does not answer. A watch reports that as the end of its connection.
+    private func query(
+        _ node: SimulatedMember, _ peers: [PeerAddress], _ within: Duration,
+        failed: (String, String) -> Event = Event.peerSilent
+    ) {
         let asked = node.local(now)
         for peer in peers {
             if let alien = aliens[peer.name] {
@@ -258,7 +262,7 @@ extension SimulatedCluster {
             guard let other = member(peer.name), reachable(node, other), !other.isFrozen,
                 wordsLost == 0 || !random.perMille(wordsLost)
             else {
-                deliver(node, .peerSilent(peer.name, "timed out"), after: within)
+                deliver(node, failed(peer.name, "timed out"), after: within)
                 continue
             }
             after(.milliseconds(1)) { [unowned self, unowned node, unowned other] in
