@@ -92,7 +92,8 @@ enum BootstrapRules {
     /// Why no copy begins now: there is no room, or the configured methods would restore the same useless backup. A copy that
     /// the leader itself makes is no backup.
     static func copyHindrance(_ world: World, _ source: UpstreamTarget?) -> Verdict? {
-        if let why = world.rejoin.lackOfRoom, world.now < world.rejoin.looksForRoomAt {
+        let isReleased = world.rejoin.wasKeptAsVoter && !VotingRules.isVoter(world.me, world.syncInForce)
+        if !isReleased, let why = world.rejoin.lackOfRoom, world.now < world.rejoin.looksForRoomAt {
             return .wait("clone.noRoom", "waiting for room (matriarch reinit looks again at once): \(why)")
         }
         guard let why = world.jobs.uselessBackup, source?.isCopiedDirectly != true else { return nil }

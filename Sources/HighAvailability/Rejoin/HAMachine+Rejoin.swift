@@ -49,9 +49,8 @@ extension HAMachine {
         }
         if let refusal {
             record("clone.keepOldData", .warning, "\(missing); \(refusal)")
-            // A strict leader may name this standby for good.
-            if world.settings.removesOldDataForRoom, !VotingRules.isVoter(world.me, world.syncInForce) {
-                world.rejoin.needsOldData()
+            if world.settings.removesOldDataForRoom {
+                world.rejoin.needsOldData(asVoter: VotingRules.isVoter(world.me, world.syncInForce))
             }
         } else if isReady {
             record("clone.removeOldData", .warning, "removing the old data before there is a copy: \(missing)")

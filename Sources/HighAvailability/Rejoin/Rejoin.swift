@@ -17,6 +17,9 @@ package struct Rejoin: Hashable, Sendable {
     private(set) var looksForRoomAt: Instant = .distantPast
     /// Whether the old data stayed only because no other member served at that moment.
     private var isOldDataNeeded = false
+    /// Whether it stayed because this member was a synchronous standby: in the running copy, and in the last one.
+    private var isKeptAsVoter = false
+    private(set) var wasKeptAsVoter = false
     /// Whether replaced data lies next to the data directory, to be removed once the new copy streams.
     private(set) var hasOldData = false
     /// Whether the data was replaced, and has not had everything yet that its leader had. What this member acknowledged
@@ -102,12 +105,13 @@ package struct Rejoin: Hashable, Sendable {
     mutating func lacksRoom(_ why: String, isDataGone: Bool, at now: Instant) {
         lackOfRoom = why
         looksForRoomAt = now + (isOldDataNeeded ? JobBackoff.whileOldDataIsNeeded : JobBackoff.withoutRoom)
-        isOldDataNeeded = false
+        (isOldDataNeeded, wasKeptAsVoter, isKeptAsVoter) = (false, isKeptAsVoter, false)
         if case .requested? = reason, !isDamaged, !isDataGone { reason = nil }
     }
 
-    mutating func needsOldData() {
-        isOldDataNeeded = true
+    /// A strict leader may name a standby for good, so a voter looks again only when it is none any more.
+    mutating func needsOldData(asVoter: Bool) {
+        (isOldDataNeeded, isKeptAsVoter) = (!asVoter, asVoter)
     }
 
     /// Under a new leader, old data may go that had to stay before.
