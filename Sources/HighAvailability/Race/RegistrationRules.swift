@@ -5,6 +5,8 @@ enum RegistrationRules {
     static func unregistered(_ world: World, _ view: ClusterView) -> Verdict? {
         // Other members may have led after a former primary. It would take the cluster back to a time before them.
         let ahead = world.control.flatMap { newerTimeline(world, than: world.timeline(of: $0)) }
+        // A primary that the lost `sync` did not name may lack acknowledged commits.
+        let isExcluded = !world.syncInForce.admits(world.me) && !VotingRules.isOrdered(world, view.failover)
         switch view.initialize {
         case .identifier: return nil
         case .inProgress where world.bootstrap.version == nil:
@@ -13,7 +15,7 @@ enum RegistrationRules {
                 "waiting for the member that bootstraps; if it died, delete the key 'initialize' in the store")
         // The store has lost the cluster, and we remember it. Members that have started since do not, and wait until it
         // is registered.
-        case .absent where !world.isRunningPrimary && (!RaceRules.wasPrimary(world) || ahead != nil):
+        case .absent where isExcluded || !world.isRunningPrimary && (!RaceRules.wasPrimary(world) || ahead != nil):
             guard let identifier = world.systemIdentifier,
                 identifier == world.rollback.loss?.before.systemIdentifier
             else { break }
