@@ -9,7 +9,7 @@ package struct ModelGuard {
     static var waitsForItsLog: Bool { false }
 
     package var isUp = true
-    private var rules = mg_rules()
+    private(set) var rules = mg_rules()
     /// What the agent has written, and whether the guard has read it.
     private var page = mg_offer()
     private var isPageRead = true

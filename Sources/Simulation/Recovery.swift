@@ -51,7 +51,11 @@ struct Recovery {
         }
         // If half of the members were renamed, no candidate finds a majority of the list either.
         func waitWithOperator() -> Bool { wait() || cluster.orderFailoverIfNoMemberMayLead() && wait() }
-        if !(wait() || cluster.turnFailsafeOffIfUnlisted(living) && waitWithOperator()) {
+        // Members that an operator has promoted by hand neither vote nor lead.
+        func waitAfterHands() -> Bool {
+            living.contains(where: \.postgres.isPromotedByHand) && cluster.orderFailoverIfNoMemberMayLead() && wait()
+        }
+        if !(wait() || cluster.turnFailsafeOffIfUnlisted(living) && waitWithOperator() || waitAfterHands()) {
             cluster.complain("\(what): not healthy within \(bound.milliseconds) ms of virtual time")
         }
         return cluster.violations.isEmpty

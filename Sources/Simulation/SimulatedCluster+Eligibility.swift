@@ -114,9 +114,13 @@ extension SimulatedCluster {
         // Only a restore can leave all members that may lead below the published position.
         let isRestored = all.contains { $0.wentBackAt != nil }
         if isRestored, !hasPublishedWAL(node) { return .behindPublishedPosition }
-        if last === node { return nil }
+        if node.postgres.isPromotedByHand, sync.quorum > 0 { return .onlyHolderOfCommitsIsGone }
+        if last === node {
+            return store.status?.value.acknowledged == nil && lagsTooMuch(node) ? .behindPublishedPosition : nil
+        }
         let votes = answering.count { voter in
-            voter !== node && voter.isPresent && !voter.isStalled && voter.postgres.run != nil
+            voter !== node && voter.isPresent && !voter.isStalled && !voter.postgres.isPromotedByHand
+                && voter.postgres.run != nil
                 && sync.standbys.contains(voter.name)
                 && (!isRestored || hasPublishedWAL(voter, toLead: false))
         }

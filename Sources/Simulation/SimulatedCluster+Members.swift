@@ -274,6 +274,8 @@ extension SimulatedCluster {
     func thawServer(_ node: SimulatedMember) {
         guard node.isServerFrozen else { return }
         node.isServerFrozen = false
+        // The guard's SIGQUIT is pending. Other servers are judged as if they ignored it, because their lease has room for that.
+        if node.postgres.run?.isForeign == true, node.guardian.rules.stopping { return crashPostgres(node) }
         if let run = node.postgres.run, !run.isForeign, !node.guardian.isUp, node.machine == nil || node.isExcused {
             // The signal of the dead guard arrives now.
             after(.milliseconds(3)) { [unowned self, unowned node] in
