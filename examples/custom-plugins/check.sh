@@ -182,7 +182,7 @@ until grep -q '"on_role_change".*"\(primary\|master\)"' "$work/pg2/events.json" 
 done
 say 'The callback handler wrote:' "$(cat "$work/pg2/events.json")"
 expect_status 'The health check passes on pg3.' pg3 '"passing": ?true'
-sed -i "s|directories: .*|directories: [$work/backup]|" "$work/pg3.yml"
+sed -i "s|\[/proc\]|[$work/backup]|" "$work/pg3.yml"
 kill -HUP "${agents[pg3]}"
 expect_status 'After a reload it reports a directory that is not mounted.' pg3 'backup is not a mount point'
 "$work/bin/matriarch" list -c "$work/pg1.yml"
