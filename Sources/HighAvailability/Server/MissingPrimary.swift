@@ -22,7 +22,8 @@ struct MissingPrimary: Hashable, Sendable {
     }
 
     static func giveWay(_ world: World) -> Verdict? {
-        guard let since = world.missingPrimary.since, world.now - since > limit(world), world.isPrimaryMissing, let term = world.term,
+        guard let since = world.missingPrimary.since, world.now - since > limit(world), world.isPrimaryMissing,
+            let term = world.term,
             let successor = world.isStandbyCluster
                 ? StandbyClusterRules.successor(world) : RaceRules.likelySuccessor(world)
         else { return nil }
@@ -54,7 +55,8 @@ extension World {
         // These have limits that an operator has chosen.
         case .start(.primary)?, .restart(.primary)?, .promote?, .prePromote?: return false
         // These take as long as the data is large, so only the time without progress counts.
-        case .clone?, .rewind?: return job.map { now - ($0.advancedAt ?? $0.since) > MissingPrimary.leastPatience } == true
+        case .clone?, .rewind?:
+            return job.map { now - ($0.advancedAt ?? $0.since) > MissingPrimary.leastPatience } == true
         default: return true
         }
     }
