@@ -3,7 +3,7 @@ public import ConfigurationTree
 
 /// `health_check`, Matriarch only: the operator's own check of this member.
 ///
-/// It is read only from the member's own file, so that whoever can write to the store cannot set the command.
+/// It is read only from the member's own file, so that write access to the store does not allow running commands.
 public struct HealthCheckSettings: Sendable, Equatable {
     /// The name of the plugin that runs `health_check.command`.
     public static let commandMethod = "command"
