@@ -104,19 +104,23 @@ extension FaultSchedule {
             stage.cluster.sicken(stage.others[0], .diskHangs)
             stage.waitForWrites(within: .seconds(5))
         },
-        FaultSchedule(name: "stall: the best standby is frozen when the leader is lost", mode: .off, placings: 1) {
+        // In the second placing no other standby may lead, so none can be faster than the frozen one.
+        FaultSchedule(name: "stall: the best standby is frozen when the leader is lost", mode: .off, placings: 2) {
             stage in
             let frozen = stage.others[0]
             stage.configure { settings, member in
                 if member === frozen { settings.tags.values["failover_priority"] = 2 }
+                if member === stage.others[1], stage.placing == 1 { settings.tags.values["nofailover"] = true }
             }
             stage.limitStalls(to: .zero)
             stage.wait(1000)
             stage.cluster.sicken(frozen, .serverFrozen)
             stage.cluster.killHost(stage.old)
-            stage.wait("another member leads", within: .seconds(40)) { ($0.leader ?? stage.old.name) != stage.old.name }
+            stage.cluster.run(until: { ($0.leader ?? stage.old.name) != stage.old.name }, within: .seconds(40))
             if stage.cluster.leader == frozen.name {
                 stage.cluster.complain("\(frozen.name) is elected by an old sample")
+            } else if stage.placing == 0, stage.cluster.leader != stage.others[1].name {
+                stage.cluster.complain("no member leads although \(stage.others[1].name) could")
             }
         },
     ]

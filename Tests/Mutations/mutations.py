@@ -683,7 +683,7 @@ MUTATIONS = [
     ("old-sample-elects", RACE,
      "let sample = world.sample, !world.isSampleOld else", "let sample = world.sample, @ || !world.isSampleOld else",
      "a standby whose PostgreSQL no longer answers competes with its last position",
-     Found("schedules --only 'best standby is frozen'", by="by an old sample", at=0, ci=True)),
+     Found("schedules --only 'best standby is frozen'", by="by an old sample", at=1, ci=True)),
     ("blocked-failsafe-leader-stays", FAILSAFERULES,
      "        if world.isSynchronous, world.synchrony.acknowledgement.isBlocked,",
      "        if !@, world.isSynchronous, world.synchrony.acknowledgement.isBlocked,",
