@@ -398,7 +398,7 @@ follow_lanes() {
             cat "$log"
             case $name in
             faults) account_faults "$status" ;;
-            simulation | lasting | planted | format | building-plugins) if ((status == 0)); then passed=$((passed + 1)); else failed=$((failed + 1)); fi ;;
+            simulation | lasting | planted | format | building-plugins) account_command "$status" "$name" ;;
             *) account "$status" "$name" ;;
             esac
             parts+=("$(printf '%5d s  %s' "$seconds" "$name")")
@@ -468,6 +468,17 @@ faults() {
     # A filter names tests, which these are not.
     if [[ -n $narrowed ]]; then return; fi
     part faults "$programs/fault-campaign" --report "$report" ${campaign[@]+"${campaign[@]}"}
+}
+
+# The result of a part that counts as one test: account_command STATUS NAME.
+account_command() {
+    if (($1 == 0)); then
+        passed=$((passed + 1))
+        return
+    fi
+    failed=$((failed + 1))
+    printf '%s ended with status %s:\n' "$2" "$1" >>"$failures"
+    { grep -a -E 'NOT FOUND|^seed |error:|warning:' "$log" || tail -n 10 "$log"; } | head -n 20 | sed 's/^/  /' >>"$failures"
 }
 
 # The result of the faults, whose closing line is counted.
