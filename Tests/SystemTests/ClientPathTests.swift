@@ -63,6 +63,8 @@ import Testing
             try cluster.query(leader, "select count(*) from pg_stat_activity where wait_event = 'PgSleep'")
                 == "\(waiting.count)"
         }
+        // Keepalives run only once the query is acknowledged, which Linux delays by up to 200 ms.
+        pauseFor(0.5)
         try cluster.network?.isolate(leader.host)
         defer { try? cluster.healNetwork() }
         let began = clockNow()

@@ -103,6 +103,48 @@ struct StockClientTests {
         }
     }
 
+    /// Linux counts the time in which the peer reads nothing against `TCP_USER_TIMEOUT`. Each transfer has 40 MB, which
+    /// is more than the buffers on its way hold.
+    @Test("A COPY survives on each way while the server or the client reads nothing", .timeLimit(.minutes(5)))
+    func waitingCopy() async throws {
+        var plan = ClusterPlan(.etcd, ttl: 30)
+        plan.hasNetwork = true
+        try await TestCluster.with(plan) { cluster in
+            let leader = try cluster.leader()
+            _ = try cluster.query(leader, "create database app")
+            let clients = try StockClients(cluster)
+            defer { clients.stop() }
+            try clients.requireWays(to: leader)
+            // The first row waits, as it would for another transaction's lock.
+            _ = try clients.psql(
+                "service=app", "create unlogged table loads (number int check (number > 1 or pg_sleep(7) is not null))")
+            let ways = [
+                ("HAProxy", "host=127.0.0.1 port=5000 dbname=app"),
+                ("pgbouncer", "host=127.0.0.1 port=6432 dbname=app"),
+                ("libpq", "service=app"),
+            ]
+            let rows = "select repeat('x', 1000) from generate_series(1, 40000)"
+            let statements = [
+                ("load", "\\copy loads from program 'seq -f %01000g 40000'"),
+                ("dump", "\\copy (\(rows)) to program 'sleep 7; cat >/dev/null'"),
+            ]
+            var transfers: [(process: LocalProcess, log: String)] = []
+            for (way, connection) in ways {
+                for (kind, statement) in statements {
+                    let log = "\(cluster.directory)/\(kind)-\(way).log"
+                    let process = try clients.startPsql(connection, statement, log: log)
+                    transfers.append((process, log))
+                }
+            }
+            for (process, log) in transfers {
+                try process.waitForEnd(within: 60)
+                try check(process.exitStatus == 0, "\(log): \(readText(log) ?? "no output")")
+            }
+            let loaded = try clients.psql("service=app", "select count(*) from loads")
+            try check(loaded == "\(ways.count * 40000)", "\(loaded) rows were loaded")
+        }
+    }
+
     /// `MATRIARCH_ROUNDS=5` freezes five leaders. Tells how much of the time is the cluster's, and how much the client's way.
     @Test("HAProxy and pgbouncer follow a leader that was replaced before its lease ended", .timeLimit(.minutes(10)))
     func takeover() async throws {

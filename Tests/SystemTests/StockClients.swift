@@ -76,6 +76,15 @@ final class StockClients {
         return result.output.split(separator: "\n").joined(separator: "\n")
     }
 
+    /// Starts psql without waiting for it. `stop` ends it too.
+    func startPsql(_ connection: String, _ statement: String, log: String) throws -> LocalProcess {
+        let process = try LocalProcess(
+            "psql", ["\(cluster.environment.postgres)/psql", "-XAtqw", "-d", connection, "-c", statement],
+            account: cluster.environment.account, directory: cluster.directory, log: log, environment: psqlEnvironment)
+        programs.keep(process)
+        return process
+    }
+
     /// Waits until every way for writes leads to this member, and every way for reads to another one.
     func requireWays(to primary: TestCluster.Member) throws {
         let ways = [
