@@ -1,0 +1,102 @@
+"""The cluster's users on the fourth host: writers, reports and a logical subscriber."""
+
+import contextlib
+import time
+
+import manual
+from cluster import others, request
+from database import connect, sql, value
+from hosts import APPLICATION, MEMBERS, wait
+from ledger import Ledger
+
+SLOT = "audit"
+
+
+def start_writers():
+    APPLICATION.stop_job("writers")
+    ledger = Ledger()
+    APPLICATION.start_job("writers", "client.py", "write", "/mnt/share/ledger")
+    return ledger
+
+
+def stop_writers():
+    APPLICATION.stop_job("writers")
+
+
+def settle(cluster, ledger, seconds=90, steady=1.5):
+    """Waits until the cluster is whole and all paths take writes, and returns the leader."""
+    return wait("one leader, two standbys that stream, and writes on all paths",
+                lambda: ledger.is_steady(steady) and cluster.whole(), seconds, every=0.4)
+
+
+def start_reports():
+    APPLICATION.start_job("reports", "client.py", "report")
+
+
+def stop_reports():
+    APPLICATION.stop_job("reports")
+
+
+def wait_until_replay_is_held(leader):
+    query = "select count(*) from pg_stat_activity where backend_type = 'startup' and wait_event_type = 'Lock'"
+    wait("a report holds up replay on each standby", lambda: all(value(host, query) for host in others(leader)),
+         every=0.3)
+
+
+def subscribe(cluster):
+    """Subscribes to the table of the writers through a permanent slot."""
+    cluster.add_slot(SLOT)
+    source = (f"host={','.join(host.address for host in MEMBERS)} dbname=app user=postgres password={manual.PASSWORD} "
+              "target_session_attrs=read-write connect_timeout=2 keepalives_idle=2 keepalives_interval=1 "
+              "tcp_user_timeout=5000")
+    sql(APPLICATION, "create table writes (writer text, number bigint)",
+        f"create subscription {SLOT} connection '{source}' publication audit "
+        "with (create_slot = false, copy_data = false)")
+
+
+def is_slot_copied(cluster):
+    return all(cluster.has_slot(host, SLOT) and "unproven_slots" not in request(host, "/patroni")[1]
+               for host in MEMBERS)
+
+
+def wait_for_copies_of_slot(cluster):
+    """Until a copy is complete, the manual does not promise that the slot survives a failover."""
+    leader = cluster.wait_until_whole()
+
+    def are_complete():
+        # A copy advances with records of the running transactions, which a checkpoint writes.
+        value(leader, "checkpoint")
+        return is_slot_copied(cluster)
+
+    wait("the standbys have complete copies of the slot", are_complete, 120, every=1)
+
+
+def unsubscribe():
+    if value(APPLICATION, "select count(*) from pg_subscription"):
+        sql(APPLICATION, f"alter subscription {SLOT} disable", f"alter subscription {SLOT} set (slot_name = none)",
+            f"drop subscription {SLOT}")
+    sql(APPLICATION, "drop table if exists writes")
+
+
+@contextlib.contextmanager
+def frozen_subscriber():
+    """The subscriber waits for a lock of its own, as during CREATE INDEX, and so confirms nothing."""
+    query = """select count(*) from pg_stat_activity
+        where backend_type = 'logical replication worker' and wait_event_type = 'Lock'"""
+    with contextlib.closing(connect(APPLICATION)) as connection:
+        connection.cursor().execute("begin; lock table writes in share mode")
+        wait("the subscriber waits for the lock", lambda: value(APPLICATION, query))
+        yield
+
+
+def missing(host, ledger):
+    """The number of acknowledged rows that a server lacks."""
+    return len(ledger.acknowledged() - set(sql(host, "select writer, number from writes")))
+
+
+def missing_at_subscriber(ledger, seconds=60):
+    """The same for the subscriber, which has some time to catch up."""
+    deadline = time.monotonic() + seconds
+    while (count := missing(APPLICATION, ledger)) and time.monotonic() < deadline:
+        time.sleep(1)
+    return count

@@ -1,0 +1,148 @@
+"""The cluster of docs/first-cluster.md, and the ways in which a test may depart from it."""
+
+import base64
+import dataclasses
+import datetime
+import http.client
+import json
+
+import ensemble
+import manual
+import yaml
+from database import sql, value
+from hosts import MEMBERS, on_each, wait
+
+FILE = "/etc/matriarch/matriarch.yml"
+
+
+@dataclasses.dataclass(frozen=True)
+class Variant:
+    archive: bool = True
+    parameters: tuple = ()
+    bin_dir: str = manual.BIN
+    # "ensemble"; "followers", which leaves ZooKeeper's leader out of the list; or "etcd", on the application's host
+    store: str = "ensemble"
+
+
+def request(host, path, body=None, method=None, seconds=2):
+    """The status and text of the REST API's answer; (0, the error) if there is none."""
+    connection = http.client.HTTPConnection(host.address, 8008, timeout=seconds)
+    try:
+        connection.request(
+            method or ("GET" if body is None else "POST"), path, None if body is None else json.dumps(body),
+            {"Authorization": "Basic " + base64.b64encode(manual.OPERATOR.encode()).decode()})
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode()
+    except (OSError, http.client.HTTPException) as error:
+        return 0, str(error)
+    finally:
+        connection.close()
+
+
+def document(host, path):
+    status, text = request(host, path)
+    return json.loads(text) if status == 200 else {}
+
+
+def others(host):
+    """The other members, beginning with the next one."""
+    return MEMBERS[host.number:] + MEMBERS[:host.number - 1]
+
+
+def erase():
+    """Ends whatever cluster runs, and removes its data, its archive and its keys."""
+    on_each(MEMBERS, lambda host: host.output(f"""
+        systemctl disable matriarch
+        systemctl stop --no-block matriarch patroni
+        for unit in matriarch patroni bare; do systemctl kill --signal=KILL $unit; done
+        systemctl stop matriarch patroni bare
+        for process in $(pgrep -u postgres); do kill -KILL $process; done
+        timeout 20 pidwait -u postgres
+        ipcrm --all
+        rm -rf {manual.DATA} {manual.DATA}.* /run/postgresql/.s.PGSQL.* /dev/shm/PostgreSQL.*"""))
+    MEMBERS[0].run(f"find {manual.ARCHIVE} -mindepth 1 -delete")
+    ensemble.clear()
+
+
+class Cluster:
+    """Three members that run Matriarch."""
+
+    title = "Matriarch"
+    unit = "matriarch"
+
+    def __init__(self, variant):
+        self.variant = variant
+
+    def file(self, host):
+        file = manual.member_file(host)
+        dynamic = file["bootstrap"]["dcs"]
+        dynamic["takeover_after"] = "1s"
+        dynamic["postgresql"]["parameters"] = {"wal_level": "logical", **dict(self.variant.parameters)}
+        file["postgresql"]["bin_dir"] = self.variant.bin_dir
+        if not self.variant.archive:
+            del file["wal_archive"]
+        if self.variant.store == "followers":
+            file["zookeeper"]["hosts"] = [f"{other.store_address}:2181" for other in others(ensemble.leader())]
+        elif self.variant.store == "etcd":
+            del file["zookeeper"]
+            file["etcd3"] = {"hosts": ["10.0.0.4:2379"]}
+        return file
+
+    def write_files(self):
+        on_each(MEMBERS, lambda host: host.write(FILE, yaml.safe_dump(self.file(host)), "postgres", "600"))
+
+    def start(self):
+        on_each(MEMBERS, lambda host: host.run(manual.commands("Start", "systemctl")))
+
+    def create(self):
+        self.write_files()
+        self.start()
+        self.create_tables()
+
+    def create_tables(self):
+        leader = self.wait_until_whole(120)
+        sql(leader, "create database app", database="postgres")
+        sql(leader, "create table writes (writer text, number bigint)", "create table sales as select 1 as amount",
+            "create publication audit for table writes")
+
+    def is_listed(self, leader):
+        """Whether the store names this leader, and both standbys as those that may lead next."""
+        members = document(leader, "/cluster").get("members", [])
+        roles = {member["name"]: (member.get("role"), member.get("state")) for member in members}
+        standbys = {host.name: ("quorum_standby", "streaming") for host in others(leader)}
+        return roles == {leader.name: ("leader", "running"), **standbys}
+
+    def whole(self):
+        """The leader, if there is exactly one, two standbys stream from it, and all of ZooKeeper serves."""
+        recovering = [value(host, "select pg_is_in_recovery()") for host in MEMBERS]
+        if None in recovering or recovering.count(False) != 1:
+            return None
+        leader = MEMBERS[recovering.index(False)]
+        streams = value(leader, """select count(*) from pg_stat_replication
+            where application_name ~ '^pg[0-9]$' and state = 'streaming' and sent_lsn - flush_lsn < 1e6""")
+        return leader if streams == 2 and self.is_listed(leader) and ensemble.is_whole() else None
+
+    def wait_until_whole(self, seconds=90):
+        return wait("one leader and two standbys that stream", self.whole, seconds, every=0.4)
+
+    def add_slot(self, name):
+        """Adds a permanent logical slot, and waits until every member has it."""
+        leader = self.wait_until_whole()
+        slot = {"type": "logical", "database": "app", "plugin": "pgoutput"}
+        wait("the slot is configured", lambda: request(leader, "/config", {"slots": {name: slot}}, "PATCH")[0] == 200)
+        wait("the leader has the slot", lambda: self.has_slot(leader, name))
+
+    @staticmethod
+    def has_slot(host, name):
+        return value(host, f"select count(*) from pg_replication_slots where slot_name = '{name}' and not temporary")
+
+    def decisions(self, since):
+        """What the agents have decided after a time of the wall clock, as lines with milliseconds from it."""
+        found = set()
+        for host in MEMBERS:
+            for one in document(host, "/decisions?kept=true").get("decisions", []):
+                at = datetime.datetime.fromisoformat(one["at"]).timestamp() - since
+                if at >= 0:
+                    facts = json.dumps(one["facts"]) if one["facts"] else ""
+                    found.add((at, f"{host.name}  {one['text']} [{one['rule']}] {facts}"))
+        return [f"    {at * 1000:7.0f} ms  {text}" for at, text in sorted(found)]

@@ -1,0 +1,53 @@
+"""The ZooKeeper ensemble of docs/zookeeper.md, on the members' hosts."""
+
+import re
+import socket
+
+import manual
+from hosts import MEMBERS, wait
+from kazoo.client import KazooClient
+
+# Three servers share a small machine with everything else.
+JAVA = "-Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dzookeeper.admin.enableServer=false"
+
+
+def install(host):
+    host.write("/etc/default/zookeeper", f'JAVA_OPTS="{JAVA}"\n')
+    host.run(
+        f"""cd /etc/zookeeper/conf
+        echo {host.number} >myid
+        sed -i /^dataDir=/d zoo.cfg
+        cat >>zoo.cfg
+        systemctl enable zookeeper
+        systemctl restart zookeeper""",
+        text=manual.block("zookeeper.md", "A new ensemble", "", "server.1"))
+
+
+def mode(host):
+    """'leader' or 'follower'; None if the server does not serve."""
+    try:
+        with socket.create_connection((host.store_address, 2181), timeout=1) as connection:
+            connection.sendall(b"srvr")
+            found = re.search(r"Mode: (\w+)", connection.makefile().read())
+    except OSError:
+        return None
+    return found and found[1]
+
+
+def is_whole():
+    return sorted(str(mode(host)) for host in MEMBERS) == ["follower", "follower", "leader"]
+
+
+def leader():
+    return wait("ZooKeeper has a leader", lambda: next((host for host in MEMBERS if mode(host) == "leader"), None))
+
+
+def clear():
+    """Removes the keys of all clusters."""
+    client = KazooClient(f"{leader().store_address}:2181")
+    client.start()
+    try:
+        client.delete("/service", recursive=True)
+    finally:
+        client.stop()
+        client.close()

@@ -1,0 +1,74 @@
+"""The reference cluster in use: steps 2 to 5 of the manual, the application, and the judgement at the end."""
+
+import json
+import re
+
+import application
+import manual
+from cluster import FILE, Cluster, Variant
+from database import sql, value
+from hosts import APPLICATION, MEMBERS, wait
+
+
+def build():
+    """Returns the cluster, and the ledger of its writers."""
+    cluster = Cluster(Variant())
+    cluster.write_files()
+    MEMBERS[0].as_postgres(manual.commands("Write the file", f"doctor {FILE}"))
+    cluster.start()
+    cluster.create_tables()
+    print(MEMBERS[0].as_postgres(manual.commands("Start", "matriarch list")), end="")
+    application.subscribe(cluster)
+    ledger = application.start_writers()
+    application.wait_for_copies_of_slot(cluster)
+    leader = application.settle(cluster, ledger)
+    APPLICATION.run(manual.commands("Connect through a load balancer"))
+    leader.as_postgres(manual.commands("Make backups"))
+    application.start_reports()
+    print("ok: the cluster has a backup, writers on four paths, a subscriber, and reports on the standbys")
+    return cluster, ledger
+
+
+def make_ready(cluster, leader):
+    """Before an act: each standby has a complete copy of the slot, and a report that holds up replay."""
+    if not application.is_slot_copied(cluster):
+        # After a change of leader, the copies become complete only while replay goes on.
+        application.stop_reports()
+        try:
+            application.wait_for_copies_of_slot(cluster)
+        finally:
+            application.start_reports()
+    application.wait_until_replay_is_held(leader)
+
+
+def rows_from_archive(leader):
+    """Recovers the oldest backup to the end of the archive, and counts the writers' rows there."""
+    segment = sql(leader, "select pg_walfile_name(pg_switch_wal())")[0][0]
+    query = f"select count(*) = 0 from pg_ls_archive_statusdir() where name ~ 'ready$' and name <= '{segment}.ready'"
+    wait("the last segment is archived", lambda: value(leader, query), 120)
+    backups = json.loads(leader.as_postgres("matriarch backup list --format json"))
+    oldest = min(backup["backup"] for backup in backups if backup["state"] == "complete")
+    answer = leader.as_postgres(
+        f"matriarch backup rehearse {oldest} --database app --sql \"select 'rows=' || count(*) from writes\"",
+        seconds=900)
+    return int(re.search(r"rows=(\d+)", answer)[1])
+
+
+def judge(cluster, ledger):
+    """Ends the application, prints what it was told beside what the servers have, and returns whether they agree."""
+    application.stop_reports()
+    application.stop_writers()
+    leader = cluster.wait_until_whole()
+    print(f"{len(ledger.acknowledged())} commits were acknowledged")
+    rows = sql(leader, "select count(*) from writes")[0][0]
+    return all([
+        verdict(application.missing(leader, ledger), "lost commits"),
+        verdict(ledger.doubles(), "double acknowledgements"),
+        verdict(application.missing_at_subscriber(ledger), "commits that the subscriber lacks"),
+        verdict(rows - rows_from_archive(leader), "rows that a recovery from the archive lacks"),
+    ])
+
+
+def verdict(count, what):
+    print(f"{'FAILED' if count else 'ok'}: {count} {what}")
+    return not count

@@ -1,0 +1,93 @@
+#!/usr/bin/env bash
+# The reference cluster: docs/first-cluster.md on hosts with a real systemd. README.md beside this file describes it.
+#
+#   sudo Tests/run.sh extras hosts                              a switchover and a power cut, judged by the clients
+#   sudo Tests/run.sh extras hosts --soak SECONDS [--seed N]    random faults, reboots and operators' acts
+#   sudo Tests/run.sh extras hosts --benchmark [--only ROW]...  seconds without a write, beside Patroni and the floor
+#
+# Environment: MATRIARCH_PACKAGE a .deb that is built already; MATRIARCH_HOSTS the directory for the hosts' disks and
+# logs (.build/hosts); MATRIARCH_PG_SLOTS an installation of PostgreSQL 17.9 or 18.3 for the benchmark's row `slot`.
+# Status: 0 passed, 1 failed, 2 the set-up failed.
+set -uo pipefail
+HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+ROOT=$(cd "$HERE/../.." && pwd)
+# shellcheck source=../setup.sh
+source "$ROOT/Tests/setup.sh"
+export PYTHONDONTWRITEBYTECODE=1
+
+# The servers, what the clients need, and what the package depends on.
+PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-psycopg2
+    libyaml-0-2 libsodium23 libzookeeper-mt2 libpq5 libsqlite3-0 libzstd1 libgssapi-krb5-2)
+
+if [[ " $* " == *' '@(-h|--help)' '* ]]; then
+    sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
+    exec python3 "$HERE/options.py" --help
+fi
+python3 "$HERE/options.py" "$@" || exit 2
+((EUID == 0)) || fail_setup 'this test boots containers' 'Run it as root.'
+ensure_installed 'debootstrap|command -v debootstrap' 'iproute2|command -v ip' 'procps|command -v pgrep' \
+    'python3-venv|python3 -c "import venv, ensurepip"'
+ensure_account
+
+work=$(realpath -m "${MATRIARCH_HOSTS:-$ROOT/.build/hosts}")
+hosts=(bash "$HERE/hosts.sh" "$work")
+mkdir -p "$work"
+exec 9>"$work/lock"
+flock -n 9 || fail_setup "another run uses $work" 'Wait for it, or name another directory in MATRIARCH_HOSTS.'
+"${hosts[@]}" down || fail_setup 'the hosts of an earlier run could not be ended'
+
+if [[ $(cat "$work/packages.txt" 2>/dev/null) != "${PACKAGES[*]}" ]]; then
+    quiet_heartbeat 'making the root file system' "${hosts[@]}" build "${PACKAGES[@]}" ||
+        fail_setup 'the root file system could not be made (see above)'
+    echo "${PACKAGES[*]}" >"$work/packages.txt"
+fi
+
+package=${MATRIARCH_PACKAGE:-}
+if [[ -z $package ]]; then
+    rm -rf "$work/packages"
+    bash "$ROOT/examples/packages/build.sh" "$work/packages" || fail_setup 'the package could not be built (see above)'
+    package=$(echo "$work"/packages/matriarch_*.deb)
+fi
+[[ -f $package ]] || fail_setup "no such package: $package" 'examples/packages/build.sh DIRECTORY builds one.'
+
+# Patroni's environment also has the libraries that the test itself needs.
+ensure_patroni "$work" ||
+    fail_setup 'Patroni could not be installed (see above)' 'It comes from the Python package index.'
+echo "$(realpath "$venv"):/opt/patroni" >"$work/binds"
+
+# A release whose slot worker can hold up a promotion. Debian does not keep old minor releases, but conda-forge does.
+if [[ " $* " == *' --benchmark '* ]]; then
+    slots=${MATRIARCH_PG_SLOTS:-$work/postgresql-18.3}
+    if [[ -z ${MATRIARCH_PG_SLOTS:-} && ! -e $slots ]] && command -v micromamba >/dev/null; then
+        quiet_heartbeat 'installing PostgreSQL 18.3' micromamba create -y -p "$slots" -c conda-forge postgresql=18.3
+    fi
+    if [[ -x $slots/bin/postgres ]]; then
+        MATRIARCH_PG_SLOTS=$(realpath "$slots")
+        export MATRIARCH_PG_SLOTS
+        echo "$MATRIARCH_PG_SLOTS:$MATRIARCH_PG_SLOTS" >>"$work/binds"
+    elif [[ -n ${MATRIARCH_PG_SLOTS:-} ]]; then
+        fail_setup "$slots has no bin/postgres" 'MATRIARCH_PG_SLOTS names the directory above bin.'
+    fi
+fi
+
+driver=
+# shellcheck disable=SC2317 # the trap calls it
+finish() {
+    if [[ -n $driver ]] && kill -TERM "$driver" 2>/dev/null; then wait "$driver"; fi
+    if [[ " $* " == *' --keep '* || ${MATRIARCH_KEEP:-} == 1 ]]; then
+        say "The hosts are still up. A shell on one: ${hosts[*]} sh 1"
+        say "To end them: ${hosts[*]} down"
+    else
+        "${hosts[@]}" down
+    fi
+}
+trap 'finish "$@"' EXIT
+trap 'exit 130' INT TERM HUP
+# The hosts must not inherit the lock.
+MATRIARCH_HOSTS=$work MATRIARCH_PACKAGE=$(realpath "$package") \
+    "${hosts[@]}" net "$venv/bin/python3" -u "$HERE/main.py" "$@" </dev/null 9>&- &
+driver=$!
+wait "$driver"
+status=$?
+driver=
+exit "$status"
