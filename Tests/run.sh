@@ -20,7 +20,8 @@
 #            .build-previous, which takes as long as a first build here. So this is not part of `all`.
 #            MATRIARCH_PREVIOUS_BIN names a directory with its programs instead.
 #   all      all of them but upgrade (the default), side by side, with fewer seeds, and with the system tests whose course
-#            does not depend on the store on ZooKeeper alone; examples/custom-plugins/check.sh; and Tests/Mutations/run.sh --ci
+#            does not depend on the store on ZooKeeper alone; examples/custom-plugins/check.sh; Tests/Lint/run.sh;
+#            and Tests/Mutations/run.sh --ci
 #
 #   --allow-skip   a skipped test is no failure
 #   --filter RE    narrows the selection further, as swift test knows it (so does every other option of swift test)
@@ -398,7 +399,7 @@ follow_lanes() {
             cat "$log"
             case $name in
             faults) account_faults "$status" ;;
-            simulation | lasting | planted | format | building-plugins) account_command "$status" "$name" ;;
+            simulation | lasting | planted | format | lint | building-plugins) account_command "$status" "$name" ;;
             *) account "$status" "$name" ;;
             esac
             parts+=("$(printf '%5d s  %s' "$seconds" "$name")")
@@ -438,6 +439,10 @@ planted() {
 format() {
     idle
     part format swift format lint --strict --parallel --recursive Package.swift Sources Plugins Tests examples
+}
+lint() {
+    idle
+    part lint bash "$ROOT/Tests/Lint/run.sh"
 }
 clocks() { part clocks tests --no-parallel --filter "$(suites_filter "${PURE[@]}")"; }
 # A part's suites are looked for ahead, because --filter may name them too.
@@ -509,7 +514,7 @@ if [[ $selection == all ]] && ((!${#options[@]})) && [[ -x $program ]]; then
     lane zookeeper etcd servers
     lane otherstores agents
     lane operators data
-    if [[ -n $narrowed ]]; then lane computing; else lane plugins format computing simulation; fi
+    if [[ -n $narrowed ]]; then lane computing; else lane plugins format lint computing simulation; fi
     if [[ -z $narrowed ]]; then lane planted; fi
     follow_lanes
     selection=done

@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# Checks the scripts that exempt.txt does not name: Python with ruff, Python outside Tests also with mypy, and shell
+# scripts with shellcheck. The two Python tools are installed into .build/lint.
+#
+# Each finding is a line with "error:". Status: 0 none, 1 some, 2 the set-up failed.
+set -uo pipefail
+HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+ROOT=$(cd "$HERE/../.." && pwd)
+# shellcheck source=../setup.sh
+source "$ROOT/Tests/setup.sh"
+cd "$ROOT" || exit 2
+
+ensure_installed 'shellcheck|command -v shellcheck' 'python3-venv|python3 -c "import venv, ensurepip"'
+tools=$ROOT/.build/lint
+if ! cmp -s "$HERE/requirements.txt" "$tools/requirements.txt" || ! "$tools/bin/mypy" --version >/dev/null 2>&1; then
+    if ! python3 -m venv --clear "$tools" ||
+        ! "$tools/bin/pip" --disable-pip-version-check install -q -r "$HERE/requirements.txt"; then
+        fail_setup 'ruff and mypy could not be installed (see above)' 'They come from the Python package index.'
+    fi
+    cp "$HERE/requirements.txt" "$tools/"
+fi
+
+# A script has its language in its name or, if that has no suffix, in its first line.
+python=() typed=() shell=()
+while read -r file; do
+    kind=${file##*/}
+    [[ $kind == *.* ]] || kind=$(head -n 1 "$file" | tr -d '\0')
+    case $kind in
+    *.py | '#!'*python*)
+        python+=("$file")
+        [[ $file == Tests/* ]] || typed+=("$file")
+        ;;
+    *.sh | '#!'*[/\ ]sh | '#!'*[/\ ]sh\ * | '#!'*bash*) shell+=("$file") ;;
+    esac
+done < <(find . \( -name .git -o -name '.build*' -o -name .swiftpm -o -name Corpus \) -prune -o -type f -printf '%P\n' |
+    grep -v -x -F -f "$HERE/exempt.txt" | sort)
+
+status=0
+# check COMMAND...: its output is shown if it fails.
+check() {
+    local output
+    output=$("$@" 2>&1) && return
+    status=1
+    awk -v tool="${1##*/}" '{ print "error: " tool ": " $0 }' <<<"$output"
+}
+if ((${#python[@]})); then
+    check "$tools/bin/ruff" check --quiet --no-cache --config "$HERE/ruff.toml" --output-format concise "${python[@]}"
+fi
+# One at a time, because scripts in different directories may have the same name.
+for file in "${typed[@]}"; do
+    check "$tools/bin/mypy" --strict --ignore-missing-imports --no-error-summary --cache-dir "$tools/cache" "$file"
+done
+if ((${#shell[@]})); then check shellcheck --external-sources --source-path SCRIPTDIR --format gcc "${shell[@]}"; fi
+say "Checked ${#python[@]} files with ruff, ${#typed[@]} with mypy and ${#shell[@]} with shellcheck"
+exit "$status"
