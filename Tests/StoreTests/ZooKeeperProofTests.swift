@@ -37,6 +37,27 @@
             #expect(ledger(3000, proofs: [0, 500, 9000, 9500, 10_000]).expiry(.follower) == at(12_000))
         }
 
+        @Test(arguments: [false, true]) func oldProofsBeginNoLease(holding: Bool) {
+            var idle = ledger(30_000, proofs: [0, 5000, 10_000])
+            idle.renew(holding: false)
+            #expect(idle.promise(.follower) == at(30_000))
+            // The session would be certain for 10 more seconds, and a promotion needs 12.
+            idle.renew(holding: holding)
+            idle.acknowledge(sent: at(25_000))
+            #expect(idle.expiry(.follower) == at(35_000))
+            #expect(idle.promise(.follower) == nil && idle.needsConnect(.follower))
+            idle.connect(granted: .seconds(30))
+            idle.acknowledge(sent: at(25_100))
+            #expect(idle.promise(.follower) == at(55_000))
+        }
+
+        @Test func aRunningLeaseTakesWhatOldProofsGive() {
+            var leading = ledger(30_000, proofs: [0, 5000, 10_000])
+            #expect(leading.promise(.follower) == at(30_000))
+            leading.acknowledge(sent: at(25_000))
+            #expect(leading.promise(.follower) == at(35_000) && !leading.needsConnect(.follower))
+        }
+
         @Test func proofsTooCloseDoNotCountOneByOne() {
             // Tick 500: a ping each 250 ms.
             #expect(ledger(3000, tick: 500, proofs: [0, 10, 20, 30]).expiry(.follower) == nil)

@@ -83,6 +83,9 @@
         private(set) var proofs: [Instant] = []
         /// The latest E that a renewal has returned.
         private var promised: Instant?
+        /// Whether the last renewal was for the leader key, and whether `promised` was.
+        private var isHolding = true
+        private var isLeasePromised = false
 
         /// - Parameters:
         ///   - created: the lifetime with which the session was created; nil if it is created now.
@@ -189,6 +192,12 @@
             isLeadersTick = isLeaders
         }
 
+        /// A renewal begins, for the leader key or for the session alone.
+        mutating func renew(holding: Bool) {
+            isHolding = holding
+            if !holding { isLeasePromised = false }
+        }
+
         /// Records an acknowledged proof.
         mutating func acknowledge(sent: Instant) {
             if let latest, latest > sent { return }
@@ -228,6 +237,7 @@
         mutating func promise(_ role: ServerRole) -> Instant? {
             guard let expiry = claim(role) else { return nil }
             promised = expiry
+            isLeasePromised = isHolding
             return expiry
         }
 
@@ -237,15 +247,18 @@
             // once, however little time is left.
             if let promised, expiry < promised { return expiry }
             // A lease that is running need not wait for more proofs, as after a change of servers.
-            if let promised, expiry >= promised, promised - latest > stopTime { return expiry }
+            if let promised, isLeasePromised, expiry >= promised, promised - latest > stopTime { return expiry }
             return isEnough(expiry, latest, role) ? expiry : nil
         }
 
-        /// Whether the next two proofs, which are needed to extend it, can come in time. They cannot if the only update
-        /// that is certain is that of a connect long ago.
+        /// Whether the next two proofs, which are needed to extend it, can come in time. They cannot if the last update that is
+        /// certain is that of a connect or a proof long ago. A running lease takes what it gets, and no lease is longer than one
+        /// from proofs at the usual interval.
         private func isEnough(_ expiry: Instant, _ latest: Instant, _ role: ServerRole) -> Bool {
-            role != .follower || spaced(before: latest) != nil
-                || expiry - latest >= stopTime + interval(role) * 5 / 2
+            if role != .follower || expiry - latest >= stopTime + interval(role) * 5 / 2 { return true }
+            guard let updated = spaced(before: latest) else { return false }
+            return isLeasePromised && promised.map { $0 > latest } == true
+                || latest - updated <= max(interval(role), gap) * 5 / 2
         }
 
         /// Whether a new connection is the fastest way to confirm the session. After it, one proof is enough, because

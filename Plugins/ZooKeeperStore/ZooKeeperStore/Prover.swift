@@ -17,6 +17,7 @@
             }
             guard mayGo else { return .unknown(StoreError(.timedOut, "a renewal is already running")) }
             defer { connection.state.withLock { $0.isRenewing = false } }
+            connection.state.withLock { $0.ledger?.renew(holding: holding) }
             if connection.state.withLock({ $0.ledger?.heartbeat }) != nil { return await heartbeat(holding) }
             // What the first proof on a connection shows depends on the server's role. A leader that has just left a frozen
             // follower has no time to find that out.

@@ -81,12 +81,12 @@
         }
 
         /// Connects again, because this confirms the session sooner than further proofs through this follower. Not more
-        /// often than once in a lifetime.
+        /// often than three times in a lifetime: that is about how long a connect confirms enough.
         func connectAgain(_ live: Live) async {
             let servers = state.withLock { state -> [ServerAddress] in
                 let now = SystemClock.now()
                 guard state.phase == .connected(live.generation), let ledger = state.ledger,
-                    now - state.lastMove > ledger.lifetime
+                    now - state.lastMove > ledger.lifetime / 3
                 else { return [] }
                 state.lastMove = now
                 return state.offered

@@ -177,12 +177,25 @@ extension HAMachine {
 }
 
 extension World {
-    /// A renewal from before the term with which the term may begin: there is time left for the next one.
+    /// A renewal from before the term with which the term may begin: there is time left for the next one, and for a promotion.
     var usableProof: LeaseDeadlines? {
         guard let proof = lease.earlyProof, let facts = store.facts else { return nil }
         // Through a ZooKeeper follower, to which a session can move at any time, a renewal that is sent at once may not
         // extend the lease.
-        return now + facts.renewalInterval * 3 / 2 < proof.finish ? proof : nil
+        let needed = proof.neededForPromotion(renewalInterval: facts.renewalInterval)
+        return now + facts.renewalInterval * 3 / 2 < proof.finish && now + needed < proof.end ? proof : nil
+    }
+
+    /// Whether this member is to lead, and waits for a renewal that leaves it enough time.
+    var lacksLongLease: Bool {
+        switch lease.phase {
+        case .proving: return true
+        case .none: return candidacy.call != nil && lease.earlyProof != nil && usableProof == nil
+        case .held(let term):
+            guard isRunningStandby, !isStandbyCluster, let facts = store.facts else { return false }
+            return term.deadlines.end - now <= term.deadlines.neededForPromotion(renewalInterval: facts.renewalInterval)
+        case .acquiring, .unresolved, .ending, .releasing: return false
+        }
     }
 
     /// Whether this member does not take up this term again, although it may still hold the leader key.

@@ -39,7 +39,8 @@ extension HAMachine {
         guard let facts = world.store.facts, let isHolding = renewalKind, world.store.renewals.inFlight == nil else {
             return
         }
-        let due = world.store.renewals.nextAt
+        var due = world.store.renewals.nextAt
+        if world.lacksLongLease { due = min(due, world.store.renewals.sentAt + .milliseconds(200)) }
         guard world.now >= due else { return wake(at: due) }
         let id = newID()
         world.store.renewals.begin(.init(id: id, fence: heldFence, isHolding: isHolding), at: world.now)

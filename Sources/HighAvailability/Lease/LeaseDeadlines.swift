@@ -39,6 +39,11 @@ public struct LeaseDeadlines: Hashable, Sendable {
             self, LeaseDeadlines(notExpiredBefore: max(sent + lifetime, now + lifetime / 2), granted: lifetime))
     }
 
+    /// How much of the lease must be left when a promotion begins: time for two renewals and a stop.
+    func neededForPromotion(renewalInterval: Duration) -> Duration {
+        renewalInterval * 2 + Self.stoppingBudget(granted)
+    }
+
     /// B: what the guard is given between SIGQUIT and the end.
     public static func stoppingBudget(_ granted: Duration) -> Duration {
         min(max(granted / 8, .milliseconds(400)), .seconds(2))

@@ -28,8 +28,7 @@ enum PromotionRules {
         }
         if let refusal = HostRules.promotionRefusal(world, term) { return refusal }
         let left = term.deadlines.end - world.now
-        let interval = world.store.facts?.renewalInterval ?? .zero
-        let needed = interval * 2 + LeaseDeadlines.stoppingBudget(term.deadlines.granted)
+        let needed = term.deadlines.neededForPromotion(renewalInterval: world.store.facts?.renewalInterval ?? .zero)
         let facts = [
             Fact("fence", term.fence), Fact("timeline", timeline), Fact("position", world.position),
             Fact("lease_left_ms", milliseconds: left), Fact("needed_ms", milliseconds: needed),
