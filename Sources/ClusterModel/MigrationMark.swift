@@ -18,6 +18,9 @@ public struct MigrationMark: Hashable, Sendable {
         case unreadable
     }
 
+    /// Whether the cluster is still moving. In the new store, the key stays for good.
+    public var isUnderWay: Bool { state != .here }
+
     /// The migration's id.
     public var id: String
     public var state: State

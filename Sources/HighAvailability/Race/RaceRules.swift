@@ -176,10 +176,21 @@ enum RaceRules {
                 .acquire(settling: request, systemIdentifier: nil))
         }
         let waited = world.now - free
-        if waited < candidateWait, !world.peers.isUnreachable(candidate) {
+        if waited < patience(for: candidate, world, sample), !world.peers.isUnreachable(candidate) {
             return .wait("race.holdBack", "leaving the leader key to \(candidate)", facts)
         }
         return nil
+    }
+
+    /// How long the others wait for a named candidate. After the standbys have ended a term, only a member that they elect can
+    /// lead at once, and a request for another one must not delay that.
+    private static func patience(for candidate: String, _ world: World, _ sample: PostgresSample) -> Duration {
+        guard world.endedLeader != nil else { return candidateWait }
+        guard let peer = world.peers[candidate], isEligible(peer, world), world.peers.lateSince(candidate) == nil,
+            VotingRules.isVoter(candidate, world.syncInForce),
+            !peer.hasLetGo || !world.hasLetGo || peer.position ?? .zero >= sample.position
+        else { return .zero }
+        return CandidacyRules.headStart
     }
 
     private static func behindPublished(_ world: World, _ sample: PostgresSample, _ view: ClusterView) -> Verdict? {

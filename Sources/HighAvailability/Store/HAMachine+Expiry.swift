@@ -68,8 +68,7 @@ extension World {
     fileprivate var silentLeader: ClusterView.Leader? {
         guard store.facts?.endsLate == true, store.trouble == nil, let leader = view?.leader, leader.name != me,
             leader.session != nil, leader.session != store.facts?.id, lease.isNone, liveGrant == nil,
-            rollback.loss == nil, view?.migration == nil,
-            moves.movedAway == nil, !isPaused, !stopping.isAsked
+            rollback.loss == nil, !isChangingStores, !isPaused, !stopping.isAsked
         else { return nil }
         // A leader that has lost its lease cannot reach the store to say so.
         let hasLostLease = peers[leader.name].map { $0.role == .demoted && $0.handover == nil } ?? false

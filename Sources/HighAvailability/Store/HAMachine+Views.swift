@@ -136,12 +136,16 @@ extension HAMachine {
             world.rejoin.forgetEnd()
         }
         let member = view.member(leader.name)
+        var fenceState = world.peers[leader.name]?.fenceState ?? member?.fenceState
+        // Of a server that is down, the guard has nothing to stop. What counts is how it was while it ran.
+        if world.peers[leader.name]?.isSilent == true, let last = world.memory.lastHolder, last.fence == leader.fence {
+            fenceState = last.fenceState
+        }
         // It counts as paused until it reports itself that it is not: if it is cut off, it may not know that the pause
         // is over.
         world.memory.noteLeader(
             LastHolder(
-                name: leader.name, fence: leader.fence,
-                fenceState: world.peers[leader.name]?.fenceState ?? member?.fenceState,
+                name: leader.name, fence: leader.fence, fenceState: fenceState,
                 wasPaused: view.isPaused || member?.isPaused == true && !world.hasResumed(world.peers[leader.name])),
             isMe: leader.name == world.me, isHarmless: world.isSynchronous && !world.syncInForce.isEmpty, in: view)
         if let race = world.race, race.freeSince != nil || leader.fence != before?.leader?.fence {

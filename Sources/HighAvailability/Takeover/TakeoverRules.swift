@@ -38,15 +38,12 @@ enum TakeoverRules {
         guard world.isSynchronous, sync == world.syncInForce, !sync.standbys.isEmpty,
             sync.leader.map({ SynchronousNames.fold($0) == SynchronousNames.fold(leader.name) }) == true
         else { return "no standby is known to have all commits" }
-        if view.migration != nil || world.moves.movedAway != nil { return "the cluster is moving to another store" }
+        if world.isChangingStores { return "the cluster is moving to another store" }
         if world.rollback.loss != nil || world.isOld(leader.fence) { return "the store has lost data" }
         if world.liveGrant != nil || world.heardGrant != nil {
             return world.liveGrant?.holder.isEmpty == true
                 ? "this member cannot know yet whether it has let a leader go on in failsafe mode"
                 : "the leader goes on in failsafe mode"
-        }
-        if let request = view.failover, request.scheduledAt.map({ $0 <= world.wall }) ?? true {
-            return "an operator has asked for another leader"
         }
         guard world.memory.lastHolder?.name == leader.name, world.memory.lastHolder?.fenceState == .guarded else {
             return "no guard would stop the leader"
@@ -108,6 +105,9 @@ public enum TakeoverReadiness {
 }
 
 extension World {
+    /// Whether the store in use may not be the one that decides who leads.
+    var isChangingStores: Bool { view?.migration?.isUnderWay == true || moves.movedAway != nil }
+
     /// Whether the standbys of this cluster may end a term.
     var mayTakeOver: Bool { settings.takeoverAfter.map { $0 > .zero } ?? false }
 
