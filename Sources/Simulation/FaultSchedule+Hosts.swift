@@ -12,7 +12,7 @@ extension FaultSchedule.Stage {
         }
     }
 
-    fileprivate func stopAgent(_ member: SimulatedMember) {
+    func stopAgent(_ member: SimulatedMember) {
         cluster.deliver(member, .stopAsked)
         wait("the agent of \(member.name) exits", within: .seconds(60)) { _ in !member.hasMachine }
     }
@@ -35,8 +35,35 @@ extension FaultSchedule {
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
         hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
         leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL, lateCutOver, storeLostInPause, restartAfterSetBack,
-        storeLostInPromotion,
+        storeLostInPromotion, promotedBeforeStoreLoss,
     ]
+
+    private static let promotedBeforeStoreLoss = FaultSchedule(
+        name: "host: a standby is promoted by hand, the store is emptied, and its agent restarts", mode: .on,
+        placings: 2
+    ) { stage in
+        let (cluster, promoted) = (stage.cluster, stage.bystanders[0])
+        cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
+        stage.wait("the guard is suspended", within: .seconds(30)) { _ in stage.old.isUnfenced }
+        stage.wait(11_000)
+        cluster.promoteByHand(promoted)
+        stage.wait(3000)
+        cluster.killAgent(promoted)
+        for member in cluster.all where member !== promoted { cluster.killHost(member) }
+        cluster.emptyStore()
+        stage.wait(40_000)
+        // Its cached configuration still has the pause.
+        if stage.placing == 1 { promoted.cachedConfiguration?["pause"] = nil }
+        cluster.start(promoted)
+        stage.wait(1000)
+        cluster.takeBackPause()
+        stage.wait(100_000)
+        if cluster.leader == promoted.name { cluster.complain("\(promoted.name) leads without acknowledged commits") }
+        for member in cluster.all where member !== promoted { cluster.startHost(member) }
+        stage.wait(20_000)
+        if cluster.leader == nil { cluster.ask(stage.old.name, .failover(candidate: stage.old.name)) }
+        stage.waitForWrites(within: .seconds(60))
+    }
 
     private static let storeLostInPromotion = FaultSchedule(
         name: "host: a new leader loses the store for good during its promotion", hasFailsafe: true, placings: 1

@@ -49,7 +49,7 @@ enum PauseRules {
             if let candidate = view.failover?.candidate, candidate != world.me {
                 return .wait("pause.otherCandidate", "PAUSE: leaving the leader key to \(candidate)")
             }
-            let sync = world.syncInForce
+            let sync = world.syncForPrimaries
             if !sync.admits(world.me), !VotingRules.isOrdered(world, view.failover) {
                 return .wait(
                     "pause.replaced",

@@ -53,7 +53,15 @@ enum RegistrationRules {
                     + "`matriarch failover --candidate` with the standby that has the latest data",
                 [Fact("system_identifier", identifier)])
         }
-        if let ahead {
+        let sync = world.syncForPrimaries
+        if !sync.admits(world.me), !VotingRules.isOrdered(world, view.failover) {
+            return Verdict(
+                "adopt.notInSync", .warning,
+                "the cluster is not registered in the store, and this primary may lack commits of \(sync.leader ?? "the last leader"): "
+                    + "waiting for `matriarch failover --candidate` with the member that has the latest data",
+                [Fact("system_identifier", identifier), Fact("sync_leader", sync.leader)])
+        }
+        if let ahead, !VotingRules.isOrdered(world, view.failover) {
             return Verdict(
                 "adopt.behind", .warning,
                 "the cluster is not registered in the store, and \(ahead.name) is on a newer timeline: "
@@ -75,7 +83,10 @@ enum RegistrationRules {
         }
         return Verdict(
             "adopt.register", .action, "registering this existing cluster and taking the leader key",
-            [Fact("system_identifier", identifier)], .acquire(settling: nil, systemIdentifier: identifier))
+            [Fact("system_identifier", identifier)],
+            .acquire(
+                settling: VotingRules.isOrdered(world, view.failover) ? view.failover : nil,
+                systemIdentifier: identifier))
     }
 
     /// A member that answers, and reports a running primary on a timeline not older than ours.
@@ -94,5 +105,14 @@ enum RegistrationRules {
             !world.peers.isUnreachable(peer.name) && peer.systemIdentifier == world.systemIdentifier
                 && world.timeline(of: peer).map { $0 > timeline } == true
         }.min { $0.name < $1.name }
+    }
+}
+
+extension World {
+    /// The key `sync` that has to name a primary before it takes a free leader key. If the store has lost the cluster and this
+    /// agent has restarted since, only `state_dir` still has it.
+    var syncForPrimaries: SyncState {
+        guard isSynchronous, syncInForce.isEmpty, view?.initialize == .absent else { return syncInForce }
+        return grants.record.sync ?? syncInForce
     }
 }

@@ -12,6 +12,10 @@ extension RuleTable {
         This former primary is not the latest one: another member is on a newer timeline.
         Start the latest primary. If it is gone, name the member with the newest data in `matriarch failover --candidate`.
 
+        adopt.notInSync
+        The store has lost the cluster's keys. This member's PostgreSQL is a primary, but the last `sync` key did not name it, so it may lack acknowledged commits.
+        Run `matriarch failover --candidate` with the member that has the latest data.
+
         adopt.livePrimary
         Another member says that it is the primary, and will register the cluster.
 
@@ -194,7 +198,7 @@ extension RuleTable {
         There is no promotion, because `standby_cluster` is set.
 
         promote.waits promote.leaveOut
-        The promotion waits for a command such as `restore_command`. At last it goes on without it.
+        The promotion waits for `restore_command` or `recovery_end_command`. If the command does not end, PostgreSQL is restarted and promoted without it.
         Repair the archive.
 
         promote.failed promote.stuck promote.namesRefused
