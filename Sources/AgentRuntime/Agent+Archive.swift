@@ -44,6 +44,21 @@ struct ArchiveLook {
 
 /// The cluster's WAL archive.
 extension Agent {
+    /// Learns how the primary archives, before it is stopped for the exit of this agent.
+    func noteArchiveCommand() async {
+        let operations = PostgresOperations(layout: inForce.layout, logger: logger)
+        lastArchiveCommand = try? await operations.archiving(within: .seconds(1)).command
+    }
+
+    /// Archives the segments that the shutdown did not wait for. No other member does, and this host may not come back.
+    func archiveBeforeExit() async {
+        guard let command = lastArchiveCommand, machine.world.control?.state == .shutDown else { return }
+        let (runner, limit) = (self.runner, Duration.seconds(30))
+        await finish("the archive", within: limit) {
+            await runner.archiveRest(by: command, includesLast: false, within: limit)
+        }
+    }
+
     /// Tells the machine what is in the archive, and what waits for it.
     func watchArchive() async {
         while !Task.isCancelled {

@@ -20,6 +20,10 @@ extension Agent {
         case .stopServer(let mode):
             link.stop(mode)
         case .killPostmaster: link.killPostmaster()
+        case .signalBackends(let cancel, let terminate, let startup):
+            signalBackends(cancel: cancel, terminate: terminate, waking: startup)
+        case .resumeReplay: Task { await self.resumeReplay() }
+        case .askArchive(let id, let timeline, let limit): askArchive(id, for: timeline, within: limit)
         case .startJob(let id, let job):
             start(id, job)
         case .cancelJob(let id):
@@ -271,24 +275,37 @@ extension Agent {
         let yield = self.yield
         var runner = makeRunner { yield(.jobProgress(id, $0)) }
         runner.shutDown = { yield(.shutDown(id, $0)) }
+        runner.shutdownWaits = { yield(.shutdownWaits(id, $0)) }
+        runner.isSuccessorReceiving = { await self.machine.world.isSuccessorReceiving }
         runner.hasAskedHooks = hasAskedHooks
         runner.monitor = monitor
         hasAskedHooks = false
         let judged = machine.world.control
+        let isExit = job == .stop(.fast) && machine.world.handover?.isLeaving == true
+        let upstream = machine.world.sample?.upstream
         jobTasks[id] = Task { [runner] in
+            if isExit { await self.noteArchiveCommand() }
             if case .start(.primary) = job, let judged, await self.reportsOtherData(than: judged) {
                 yield(.jobEnded(id, .failed("the data directory has changed since PostgreSQL stopped")))
                 return self.forget(id)
             }
             if case .clone = job { await self.cleaning?.value }
             if job.isDataCopy { await self.recordsAreWritten() }
+            var watching: Task<Void, Never>?
+            if case .promote = job { watching = Task { await self.watchRecovery(every: .milliseconds(250)) } }
             let end = await runner.run(job)
+            watching?.cancel()
             if case .notStarted(let failure) = end { self.lastStart.failure = failure.text }
             yield(.jobEnded(id, end))
             self.forget(id)
             switch job {
             case .start(.standby): await self.archiveKeptWAL()
             case .promote: await self.archiveKeptWAL(isPromoted: true)
+            case .follow(let target) where end == .done:
+                let next = target.flatMap { ServerEndpoint(url: $0.connURL) }
+                if let upstream, (upstream.host, upstream.port) != (next?.host ?? "", next?.port ?? 0) {
+                    await self.endStaleSlotWorker()
+                }
             case .reload where end == .done:
                 // PostgreSQL reads its files in a moment.
                 try? await Task.sleep(for: .seconds(1))

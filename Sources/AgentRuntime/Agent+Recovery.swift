@@ -1,18 +1,19 @@
 import ClusterModel
+import Glibc
 import HighAvailability
 import LeaseGuard
+import Logging
+import PluginInterfaces
 import PostgresControl
 
-/// The administrator's commands that PostgreSQL runs during a recovery.
+/// What a recovery or a shutdown of PostgreSQL waits for: the administrator's commands, queries and WAL clients.
 extension Agent {
-    /// Tells the machine which of them PostgreSQL waits for. It decides what to do about one that does not end.
-    func watchRecovery() async {
-        var last: RecoveryCall?
-        while !Task.isCancelled {
+    /// Tells the machine which command PostgreSQL waits for. It decides what to do about one that does not end.
+    func watchRecovery(every interval: Duration = .seconds(2)) async {
+        while (try? await Task.sleep(for: interval, tolerance: interval / 2)) != nil {
             let now = await runningRecoveryCall()
-            if now != last { yield(.recoveryCalls(now)) }
-            last = now
-            try? await Task.sleep(for: .seconds(2), tolerance: .seconds(1))
+            if now != recoveryCall { yield(.recoveryCalls(now)) }
+            recoveryCall = now
         }
     }
 
@@ -24,9 +25,59 @@ extension Agent {
         // The history of the new timeline is written after the archive was asked for the last time.
         let history = machine.world.timelineToCome.map(TimelineAncestry.fileName)
         return await blocking {
-            guard let process = RecoveryProgress.read(postmaster: postmaster).restoreCommand else { return nil }
+            let progress = RecoveryProgress.read(postmaster: postmaster)
+            guard let process = progress.restoreCommand else { return nil }
             let isAtEnd = history.map { Files.exists("\(directory)/pg_wal/\($0)") } ?? false
-            return RecoveryCall(isAtEnd ? .end : .restore, process: process)
+            return RecoveryCall(isAtEnd ? .end : .restore, process: process, written: progress.restored)
         }
+    }
+
+    func signalBackends(cancel: [Int32], terminate: [Int32], waking startup: Int32?) {
+        guard let postmaster = link.client?.latestStatus.postmaster else { return }
+        for pid in cancel { ServerChildren.signal(SIGINT, to: pid, childOf: postmaster) }
+        for pid in terminate { ServerChildren.signal(SIGTERM, to: pid, childOf: postmaster) }
+        guard let startup else { return }
+        // It sleeps for up to a second between its checks. A signal ends the sleep, and this one has no other effect.
+        Task {
+            for pause in [5, 15] {
+                try? await Task.sleep(for: .milliseconds(pause), tolerance: .milliseconds(1))
+                ServerChildren.signal(SIGHUP, to: startup, childOf: postmaster)
+            }
+        }
+    }
+
+    func resumeReplay() async {
+        do throws(PostgresError) {
+            try await monitor?.resumeReplay(within: .seconds(1))
+        } catch {
+            logger.warning("cannot resume replay: \(error)")
+        }
+    }
+
+    /// Answers in time even if the command waits for a file system and cannot be killed.
+    func askArchive(_ id: EffectID, for timeline: Timeline, within limit: Duration) {
+        let (runner, yield, logger) = (self.runner, self.yield, self.logger)
+        let late = Task {
+            guard (try? await Task.sleep(for: limit)) != nil else { return }
+            logger.warning("restore_command does not answer: the switchover goes on without it")
+            yield(.archiveAsked(id, hasTimeline: false))
+        }
+        Task {
+            let operations = PostgresOperations(layout: runner.layout, logger: logger)
+            let command = try? await operations.restoreCommand(within: limit)
+            let isThere = await runner.isArchived(TimelineAncestry.fileName(timeline), by: command, within: limit * 2)
+            late.cancel()
+            yield(.archiveAsked(id, hasTimeline: isThere == true))
+        }
+    }
+
+    /// After a standby has left its upstream, ends the slot synchronization worker that still waits for that server.
+    func endStaleSlotWorker() async {
+        let patience = Duration.seconds(2)
+        guard machine.world.sample?.serverVersion ?? 0 >= 170_000, (try? await Task.sleep(for: patience)) != nil,
+            let pid = try? await monitor?.staleSlotWorker(olderThan: patience, within: .seconds(2))
+        else { return }
+        logger.info("terminating the slot synchronization worker (process \(pid)), which waits for the former upstream")
+        signalBackends(cancel: [], terminate: [pid], waking: nil)
     }
 }

@@ -84,6 +84,10 @@ public actor Agent {
     var loopLine = LoopLine()
     /// Whether `before_stop` has run for the stop that comes next.
     var hasAskedHooks = false
+    /// The command of a recovery that the machine was last told of.
+    var recoveryCall: RecoveryCall?
+    /// `archive_command` of the primary that this agent has stopped in order to exit.
+    var lastArchiveCommand: String?
     var lock: StateLock?
     /// Closes the sessions that are no longer needed, one after another.
     var closing: Task<Void, Never>?
@@ -259,11 +263,12 @@ public actor Agent {
             connection.listening?.cancel()
             await finish("the store", within: .seconds(5)) { await connection.store.close() }
         }
+        await archiveBeforeExit()
         return exit ?? (0, "ended")
     }
 
     /// Runs a shutdown step with a time limit: then it is cancelled, and soon abandoned.
-    private nonisolated func finish(
+    nonisolated func finish(
         _ what: String, within limit: Duration, _ work: @escaping @Sendable () async -> Void
     ) async {
         let (end, continuation) = AsyncStream.makeStream(of: Bool.self)

@@ -185,14 +185,13 @@ extension JobRunner {
     }
 
     /// Whether the archive has a file, by `restore_command`; nil if that cannot tell. Without one, `archive_command` has to.
-    private func isArchived(_ file: String, by command: String?) async -> Bool? {
+    func isArchived(_ file: String, by command: String?, within time: Duration = .seconds(60)) async -> Bool? {
         guard let command else { return false }
         let copy = state.path + "/history.probe"
         let line = ArchiveCommandLine.expand(command, path: copy, file: file)
         let end = await ChildProcess.run(
             PluginCommand(
-                "/bin/sh", ["-c", "cd \(ArchiveCommandLine.quoted(layout.dataDirectory)) && \(line)"],
-                deadline: .seconds(60)),
+                "/bin/sh", ["-c", "cd \(ArchiveCommandLine.quoted(layout.dataDirectory)) && \(line)"], deadline: time),
             environment: inForce.childEnvironment, logger: logger)
         state.remove("history.probe")
         if end.isSuccess { return true }

@@ -42,7 +42,7 @@ extension JobRunner {
             state.unmarkDemoting()
             return end
         }
-        if let command { await archiveRest(by: command) }
+        if let command { await archiveRest(by: command, includesLast: true, within: Self.longestBacklog) }
         return .done
     }
 
@@ -51,28 +51,31 @@ extension JobRunner {
         guard let command = state.demoting(), !command.isEmpty,
             try await ControlFile.load(dataDirectory: layout.dataDirectory)?.data.state == .shutDown
         else { return }
-        await archiveRest(by: command)
+        await archiveRest(by: command, includesLast: true, within: Self.longestBacklog)
     }
 
-    private func archiveRest(by command: String) async {
+    /// Archives what the archiver of a primary that has shut down has left.
+    ///
+    /// - Parameter includesLast: also the segment with the shutdown checkpoint.
+    func archiveRest(by command: String, includesLast: Bool, within time: Duration) async {
         let directory = layout.dataDirectory
         let files: [String]
         do throws(PostgresError) {
             files = try await onDisk { () throws(PostgresError) in
-                try UnarchivedWAL.files(dataDirectory: directory, includesLast: true)
+                try UnarchivedWAL.files(dataDirectory: directory, includesLast: includesLast)
             }
         } catch {
             return logger.warning("cannot archive the last WAL: \(error)")
         }
         if files.isEmpty { return }
         logger.info("archiving the last WAL of this former primary: \(files.count) files")
-        let until = SystemClock.now() + Self.longestBacklog
+        let until = SystemClock.now() + time
         for file in files {
             guard SystemClock.now() < until else {
                 return logger.warning("the archive is too slow: \(file) and later WAL of this primary is not archived")
             }
             progress(["step": .string("archiving \(file)")])
-            let end = await archive(file, by: command, within: Self.longestArchiving)
+            let end = await archive(file, by: command, within: min(time, Self.longestArchiving))
             guard end.isSuccess else {
                 return logger.warning(
                     "the last WAL of this primary is not archived: archive_command \(end.explanation)")

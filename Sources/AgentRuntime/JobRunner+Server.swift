@@ -99,7 +99,11 @@ extension JobRunner {
             // The control file of a server that is only starting says "shut down" as well.
             let wasPrimary = await isPrimary
             let directory = layout.dataDirectory
-            outcome = try await server.stopFast(process, within: limit, lingering: lingering) {
+            let senders = await announceShutdown()
+            async let _: Void = watch(senders, of: process)
+            outcome = try await server.stopFast(
+                process, within: limit, lingering: lingering, isAwaited: isSuccessorReceiving
+            ) {
                 let control = await blocking { try? ControlFile.readAsData(dataDirectory: directory) }
                 if wasPrimary, let control, control.state == .shutDown { shutDown(control) }
             }

@@ -9,6 +9,39 @@ extension JobRunner {
     /// How long no process of a server that shuts down may do anything. The checkpoint may have to wait for a slow disk.
     private static let longestStandstill: Duration = .seconds(120)
 
+    /// Reports the server's WAL senders, and returns them. During the shutdown it cannot be asked any more.
+    func announceShutdown() async -> [PostgresSample.Sender] {
+        guard case .success(let sample)? = await monitor?.sample(within: .milliseconds(500)) else { return [] }
+        shutdownWaits(ShutdownWait(.begins(sample.position), senders: sample.senders))
+        return sample.senders
+    }
+
+    /// Reports whenever the shutdown waits for WAL senders. Runs until the server has ended, or until cancelled.
+    ///
+    /// - Parameter known: what ``announceShutdown()`` has returned.
+    func watch(_ known: [PostgresSample.Sender], of process: RunningPostmaster) async {
+        let children = await blocking { ServerChildren(of: process.processID) }
+        let directory = layout.dataDirectory
+        var current: (stage: ShutdownWait.Stage, since: Instant)?
+        while (try? await Task.sleep(for: .milliseconds(25), tolerance: .milliseconds(5))) != nil, process.isRunning {
+            guard let pids = await blocking({ children.lastSenders() }), !pids.isEmpty else { continue }
+            let stage: ShutdownWait.Stage
+            switch try? await ControlFile.load(dataDirectory: directory)?.data.state {
+            case .inProduction?, .inArchiveRecovery?: stage = .beforeCheckpoint
+            case .shutDown?, .shutDownInRecovery?: stage = .afterCheckpoint
+            default: continue
+            }
+            let since = current.flatMap { $0.stage == stage ? $0.since : nil } ?? SystemClock.now()
+            current = (stage, since)
+            let senders = pids.map { pid in
+                var sender = known.first { $0.pid == pid } ?? PostgresSample.Sender(applicationName: "")
+                sender.pid = pid
+                return sender
+            }
+            shutdownWaits(ShutdownWait(stage, lasted: SystemClock.now() - since, senders: senders))
+        }
+    }
+
     /// Ends a server whose fast shutdown stands still, as on a disk that does not answer. Runs until the server has ended, or
     /// until cancelled.
     func endStandstill(of process: RunningPostmaster) async {

@@ -23,7 +23,7 @@ struct JobRunner: Sendable {
     let doomedSlots: [String]
     /// Whether a standby without an upstream may read the remote cluster's archive.
     let trustsRemoteArchive: Bool
-    /// Settings of a standby's recovery that have no effect, because their commands do not end.
+    /// Settings of a standby's recovery that have no effect, because their commands do not end or would delay a switchover.
     let leftOut: Set<String>
     /// The cluster's, as the store has it; nil before the cluster is registered.
     let systemIdentifier: String?
@@ -34,6 +34,10 @@ struct JobRunner: Sendable {
     let progress: @Sendable (JSONObject) -> Void
     /// Reports that the primary which this job stops has written its shutdown checkpoint.
     var shutDown: @Sendable (ControlData) -> Void = { _ in }
+    /// Reports the WAL senders that this shutdown depends on.
+    var shutdownWaits: @Sendable (ShutdownWait) -> Void = { _ in }
+    /// Whether the member that is to lead still receives the last WAL of that primary.
+    var isSuccessorReceiving: @Sendable () async -> Bool = { false }
     /// Whether `before_stop` has run already.
     var hasAskedHooks = false
     /// Has the agent's permanent session with its server.
@@ -89,7 +93,7 @@ struct JobRunner: Sendable {
             case .rewind(let source): return try await rewind(source)
             case .follow(let upstream): return try await follow(upstream)
             case .restart(let role): return try await restart(role)
-            case .reload(let role), .nameStandbys(let role): return try await reload(role)
+            case .reload(let role), .nameStandbys(let role), .switchArchive(let role): return try await reload(role)
             }
         } catch {
             return Task.isCancelled ? .cancelled : .failed(error.description)
@@ -173,7 +177,8 @@ extension Job {
     fileprivate var worksWithoutServer: Bool {
         switch self {
         case .start, .restart, .clone, .rewind, .bootstrap, .discardBootstrap: true
-        case .stop, .demote, .prePromote, .promote, .postBootstrap, .follow, .reload, .nameStandbys: false
+        case .stop, .demote, .prePromote, .promote, .postBootstrap, .follow, .reload, .nameStandbys, .switchArchive:
+            false
         }
     }
 

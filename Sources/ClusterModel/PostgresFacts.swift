@@ -56,6 +56,11 @@ public struct PostgresSample: Hashable, Sendable {
         public var sentLSN: LSN?
         public var flushLSN: LSN?
         public var replayLSN: LSN?
+        public var pid: Int32 = 0
+        /// Whether it decodes WAL for a logical slot.
+        public var isLogical = false
+
+        public var backend: Backend { Backend(pid: pid, user: user, application: applicationName) }
 
         public init(
             applicationName: String, user: String = "", clientAddress: String? = nil, state: String = "streaming",
@@ -121,6 +126,8 @@ public struct PostgresSample: Hashable, Sendable {
     public var replayLSN: LSN?
     public var replayTimestamp: String?
     public var isReplayPaused: Bool
+    /// What replay or a promotion waits for at this moment.
+    public var replayWait: ReplayWait?
     /// The settings for which a standby has stopped replaying: the primary has higher values.
     public var lowSettings: [String] = []
     public var timeline: Timeline
@@ -161,6 +168,9 @@ public struct PostgresSample: Hashable, Sendable {
         return max(receiveLSN ?? .zero, replayLSN ?? .zero)
     }
 
+    /// How many bytes a standby has received and not replayed. A promotion replays them first.
+    public var replayBacklog: UInt64 { replayLSN.map(position.bytes(aheadOf:)) ?? 0 }
+
     public var replicationState: ReplicationState? {
         guard isInRecovery else { return nil }
         if receiver?.status == "streaming" { return .streaming }
@@ -194,6 +204,13 @@ public struct PeerStatus: Hashable, Sendable {
     public var isStalled = false
     /// Whether its PostgreSQL streams from another one.
     public var isStreaming = false
+    /// How many bytes it has received and not replayed.
+    public var replayBacklog: UInt64 = 0
+    public var isReplayPaused = false
+    /// Matriarch only: what its replay waits for.
+    public var replayWait: ReplayWait?
+    /// Matriarch only: the clients of its WAL, if it is a primary.
+    public var walClients: [WALClient] = []
     /// Matriarch only: the member has left the last leader's stream, and receives nothing from it any more.
     public var hasLetGo = false
     /// Matriarch only: the version of `/sync` for which the member has let go; nil: it is of an older release.

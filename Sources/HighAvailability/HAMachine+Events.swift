@@ -79,6 +79,8 @@ extension HAMachine {
         case .peerAnswers(let name): askPeers([name])
         case .jobProgress(let id, let progress): world.jobs.note(progress, of: id, at: world.now)
         case .shutDown(let id, let control): shutDown(id, control)
+        case .shutdownWaits(let id, let wait): shutdownWaits(id, wait)
+        case .archiveAsked(let id, let hasTimeline): world.bypass.answered(id, hasTimeline: hasTimeline)
         case .jobEnded(let id, let end): handle(end, ofJob: id)
         case .copyLacksRoom(let id, let missing, let isReady): copyLacksRoom(id, missing, isReady: isReady)
         case .grantAsked(let id, let request): handle(request, id)

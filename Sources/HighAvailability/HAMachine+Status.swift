@@ -43,6 +43,7 @@ extension HAMachine {
         status.role = member.role ?? .uninitialized
         status.sample = world.isServerUp ? world.sample : nil
         status.isSampleOld = world.isSampleOld
+        status.walClients = world.walClients
         status.health = world.health.status
         status.view = world.view
         status.storeLastSeen = world.store.lastSeen
@@ -105,6 +106,9 @@ extension HAMachine {
         status.role = world.memberRole
         status.isInRecovery = sample?.isInRecovery
         status.isStreaming = sample?.replicationState == .streaming && !world.isSampleOld
+        status.replayBacklog = sample?.replayBacklog ?? 0
+        status.isReplayPaused = sample?.isReplayPaused ?? false
+        status.replayWait = sample?.replayWait
         status.isStalled = world.health.status.stall != nil
         status.timeline = world.dataTimeline
         status.position = world.isSampleOld ? nil : sample?.position

@@ -31,6 +31,8 @@ package struct World: Sendable {
     @Shared package internal(set) var guardian = GuardState()
     @Shared package internal(set) var server = LocalServer()
     @Shared package internal(set) var health = ServerHealth()
+    @Shared package internal(set) var blockers = Blockers()
+    @Shared package internal(set) var bypass = ArchiveBypass()
     @Shared package internal(set) var promotion = Promotion()
     @Shared package internal(set) var lineage = Lineage()
     @Shared package internal(set) var jobs = ServerJobs()

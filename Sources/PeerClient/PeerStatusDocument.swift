@@ -14,6 +14,10 @@ extension PeerStatus {
             status.isInRecovery = !isPrimary
             status.position =
                 isPrimary ? location : max(position("received_location"), position("replayed_location"))
+            if let replayed = LSN(stored: log["replayed_location"]), !isPrimary {
+                status.replayBacklog = position("received_location").bytes(aheadOf: replayed)
+            }
+            status.isReplayPaused = log["paused"]?.bool ?? false
         }
         status.timeline = Timeline(stored: document["timeline"])
         status.tags = Tags(document["tags"]?.object ?? JSONObject())
@@ -28,6 +32,8 @@ extension PeerStatus {
             status.isAccepting = own["accepting"]?.bool ?? status.isAccepting
             status.isStalled = own["stall"]?.object != nil
             status.isInRecovery = status.isInRecovery ?? own["was_in_recovery"]?.bool
+            status.replayWait = ReplayWait(json: own["replay_wait"])
+            status.walClients = (own["wal_clients"]?.array ?? []).prefix(100).compactMap(WALClient.init(json:))
             status.hasLetGo = own["let_go"]?.bool ?? false
             status.ballot = own["ballot"]?.string.flatMap { EntryVersion($0) }
             status.silentTerm = own["silent_term"]?.string.flatMap { Fence($0) }

@@ -251,7 +251,10 @@ public actor PostgresMonitor {
             r.written_lsn, 'flushed', r.flushed_lsn) FROM pg_stat_wal_receiver r) END AS receiver,
           (SELECT json_agg(json_build_object('application', s.application_name, 'user', s.usename, 'address',
             host(s.client_addr), 'state', s.state, 'sync', s.sync_state, 'priority', s.sync_priority, 'sent', s.sent_lsn,
-            'flushed', s.flush_lsn, 'replayed', s.replay_lsn)) FROM pg_stat_replication s) AS senders,
+            'flushed', s.flush_lsn, 'replayed', s.replay_lsn, 'pid', s.pid, 'logical', EXISTS (SELECT 1 FROM
+            pg_replication_slots l WHERE l.active_pid = s.pid AND l.slot_type = 'logical'))) FROM pg_stat_replication s)
+            AS senders,
+          CASE WHEN recovering THEN (\(replayWaitStatement)) END AS replay_wait,
           (SELECT json_agg(json_build_object('name', l.slot_name, 'type', l.slot_type, 'active', l.active, 'restart',
             l.restart_lsn, 'xmin', l.xmin, 'wal', l.wal_status, 'database', l.database, 'plugin', l.plugin, 'confirmed',
             l.confirmed_flush_lsn, 'catalog_xmin', l.catalog_xmin, 'failover', to_jsonb(l)->'failover', 'synced',
@@ -292,6 +295,7 @@ public actor PostgresMonitor {
         sample.replayLSN = lsn("replayed")
         sample.replayTimestamp = result["replay_time"]
         sample.isReplayPaused = result["paused"] == "t"
+        sample.replayWait = ReplayWait(json: json("replay_wait"))
         sample.hasRestoreCommand = !(result["restore_command"] ?? "").isEmpty
         sample.isWaitingForWAL = sample.isInRecovery && result["all_read"] == "t"
         sample.hasReadOwnWAL = !sample.isInRecovery || result["received"] != nil || sample.isWaitingForWAL
@@ -313,16 +317,20 @@ public actor PostgresMonitor {
         sample.slots = (json("slots")?.array ?? []).compactMap(slot)
         // -1 means that there is none.
         sample.slotLimit = result["slot_limit"].flatMap { UInt64($0) }
-        sample.senders = (json("senders")?.array ?? []).compactMap { row in
-            guard let row = row.object else { return nil }
-            func position(_ key: String) -> LSN? { row[key]?.string.flatMap { LSN(text: $0) } }
-            return PostgresSample.Sender(
-                applicationName: row["application"]?.string ?? "", user: row["user"]?.string ?? "",
-                clientAddress: row["address"]?.string, state: row["state"]?.string ?? "",
-                syncState: row["sync"]?.string ?? "", syncPriority: Int(row["priority"]?.integer ?? 0),
-                sentLSN: position("sent"), flushLSN: position("flushed"), replayLSN: position("replayed"))
-        }
+        sample.senders = (json("senders")?.array ?? []).compactMap(\.object).map(sender)
         return sample
+    }
+
+    private static func sender(_ row: JSONObject) -> PostgresSample.Sender {
+        func position(_ key: String) -> LSN? { row[key]?.string.flatMap { LSN(text: $0) } }
+        var sender = PostgresSample.Sender(
+            applicationName: row["application"]?.string ?? "", user: row["user"]?.string ?? "",
+            clientAddress: row["address"]?.string, state: row["state"]?.string ?? "",
+            syncState: row["sync"]?.string ?? "", syncPriority: Int(row["priority"]?.integer ?? 0),
+            sentLSN: position("sent"), flushLSN: position("flushed"), replayLSN: position("replayed"))
+        sender.pid = row["pid"]?.integer.flatMap { Int32(exactly: $0) } ?? 0
+        sender.isLogical = row["logical"]?.bool == true
+        return sender
     }
 
     static func slot(_ row: JSONValue) -> ReplicationSlot? {

@@ -188,10 +188,12 @@ public struct Postmaster: Sendable {
     ///
     /// After its last checkpoint, a primary waits for its standbys and its archiver, up to `wal_sender_timeout` for a
     /// standby that is disconnected. `lingering` limits this part only: the data directory is already shut down
-    /// cleanly, so an immediate shutdown then loses nothing. `checkpointed` is called when that part begins.
+    /// cleanly, so an immediate shutdown then loses nothing. `checkpointed` is called when that part begins, and it goes
+    /// on beyond `lingering` for as long as `isAwaited` says so.
     public func stopFast(
         _ process: RunningPostmaster, within time: Duration, lingering: Duration? = nil,
-        thenImmediate last: Duration = Postmaster.immediateLimit, checkpointed: () async -> Void = {}
+        thenImmediate last: Duration = Postmaster.immediateLimit, isAwaited: () async -> Bool = { false },
+        checkpointed: () async -> Void = {}
     ) async throws(PostgresError) -> StopOutcome {
         guard let lingering else { return try await stop(process, plan: [(.fast, time), (.immediate, last)]) }
         guard process.isRunning else { return .wasStopped }
@@ -207,6 +209,9 @@ public struct Postmaster: Sendable {
         if done != nil { await checkpointed() }
         let left = max(.zero, min(until - SystemClock.now(), done == nil ? .zero : lingering))
         if try await Self.waitForExit(of: process, within: left) { return .stopped(by: .fast) }
+        while done != nil, SystemClock.now() < until, await isAwaited() {
+            if try await Self.waitForExit(of: process, within: .milliseconds(20)) { return .stopped(by: .fast) }
+        }
         return try await stop(process, plan: [(.immediate, last)])
     }
 

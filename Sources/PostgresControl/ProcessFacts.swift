@@ -16,9 +16,20 @@ struct ProcessFacts: Hashable {
     }
 
     /// Whether a process has started others that still run; false where the kernel does not tell.
-    static func hasChildren(_ processID: Int32) -> Bool {
-        guard let text = try? Files.readText("/proc/\(processID)/task/\(processID)/children") else { return false }
-        return !text.trimmed.isEmpty
+    static func hasChildren(_ processID: Int32) -> Bool { !children(of: processID).isEmpty }
+
+    /// The children of a process's main thread, oldest first; none where the kernel does not tell.
+    static func children(of processID: Int32) -> [Int32] {
+        let text = (try? Files.readText("/proc/\(processID)/task/\(processID)/children")) ?? ""
+        return text.split(whereSeparator: \.isWhitespace).compactMap { Int32($0) }
+    }
+
+    /// The sum of some counters in a file such as /proc/PID/io.
+    static func sum(_ names: [Substring], in path: String) -> UInt64 {
+        ((try? Files.readText(path)) ?? "").split(separator: "\n").reduce(0) { sum, line in
+            let words = line.split { $0 == ":" || $0.isWhitespace }
+            return words.count == 2 && names.contains(words[0]) ? sum &+ (UInt64(words[1]) ?? 0) : sum
+        }
     }
 
     /// Parses the line; the program's name is in parentheses and may contain anything.

@@ -8,6 +8,8 @@ public struct RecoveryProgress: Hashable, Sendable {
     public private(set) var work: UInt64 = 0
     /// The process of `restore_command` or, at the end of the recovery, `recovery_end_command`, if one runs.
     public private(set) var restoreCommand: Int32?
+    /// How many bytes that process and its descendants have written.
+    public private(set) var restored: UInt64 = 0
 
     /// Looks at the postmaster's children. Blocks.
     public static func read(postmaster: Int32) -> RecoveryProgress {
@@ -35,6 +37,12 @@ public struct RecoveryProgress: Hashable, Sendable {
         }
         if isCheckpointing { result.file = nil }
         result.restoreCommand = others.first { $0.parent == startup }?.pid
+        var family = result.restoreCommand.map { [$0] } ?? []
+        while let pid = family.popLast() {
+            result.restored &+= ProcessFacts.sum(["wchar"], in: "/proc/\(pid)/io")
+            family += others.filter { $0.parent == pid }.map(\.pid)
+            others.removeAll { $0.parent == pid }
+        }
         return result
     }
 

@@ -10,25 +10,18 @@ public struct ServerActivity: Hashable, Sendable {
     /// Reads /proc. Blocks.
     public static func read(postmaster: Int32) -> ServerActivity {
         var activity = ServerActivity(postmaster: ProcessFacts.read(postmaster)?.ticks ?? 0, recovery: 0)
-        let children = (try? Files.readText("/proc/\(postmaster)/task/\(postmaster)/children")) ?? ""
-        for pid in children.split(whereSeparator: \.isWhitespace).compactMap({ Int32($0) }) {
+        let sum = ProcessFacts.sum
+        for pid in ProcessFacts.children(of: postmaster) {
             guard let title = try? Files.readText("/proc/\(pid)/cmdline") else { continue }
-            if !title.contains(": logger") { activity.written[pid] = sum(["wchar"], in: "/proc/\(pid)/io") }
+            if !title.contains(": logger") { activity.written[pid] = sum(["wchar"], "/proc/\(pid)/io") }
             let isStartup = RecoveryProgress.isStartup(title)
             guard isStartup || title.contains(": checkpointer") else { continue }
             activity.recovery &+=
-                (ProcessFacts.read(pid)?.ticks ?? 0) &+ sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
+                (ProcessFacts.read(pid)?.ticks ?? 0) &+ sum(["rchar", "wchar"], "/proc/\(pid)/io")
             // It waits for one file after another while it syncs the data directory.
-            if isStartup { activity.recovery &+= sum(["voluntary_ctxt_switches"], in: "/proc/\(pid)/status") }
+            if isStartup { activity.recovery &+= sum(["voluntary_ctxt_switches"], "/proc/\(pid)/status") }
         }
         return activity
-    }
-
-    private static func sum(_ names: [Substring], in path: String) -> UInt64 {
-        ((try? Files.readText(path)) ?? "").split(separator: "\n").reduce(0) { sum, line in
-            let words = line.split { $0 == ":" || $0.isWhitespace }
-            return words.count == 2 && names.contains(words[0]) ? sum &+ (UInt64(words[1]) ?? 0) : sum
-        }
     }
 
     /// Whether the postmaster has been busy since. The connections of the checks themselves cost it far less.

@@ -19,7 +19,9 @@ struct RequestHandler: Sendable {
         var reload: Duration = .seconds(30)
         var migration: Duration = .seconds(90)
         /// For switchovers, as with Patroni: twice `loop_wait`, at least 20 s.
-        func handOver(_ status: AgentStatus) -> Duration { max(.seconds(10), status.loopWait) * 2 }
+        func handOver(_ status: AgentStatus) -> Duration {
+            max(OperatorRequest.longestHandover + .seconds(10), status.loopWait * 2)
+        }
     }
 
     static let maximumBody = 1 << 20

@@ -98,6 +98,8 @@ public enum StatusDocument {
             own["kept_from_leading_by"] = .array(status.keptFromLeadingBy.map(JSONValue.string))
         }
         if let sample = live.recentSample { own["position"] = .integer(Int64(clamping: sample.position.bytes)) }
+        if let wait = live.recentSample?.replayWait { own["replay_wait"] = wait.json }
+        if !status.walClients.isEmpty { own["wal_clients"] = .array(status.walClients.map(\.json)) }
         if status.isSampleOld, let sample = live.sample { own["was_in_recovery"] = .bool(sample.isInRecovery) }
         put(status.health, into: &own)
         // If slots are the cause, they are named with the remedy.

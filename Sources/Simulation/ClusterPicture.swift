@@ -188,6 +188,8 @@ extension ModelPostgres {
         run = Run(
             isPrimary: !isInRecovery, isAdopted: status.fenceState == .adopted,
             upstream: isInRecovery ? upstream(of: status, picture) : nil, started: started)
+        // One that has confirmed everything does so again in a moment.
+        run?.walClients = status.walClients.filter { $0.lag > 0 }
         guard isInRecovery else {
             let number = picture.sync.standbys.count - picture.sync.quorum
             if number > 0 {
@@ -196,6 +198,13 @@ extension ModelPostgres {
                 isWaiting = true
             }
             return
+        }
+        if status.replayWait != nil || status.isReplayPaused {
+            let from = LSN(lsn.bytes - min(status.replayBacklog, lsn.bytes))
+            run?.replay = ModelReplay(
+                from: from, since: .distantPast,
+                wait: status.replayWait,
+                isPaused: status.isReplayPaused)
         }
         let lag = picture.position.bytes(aheadOf: lsn)
         // Patroni does not always say whether it streams.

@@ -46,7 +46,7 @@ package struct FaultSchedule: Sendable {
         }
     }
 
-    package static let all = takeovers + majorities + hosts + stalls + excuses
+    package static let all = takeovers + majorities + hosts + stalls + blockers + excuses
 
     package var name: String
     var members = 3

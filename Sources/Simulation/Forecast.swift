@@ -172,10 +172,19 @@ extension ClusterPicture {
         func ask(_ name: String, _ request: OperatorRequest) -> Forecast {
             begin()
             let id = cluster.ask(name, request)
-            cluster.run(until: { $0.answer(id) != nil }, within: .seconds(200))
+            var (servedAt, gap) = (cluster.now, Duration.zero)
+            func isAnswered(_ cluster: SimulatedCluster) -> Bool {
+                gap = max(gap, cluster.now - servedAt)
+                if cluster.all.contains(where: \.canAcknowledge) { servedAt = cluster.now }
+                return cluster.answer(id) != nil
+            }
+            let end = cluster.now + .seconds(200)
+            while !isAnswered(cluster), cluster.now < end { cluster.run(for: .milliseconds(50)) }
             // The others follow, and the old leader returns.
             cluster.run(until: { [living] in $0.isHealthy(living) }, within: .seconds(15))
-            return result(id)
+            var forecast = result(id)
+            forecast.gap = gap
+            return forecast
         }
 
         /// The same request for a moment from now.

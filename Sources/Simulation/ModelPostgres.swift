@@ -21,6 +21,14 @@ package struct ModelPostgres {
         package var login: String?
         /// The commands of a recovery that it was started without.
         var leftOut: Set<RecoveryCommand> = []
+        /// Whether it has read settings without `restore_command` for a switchover.
+        var bypassesArchive = false
+        /// How its replay lags behind what it has received; nil if it does not.
+        var replay: ModelReplay?
+        /// The clients of its WAL that do not confirm, so that its shutdown waits for them.
+        var walClients: [WALClient] = []
+        /// Whether a fast shutdown has begun that waits for them.
+        var refusesWrites = false
         /// Whether it answers queries.
         package var isReady = true
         /// Whether it has written its shutdown checkpoint.
@@ -92,10 +100,16 @@ package struct ModelPostgres {
     package var scriptTakes: Duration = .milliseconds(100)
     package var isReplicationHeld = false
     /// It cannot stream from any server.
-    var isCutOff = false
+    package var isCutOff = false
     package var hangsInStop = false
     /// This command of a recovery never ends, so neither does the recovery.
     package var hangingCommand: RecoveryCommand?
+    /// Whether it has a `restore_command`, and the timelines whose histories that finds; nil if it has none.
+    var archive: Set<Timeline>?
+    /// How many bytes lie between the last commit and the shutdown checkpoint, as with `archive_mode`.
+    var segmentRest: UInt64 = 0
+    /// How many bytes it receives in 20 ms while its upstream shuts down; nil: all at once.
+    var linkRate: UInt64?
     package var rewindEnd: JobEnd?
     /// The same for a new copy.
     package var cloneEnd: JobEnd?
@@ -114,7 +128,7 @@ package struct ModelPostgres {
     /// The positions of replication slots, by name. WAL from these positions on is kept.
     package var slots: [String: LSN] = [:]
 
-    package var isWritable: Bool { run?.isPrimary == true && run?.isReady == true }
+    package var isWritable: Bool { run?.isPrimary == true && run?.isReady == true && run?.refusesWrites == false }
 
     package var data: DataDirectoryFacts {
         guard let identifier else { return .empty }
@@ -139,7 +153,10 @@ package struct ModelPostgres {
             sample.writeLSN = lsn
         } else {
             sample.receiveLSN = lsn
-            sample.replayLSN = lsn
+            sample.replayLSN = run.replay?.position(at: now, received: lsn) ?? lsn
+            sample.replayWait = run.replay?.wait
+            sample.isReplayPaused = run.replay?.isPaused == true
+            sample.hasRestoreCommand = archive != nil && !run.bypassesArchive
             sample.isWaitingForWAL = !isStreaming
             if isStreaming {
                 sample.receiver = .init(
@@ -186,6 +203,7 @@ package struct ModelPostgres {
         past.append((branch, lsn))
         branch = Branch(timeline: timeline ?? branch.timeline.next, number: branchNumber)
         run?.isPrimary = true
+        run?.replay = nil
         state = .inProduction
         isStreaming = false
     }
@@ -201,8 +219,8 @@ package struct ModelPostgres {
     /// The shutdown checkpoint adds a WAL record, which connected standbys receive.
     mutating func beginCleanStop() {
         guard run?.isPrimary == true, run?.hasShutDown == false else { return }
-        checkpoint = lsn
-        lsn = LSN(lsn.bytes + 120)
+        checkpoint = LSN(lsn.bytes + segmentRest)
+        lsn = LSN(checkpoint.bytes + 120)
         controlTimeline = branch.timeline
     }
 

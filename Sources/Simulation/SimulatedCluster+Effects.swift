@@ -51,6 +51,9 @@ extension SimulatedCluster {
                 guard node.postgres.run?.started == started, node.guardian.isUp, !node.isGuardFrozen else { return }
                 self.crashPostgres(node)
             }
+        case .signalBackends(let cancel, let terminate, _): signalBackends(node, cancel: cancel, terminate: terminate)
+        case .resumeReplay: resumeReplay(node)
+        case .askArchive(let id, let timeline, let limit): askArchive(node, id, timeline, within: limit)
         case .startJob(let id, let job): startJob(node, id, job, fault)
         case .cancelJob(let id): cancelJob(node, id)
         case .sample: sample(node, fault)
@@ -275,6 +278,8 @@ extension SimulatedCluster {
                     status.isInRecovery = sample.isInRecovery
                     status.position = sample.position
                     status.timeline = sample.timeline
+                    status.replayBacklog = sample.replayBacklog
+                    status.replayWait = sample.replayWait
                 } else {
                     if status.state == .running { status.state = .unknown }
                     status.position = nil
@@ -299,6 +304,9 @@ extension Effect {
         case .posture: "posture"
         case .stopServer: "stopServer"
         case .killPostmaster: "killPostmaster"
+        case .signalBackends: "signalBackends"
+        case .resumeReplay: "resumeReplay"
+        case .askArchive: "askArchive"
         case .startJob: "startJob"
         case .cancelJob: "cancelJob"
         case .sample: "sample"
@@ -343,7 +351,7 @@ extension Effect {
         case .startJob(let id, _), .persistMarker(let id, _), .persistGrant(let id, _),
             .requestGrants(let id, _, _, _), .askToTurnAway(let id, _, _, _), .checkpoint(let id),
             .askHooks(let id, _, _, _), .changeSlots(let id, _),
-            .readHistory(let id),
+            .readHistory(let id), .askArchive(let id, _, _),
             .proveSynchronous(let id, _, _), .examineUpstream(let id, _, _),
             .changeLogicalSlots(let id, _), .lookAtSlots(let id, _, _), .askServer(let id, _, _):
             id
@@ -352,7 +360,7 @@ extension Effect {
             .persistBootstrap,
             .answerGrant, .removeOldData, .removeKeptData, .useStandbyNames, .useLastSettings, .persistSlotNames,
             .persistCompleteSlots, .persistIncomplete, .persistTwin, .callback, .makeBackup, .answer, .probeDuplicate,
-            .exit:
+            .exit, .signalBackends, .resumeReplay:
             nil
         }
     }

@@ -15,6 +15,7 @@ extension SimulatedCluster {
         else { return false }
         for member in living {
             guard member.hasMachine, member.home == ruling, store.members[member.name] != nil else { return false }
+            if member.postgres.run?.bypassesArchive == true { return false }
             if member === primary { continue }
             guard member.postgres.isStreaming, member.postgres.branch == primary.postgres.branch else { return false }
         }

@@ -88,7 +88,7 @@ extension SimulatedCluster {
             case .bootstrap, .postBootstrap, .discardBootstrap, .clone, .rewind, .prePromote:
                 // The agent's job dies with it, and an unfinished copy is not a data directory.
                 node.job = nil
-            case .start, .stop, .demote, .promote, .follow, .restart, .reload, .nameStandbys: break
+            case .start, .stop, .demote, .promote, .follow, .restart, .reload, .nameStandbys, .switchArchive: break
             }
         }
         for other in all where other.name != node.name && other.watches.contains(node.name) {

@@ -28,6 +28,14 @@ extension SimulatedCluster {
             node.postgres.isStreaming = false
             return false
         }
+        // The connection that was open at the shutdown checkpoint delivers the rest (`linger`).
+        if node.postgres.linkRate != nil, node.postgres.isStreaming, source.postgres.segmentRest > 0,
+            source.postgres.lsn.bytes == source.postgres.checkpoint.bytes + 120, source.postgres.run != nil
+        {
+            return false
+        }
+        // PostgreSQL starts a WAL receiver only when it has replayed everything.
+        if !node.postgres.isStreaming, run.replay?.standsStill == true { return false }
         guard source.postgres.run?.isReady == true, node.postgres.isPast(of: source.postgres),
             node.postgres.identifier == source.postgres.identifier, keepsWAL(source, for: node),
             run.slot.map({ source.postgres.slots[$0] != nil }) ?? true

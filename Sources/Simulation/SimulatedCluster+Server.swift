@@ -37,6 +37,12 @@ extension SimulatedCluster {
     /// `checkpointed`: called when a primary has written its shutdown checkpoint. It then takes a moment to end.
     func cleanStop(_ node: SimulatedMember, checkpointed: (() -> Void)? = nil, _ done: @escaping () -> Void) {
         guard let started = node.postgres.run?.started else { return done() }
+        if node.postgres.run?.walClients.isEmpty == false {
+            return waitForSenders(node, since: now) { [unowned self, unowned node] in
+                if node.postgres.run?.started != started { return done() }
+                self.cleanStop(node, checkpointed: checkpointed, done)
+            }
+        }
         if node.postgres.hangsInStop || node.isServerFrozen || node.isDiskBroken
             || node.sickness == .postmasterStopped || node.sickness == .recoveryHangs
         {
@@ -50,16 +56,17 @@ extension SimulatedCluster {
             guard node.postgres.run?.started == started else { return done() }
             if node.isServerFrozen || node.isHostPaused || node.isDiskBroken { return self.cleanStop(node, done) }
             node.postgres.beginCleanStop()
+            if node.postgres.run?.isPrimary == true { self.shutdownEnds.insert(node.postgres.lsn) }
             self.replicate()
             let end = { [unowned self, unowned node] in
                 node.postgres.endCleanStop()
                 self.silent(node, exit: "exited with status 0")
                 done()
             }
-            guard let checkpointed, node.postgres.isWritable else { return end() }
+            guard let checkpointed, let run = node.postgres.run, run.isPrimary, run.isReady else { return end() }
             node.postgres.shutDown()
             checkpointed()
-            self.after(self.lingers) { [unowned self, unowned node] in
+            self.linger(node) { [unowned self, unowned node] in
                 guard node.postgres.run?.started == started else { return done() }
                 if node.isServerFrozen || node.isHostPaused || node.isDiskBroken {
                     self.cleanStop(node, done)
@@ -132,6 +139,7 @@ extension SimulatedCluster {
             }
             return
         }
+        let bypasses = node.machine?.world.bypass.isOn == true
         switch job {
         case .bootstrap: runBootstrap(node, id, later)
         case .postBootstrap: runPostBootstrap(node, id, later)
@@ -178,12 +186,14 @@ extension SimulatedCluster {
                     node.postgres.followWhileDown(upstream)
                     return self.end(node, id, .failed("PostgreSQL is not running"))
                 }
+                node.postgres.run?.bypassesArchive = bypasses
                 if node.postgres.run?.follow(upstream) == true { self.connectReceiver(node) }
                 self.end(node, id, .done)
             }
-        case .reload(let role), .nameStandbys(let role):
+        case .reload(let role), .nameStandbys(let role), .switchArchive(let role):
             later(.milliseconds(5)) { [unowned self] in
                 self.takeUpNames(node)
+                node.postgres.run?.bypassesArchive = bypasses
                 // The files also name the upstream.
                 if case .standby(let upstream) = role, node.postgres.run?.isPrimary == false {
                     _ = node.postgres.run?.follow(upstream)
@@ -205,7 +215,7 @@ extension SimulatedCluster {
         case .clone(let target?, _) where target.remote != nil: return
         case .rewind(let target) where target.remote != nil: return
         case .bootstrap, .postBootstrap, .discardBootstrap, .clone, .rewind, .start, .stop, .demote, .prePromote,
-            .promote, .follow, .restart, .reload, .nameStandbys:
+            .promote, .follow, .restart, .reload, .nameStandbys, .switchArchive:
             break
         }
         if let leader = store.leader, leader.value.name == node.name, leader.value.session == node.session,
@@ -330,10 +340,14 @@ extension SimulatedCluster {
                 return self.becomePrimary(node, id, started, branch, .milliseconds(100))
             }
             if self.waitsForCommand(node) { return self.becomePrimary(node, id, started, branch, .seconds(1)) }
+            if node.postgres.replaysBeforePromotion(at: self.now) {
+                return self.becomePrimary(node, id, started, branch, .milliseconds(20))
+            }
             if node.postgres.promotionFailure == .crash {
                 self.crashPostgres(node)
                 return self.becomePrimary(node, id, started, branch, .milliseconds(10))
             }
+            self.judgeBypass(node, creating: branch.timeline)
             self.lastPrimary = node
             self.judgePromotion(node)
             // A store that lost its data has no records of promotions. The terms tell the two timelines apart then.
@@ -350,9 +364,9 @@ extension SimulatedCluster {
 
     /// Whether the recovery stands still because of a command. Its agent notices that.
     private func waitsForCommand(_ node: SimulatedMember) -> Bool {
-        guard let command = node.postgres.hangingCommand, node.postgres.run?.leftOut.contains(command) == false else {
-            return false
-        }
+        guard let command = node.postgres.hangingCommand, node.postgres.run?.leftOut.contains(command) == false,
+            command != .restore || node.postgres.run?.bypassesArchive == false
+        else { return false }
         deliver(node, .recoveryCalls(RecoveryCall(command, process: 4242)), after: .milliseconds(1))
         return true
     }

@@ -124,7 +124,9 @@ extension Job {
         switch self {
         case .bootstrap, .clone, .rewind, .demote: .record
         case .start, .restart: .log
-        case .postBootstrap, .discardBootstrap, .stop, .prePromote, .promote, .follow, .reload, .nameStandbys: .nothing
+        case .postBootstrap, .discardBootstrap, .stop, .prePromote, .promote, .follow, .reload, .nameStandbys,
+            .switchArchive:
+            .nothing
         }
     }
 }

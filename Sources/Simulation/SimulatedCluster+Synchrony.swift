@@ -47,10 +47,20 @@ extension SimulatedCluster {
 
     /// The standbys that stream from a server.
     func senders(of node: SimulatedMember) -> [PostgresSample.Sender] {
-        standbys(of: node).map { standby in
-            PostgresSample.Sender(
+        let members = standbys(of: node).map { standby in
+            var sender = PostgresSample.Sender(
                 applicationName: standby.login, flushLSN: standby.postgres.lsn, replayLSN: standby.postgres.lsn)
+            sender.pid = senderID(of: standby)
+            return sender
         }
+        let clients = (node.postgres.run?.walClients ?? []).map { client in
+            let confirmed = LSN(node.postgres.lsn.bytes - min(client.lag, node.postgres.lsn.bytes))
+            var sender = PostgresSample.Sender(
+                applicationName: client.backend.application, user: client.backend.user, flushLSN: confirmed)
+            (sender.pid, sender.isLogical) = (client.backend.pid, client.isLogical)
+            return sender
+        }
+        return members + clients
             + strangers.map {
                 PostgresSample.Sender(applicationName: $0, flushLSN: node.postgres.lsn, replayLSN: node.postgres.lsn)
             }

@@ -117,6 +117,8 @@ package final class SimulatedCluster {
     var lastListed: FailsafeList?
     /// The member whose PostgreSQL last became a primary.
     weak var lastPrimary: SimulatedMember?
+    /// Where the shutdown checkpoints of primaries have ended.
+    var shutdownEnds: Set<LSN> = []
     /// No more faults happen.
     var isHealed = false
 

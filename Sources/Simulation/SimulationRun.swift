@@ -92,6 +92,9 @@ package struct SimulationRun {
             if !tags.members.isEmpty { settings.tags = Tags(tags) }
             scenario.tuning.apply(to: &settings, member: index)
         }
+        if scenario.seed % 3 == 0 {
+            for member in cluster.all { member.postgres.archive = [] }
+        }
         if scenario.isSynchronous {
             for member in cluster.all {
                 member.settings.synchronous = scenario.synchronous

@@ -33,10 +33,13 @@ struct RecoveryStories {
         #expect(cluster[heir].machine?.world.server.recovery.isPending == false)
     }
 
-    @Test func `another member takes over if there is one`() throws {
+    @Test func `another member takes over if only the archive may have the last WAL`() throws {
         let (cluster, old, others) = try cluster(3)
+        for name in others { cluster[name].postgres.isCutOff = true }
+        cluster.run(for: .seconds(12))
         for name in others { cluster[name].postgres.hangingCommand = .restore }
         cluster.killHost(cluster[old])
+        for name in others { cluster[name].postgres.isCutOff = false }
         let hasBegun = cluster.run(until: { $0.saidAnywhere("promote.waits") }, within: .seconds(20))
         try #require(hasBegun != nil, "\(cluster.story())")
         let first = try #require(cluster.leader)

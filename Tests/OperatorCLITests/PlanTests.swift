@@ -99,8 +99,8 @@ import Testing
         let document = try Self.document(fake)
         #expect(
             document.members.map(\.key) == [
-                "possible", "answer", "leader", "next_leaders", "may_lose_commits", "candidates", "refused",
-                "decisions", "sentences", "remarks",
+                "possible", "answer", "leader", "next_leaders", "may_lose_commits", "seconds_without_writes",
+                "candidates", "refused", "decisions", "sentences", "obstacles", "remarks",
             ])
         #expect(document["possible"] == false)
         #expect(document["answer"]?.string?.contains("no good candidates") == true)

@@ -53,8 +53,17 @@ extension World {
     /// What this candidate tells the leader.
     var candidateReport: CandidateReport? {
         guard let call = candidacy.call else { return nil }
-        let waitsFor = call.notice.final == nil ? awaitedByCandidate : nil
+        let waitsFor = call.notice.final == nil ? awaitedByCandidate ?? delayOfCandidate : nil
         return CandidateReport(term: call.notice.term, waitsFor: waitsFor, hasAllWAL: hasAllWALOfLeader)
+    }
+
+    /// What would not prevent the promotion, but delay it.
+    private var delayOfCandidate: String? {
+        guard let call = candidacy.call else { return nil }
+        if usableProof == nil { return "the store to confirm its session" }
+        guard let sample, sample.takenAt >= call.since else { return "its PostgreSQL" }
+        if let replay = ReplayRules.awaited(sample, since: call.since) { return replay }
+        return bypass.isPending && now >= bypass.nextTryAt ? "its restore_command" : nil
     }
 
     private var awaitedByCandidate: String? {

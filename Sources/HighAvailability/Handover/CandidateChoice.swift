@@ -68,11 +68,12 @@ enum CandidateChoice {
 
     /// Names the candidate that would win a race once all have the same data; nil if it cannot prepare.
     static func notice(_ world: World, among candidates: [String]) -> HandoverNotice? {
-        func rank(_ peer: PeerStatus) -> (Int, Int, Int64) {
-            RaceRules.rank(hasRoom: HostRules.reason(world.view?.member(peer.name)) == nil, peer.tags, world)
-        }
-        // Among equals, one that has prepared stays the candidate.
+        // Among equals, one that has prepared stays the candidate. Otherwise it is one whose queries need not be cancelled.
         let named = world.succession.notice?.candidate
+        func rank(_ peer: PeerStatus) -> (Int, Int, Int64, Int) {
+            let rank = RaceRules.rank(hasRoom: HostRules.reason(world.view?.member(peer.name)) == nil, peer.tags, world)
+            return (rank.0, rank.1, rank.2, peer.name == named || !peer.isReplayBehind ? 1 : 0)
+        }
         let ordered = candidates.filter { $0 == named } + candidates.filter { $0 != named }
         guard let term = world.term, !world.isPaused,
             let best = ordered.compactMap({ world.peers[$0] }).max(by: { rank($0) < rank($1) }),

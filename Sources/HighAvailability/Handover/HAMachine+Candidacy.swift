@@ -14,6 +14,7 @@ extension HAMachine {
             [Fact("from", status.name), Fact("fence", notice.term)])
         world.store.renewals.due(at: world.now)
         world.store.reads.want()
+        world.server.samples.hurry(at: world.now)
         persistGrant()
     }
 

@@ -41,9 +41,7 @@ extension HAMachine {
                 stopForHandover()
                 return false
             }
-            let id = newID()
-            world.succession.checkpointAgain(id, at: world.now)
-            emit(.checkpoint(id))
+            checkpointAgain()
             return false
         case .stopForHandover:
             stopForHandover()
@@ -103,7 +101,32 @@ extension HAMachine {
         if succeeded, !handover.isPrepared, !handover.candidates.isEmpty {
             return world.succession.prepare(at: world.now)
         }
+        // After the hooks, clients may be waiting already.
+        if succeeded, handover.isPrepared, !handover.isAllowed, case .checkpointing(_, let since) = handover.phase {
+            world.succession.checkpointed(after: world.now - since)
+            let times = world.handover?.checkpoints ?? []
+            if HandoverRules.isAnotherCheckpointUseful(after: times) { return checkpointAgain() }
+        }
         stopForHandover()
+    }
+
+    private mutating func checkpointAgain() {
+        let id = newID()
+        world.succession.checkpointAgain(id, at: world.now)
+        emit(.checkpoint(id))
+    }
+
+    /// Notes how far a candidate has come.
+    mutating func noteAdvance(of status: PeerStatus) {
+        guard let handover = world.handover, handover.candidates.contains(status.name),
+            world.succession.notice?.candidate ?? status.name == status.name, let position = status.position
+        else { return }
+        switch handover.phase {
+        case .preparing where status.replayBacklog > ReplayRules.smallBacklog:
+            world.succession.note(left: status.replayBacklog, at: world.now)
+        case .confirming(let final, _, _): world.succession.note(left: final.bytes(aheadOf: position), at: world.now)
+        case .choosing, .checkpointing, .asking, .preparing, .stopping, .releasing: break
+        }
     }
 
     private func needsHooks(_ handover: Handover) -> Bool {

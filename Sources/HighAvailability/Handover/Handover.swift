@@ -62,6 +62,20 @@ package struct Handover: Hashable, Sendable {
     /// When candidates that were too far behind were last asked.
     package var askedAgainAt: Instant?
 
+    /// How far the candidate has come with what the present phase waits for.
+    var advance: Advance?
+    /// How long the checkpoints after the preparation have taken.
+    var checkpoints: [Duration] = []
+
+    struct Advance: Hashable, Sendable {
+        /// The least number of bytes that were left to replay or to receive.
+        var left: UInt64
+        var at: Instant
+    }
+
+    /// From when the limit of a phase counts that began at `since`: a wait that makes progress goes on.
+    func lastAdvance(since: Instant) -> Instant { max(since, advance?.at ?? since) }
+
     /// Whether PostgreSQL is being stopped for it, or has been.
     package var isSilencing: Bool {
         switch phase {

@@ -12,13 +12,16 @@ enum HandoverRules {
     static let checkpointLimit: Duration = .seconds(60)
     /// How long a candidate has to answer the notice. An older release never does.
     static let noticeLimit: Duration = .milliseconds(250)
-    /// How long it has to get ready. A follower of ZooKeeper confirms a session only after more than a tick.
+    /// How long it has to get ready, unless its replay catches up. A follower of ZooKeeper confirms a session only after more
+    /// than a tick.
     static let preparingLimit: Duration = .seconds(8)
+    /// How long a leader that has to give way in any case waits for a candidate's replay.
+    static let replayLimit: Duration = .seconds(60)
     /// How long the other candidates wait for the one that has prepared.
     static let preferenceLimit: Duration = .milliseconds(100)
-    /// When a switchover is taken back that no candidate has confirmed. PostgreSQL waits a second for its standbys.
+    /// When a switchover is taken back whose candidate has not confirmed, and receives no more WAL.
     static let takingBackLimit: Duration = .milliseconds(1500)
-    /// How long to wait for a candidate after PostgreSQL has stopped, if there is no way back.
+    /// The same wait if this member cannot lead again.
     static let confirmingLimit: Duration = .seconds(3)
     static let askInterval: Duration = .milliseconds(20)
     /// The interval after the first moments, so that a candidate that does not answer is not flooded.
@@ -133,13 +136,16 @@ enum HandoverRules {
                 return Verdict(
                     "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
             }
-            if let what = report?.waitsFor, world.now - since >= preparingLimit, isOptional(handover, world) {
+            let isOver =
+                world.now - handover.lastAdvance(since: since) >= preparingLimit
+                || !isOptional(handover, world) && world.now - since >= replayLimit
+            if let what = report?.waitsFor, isOver, isOptional(handover, world) {
                 let why = "\(name) did not get ready: it waits for \(what)"
                 return Verdict(
                     "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
             }
             let isAwaited =
-                report.map { $0.waitsFor != nil && world.now - since < preparingLimit }
+                report.map { $0.waitsFor != nil && !isOver }
                 ?? (world.now - handover.chosenAt < noticeLimit)
             if isAwaited {
                 // Its report may have been lost with its connection.
@@ -152,6 +158,12 @@ enum HandoverRules {
         return Verdict(
             "switchover.prepared", .routine, "switchover: running a second checkpoint before the stop", facts,
             .lastSteps)
+    }
+
+    /// Whether another checkpoint would shorten the one of the shutdown, which writes what has changed during the last one.
+    static func isAnotherCheckpointUseful(after times: [Duration]) -> Bool {
+        guard let last = times.last, last > .milliseconds(100), times.count < 4 else { return false }
+        return times.dropLast().last.map { last < $0 * 3 / 4 } ?? true
     }
 
     /// Whether this member can go on leading if the handover fails.
@@ -204,13 +216,14 @@ enum HandoverRules {
                 facts + [Fact("confirmed", ready), Fact("its_position", world.peers[ready]?.position)],
                 .releaseToCandidate(final))
         }
-        if isOptional(handover, world), world.now - since > takingBackLimit {
+        let idle = world.now - handover.lastAdvance(since: since)
+        if isOptional(handover, world), idle > takingBackLimit {
             let why = "\(handover.candidate ?? "the candidate") did not confirm that it has received all WAL"
             return Verdict(
                 "switchover.takeBack", .warning, "\(why): this member leads again", facts,
                 .takeBack(final, "\(why), so \(world.me) leads again"))
         }
-        if handover.candidates.isEmpty || world.now - since > confirmingLimit {
+        if handover.candidates.isEmpty || idle > confirmingLimit {
             return Verdict(
                 "switchover.releaseUnconfirmed", .warning,
                 "no candidate confirmed that it has received all WAL: releasing the leader key anyway", facts,

@@ -12,6 +12,8 @@ public struct AgentStatus: Sendable {
     public var sample: PostgresSample?
     /// PostgreSQL has not answered the agent's queries since, so only the sample's role is still believed.
     public var isSampleOld = false
+    /// The clients of this primary's WAL that are not members.
+    public var walClients: [WALClient] = []
     public var health = HealthStatus()
     /// The last view of the store.
     public var view: ClusterView?

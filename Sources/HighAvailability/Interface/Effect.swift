@@ -79,6 +79,8 @@ public enum Job: Hashable, Sendable {
     case reload(StartRole)
     /// The same, because other standbys are to be waited for. Scripts are not told.
     case nameStandbys(StartRole)
+    /// The same, because `restore_command` is suspended for a switchover or applies again.
+    case switchArchive(StartRole)
 
     /// In words, for people.
     public var name: String {
@@ -98,13 +100,14 @@ public enum Job: Hashable, Sendable {
         case .restart: "restart"
         case .reload: "reload"
         case .nameStandbys: "change of synchronous_standby_names"
+        case .switchArchive: "change of restore_command"
         }
     }
 
     /// Whether the job only writes the running server's settings. Nothing has to wait for it, except another job.
     public var onlyWritesSettings: Bool {
         switch self {
-        case .reload, .nameStandbys: true
+        case .reload, .nameStandbys, .switchArchive: true
         default: false
         }
     }
@@ -168,6 +171,13 @@ public enum Effect: Hashable, Sendable {
     /// Sends SIGKILL to the postmaster before it is stopped. After any other signal it would first write to its disk, and keep
     /// its port open while it waits for that.
     case killPostmaster
+    /// Cancels the queries of some processes of PostgreSQL, and terminates others. `waking`: the process that waits for them,
+    /// which would notice their end only after a pause.
+    case signalBackends(cancel: [Int32], terminate: [Int32], waking: Int32?)
+    /// Ends a pause of the running standby's replay.
+    case resumeReplay
+    /// Asks `restore_command` whether the archive has the history of this timeline; answered with `archiveAsked`.
+    case askArchive(EffectID, Timeline, within: Duration)
     case startJob(EffectID, Job)
     case cancelJob(EffectID)
     /// Whether the old data may be removed before there is a new copy. `refusal`: why it stays; nil if it may go.

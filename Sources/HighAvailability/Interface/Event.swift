@@ -309,6 +309,10 @@ public enum Event: Hashable, Sendable {
     case jobProgress(EffectID, JSONObject)
     /// The primary that this job stops has written its shutdown checkpoint. It may still wait for its standbys and its archiver.
     case shutDown(EffectID, ControlData)
+    /// The WAL senders of the server that this job stops. Repeated for as long as the shutdown waits for them.
+    case shutdownWaits(EffectID, ShutdownWait)
+    /// `hasTimeline` is false if the archive did not answer in time.
+    case archiveAsked(EffectID, hasTimeline: Bool)
     case jobEnded(EffectID, JobEnd)
     /// The running copy does not fit beside the old data; the text says what is missing. `isReady`: if the old data may go,
     /// it goes at once. Answered with `answerCopy`.

@@ -114,3 +114,8 @@ public struct OperatorAnswer: Hashable, Sendable {
 
     public var isSuccess: Bool { code == .done || code == .accepted }
 }
+
+extension OperatorRequest {
+    /// For how long the answer to a switchover or failover waits for a leader that is still preparing it.
+    public static let longestHandover: Duration = .seconds(120)
+}

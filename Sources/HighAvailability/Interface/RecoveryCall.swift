@@ -9,8 +9,11 @@ public enum RecoveryCommand: String, Hashable, Sendable, CaseIterable {
 public struct RecoveryCall: Hashable, Sendable {
     public var command: RecoveryCommand
     public var process: Int32
+    /// How many bytes it and its descendants have written.
+    public var written: UInt64
 
-    public init(_ command: RecoveryCommand, process: Int32) {
+    public init(_ command: RecoveryCommand, process: Int32, written: UInt64 = 0) {
+        self.written = written
         self.command = command
         self.process = process
     }

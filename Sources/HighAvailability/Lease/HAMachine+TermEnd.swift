@@ -52,7 +52,8 @@ extension HAMachine {
         // Ending the term makes the guard stop PostgreSQL at once. During a fast stop its last deadline holds instead.
         if mode == .immediate { emit(.endTerm) }
         switch world.job?.job {
-        case .start?, .promote?, .restart?, .prePromote?, .postBootstrap?, .follow?, .reload?, .nameStandbys?:
+        case .start?, .promote?, .restart?, .prePromote?, .postBootstrap?, .follow?, .reload?, .nameStandbys?,
+            .switchArchive?:
             cancelJob()
         case .stop?, .demote?, .bootstrap?, .discardBootstrap?, .clone?, .rewind?, nil: break
         }

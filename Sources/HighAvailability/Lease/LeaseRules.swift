@@ -14,8 +14,6 @@ enum LeaseRules {
             if world.isPaused { return nil }
             return silence(leader.fence)
         }
-        // The exit closes the session, and the key disappears with it.
-        if world.stopping.isAsked { return nil }
         guard world.isViewFresh, world.now >= world.lease.nextTryAt else { return nil }
         return Verdict(
             "lease.release", .action, "releasing our leader key, whose lease has ended", [Fact("fence", leader.fence)],

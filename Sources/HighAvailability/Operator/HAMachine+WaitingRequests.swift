@@ -48,6 +48,11 @@ extension HAMachine {
                 wake(at: pending.deadline)
                 continue
             }
+            if isCarriedOut(pending) {
+                world.requests.extend(pending.id, to: world.now + .seconds(5))
+                wake(at: world.now + .seconds(5))
+                continue
+            }
             let text =
                 pending.isWaitingForRestart
                 ? "restart failed: it could not begin (\(lastVerdict?.text ?? "no reason is known"))"
@@ -56,6 +61,19 @@ extension HAMachine {
         }
         attachRestart()
         dropStaleRestart()
+    }
+
+    /// Whether the leader still prepares this switchover or failover, as while its candidate replays WAL.
+    private func isCarriedOut(_ pending: PendingRequest) -> Bool {
+        switch pending.request {
+        case .switchover(_, _, nil), .failover: break
+        default: return false
+        }
+        guard let writtenAt = pending.writtenAt, world.now - writtenAt < OperatorRequest.longestHandover,
+            let leader = world.view?.leader?.name, leader == pending.leader
+        else { return false }
+        return leader == world.me
+            ? world.handover != nil : world.peers[leader]?.handover != nil && !world.peers.isUnreachable(leader)
     }
 
     /// What the candidate of a failover still waits for, if it is this member.

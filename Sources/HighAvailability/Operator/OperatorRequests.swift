@@ -45,6 +45,11 @@ package struct OperatorRequests: Hashable, Sendable {
         pending.append(request)
     }
 
+    mutating func extend(_ id: RequestID, to deadline: Instant) {
+        guard let index = pending.firstIndex(where: { $0.id == id }) else { return }
+        pending[index].deadline = deadline
+    }
+
     mutating func remove(_ id: RequestID) {
         pending.removeAll { $0.id == id }
     }

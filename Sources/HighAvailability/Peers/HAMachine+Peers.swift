@@ -22,6 +22,7 @@ extension HAMachine {
         }
         world.peers.heard(status)
         noteHandover(status)
+        noteAdvance(of: status)
         noteUnfenced(status)
         judgeNumbers(of: status)
         noteGrant(of: status)

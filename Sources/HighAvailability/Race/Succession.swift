@@ -27,6 +27,7 @@ package struct Succession: Hashable, Sendable {
     private mutating func enter(_ next: Handover.Phase) {
         guard let phase = handover?.phase else { return }
         illegalMove = illegalMove ?? phase.objection(to: next)
+        if phase.name != next.name { handover?.advance = nil }
         handover?.phase = next
     }
 
@@ -92,6 +93,17 @@ package struct Succession: Hashable, Sendable {
 
     mutating func prepared() {
         handover?.isPrepared = true
+    }
+
+    /// The candidate has so many bytes left to replay or to receive. The first figure of a phase is no progress yet.
+    mutating func note(left: UInt64, at now: Instant) {
+        guard handover?.advance.map({ left < $0.left }) ?? true else { return }
+        let at = handover?.advance == nil ? .distantPast : now
+        handover?.advance = Handover.Advance(left: left, at: at)
+    }
+
+    mutating func checkpointed(after time: Duration) {
+        handover?.checkpoints.append(time)
     }
 
     mutating func checkpointAgain(_ id: EffectID, at now: Instant) {

@@ -154,7 +154,7 @@ extension World {
         case .start?: return isServerUp && sample != nil ? .running : .starting
         case .stop?, .demote?: return .stopping
         case .restart?: return .restarting
-        case .prePromote?, .promote?, .follow?, .reload?, .nameStandbys?, nil: break
+        case .prePromote?, .promote?, .follow?, .reload?, .nameStandbys?, .switchArchive?, nil: break
         }
         switch server.phase {
         case .unknown: return .unknown

@@ -5,6 +5,8 @@ package struct RecoveryCommands: Hashable, Sendable {
     package struct Wait: Hashable, Sendable {
         var call: RecoveryCall
         var since: Instant
+        /// When it was last seen to have written anything.
+        var advancedAt: Instant
     }
 
     /// The command that is running.
@@ -14,6 +16,8 @@ package struct RecoveryCommands: Hashable, Sendable {
     /// The commands that did not end. PostgreSQL is started without them once; the next start tries them again.
     package private(set) var leftOut: Set<RecoveryCommand> = []
     private(set) var leftOutAt: Instant = .distantPast
+    /// When this standby was last seen to stream.
+    private(set) var streamedAt: Instant = .distantPast
     /// Whether the running server was started without them.
     private var isInEffect = false
 
@@ -27,8 +31,16 @@ package struct RecoveryCommands: Hashable, Sendable {
 
     mutating func note(_ call: RecoveryCall?, at now: Instant) {
         if call == waiting?.call { return }
-        waiting = call.map { Wait(call: $0, since: now) }
+        if let call, let known = waiting, (call.command, call.process) == (known.call.command, known.call.process) {
+            waiting = Wait(call: call, since: known.since, advancedAt: now)
+            return
+        }
+        waiting = call.map { Wait(call: $0, since: now, advancedAt: now) }
         isTold = false
+    }
+
+    mutating func streams(at now: Instant) {
+        streamedAt = now
     }
 
     mutating func tell() {
@@ -57,6 +69,7 @@ extension HAMachine {
     /// Tells people what a recovery waits for. A promotion says so by itself (``RecoveryRules``).
     mutating func keepRecovery() {
         let recovery = world.server.recovery
+        if world.isBecomingPrimary, let end = RecoveryRules.endOfPatience(world) { wake(at: end) }
         guard let wait = recovery.waiting, !recovery.isTold, !world.isBecomingPrimary else { return }
         let due = wait.since + (world.term == nil ? RecoveryRules.standbyPatience : RecoveryRules.patience)
         if world.now < due { return wake(at: due) }
@@ -87,6 +100,9 @@ extension World {
     package var mayRunRecoveryCommands: Bool {
         isServerUp && !isRunningPrimary && (sample?.receiver?.status != "streaming" || isBecomingPrimary)
     }
+
+    /// The commands that a standby's files are written without.
+    package var leftOutCommands: Set<RecoveryCommand> { server.recovery.leftOut.union(bypass.isOn ? [.restore] : []) }
 
     /// The timeline that a promotion under way creates.
     package var timelineToCome: Timeline? {

@@ -2,8 +2,8 @@ import ClusterModel
 
 /// PostgreSQL's recovery waits for a command of the administrator's, such as one that reads an archive on a dead disk.
 ///
-/// Such a command has no deadline of its own, and PostgreSQL asks the archive once more before it ends a recovery. So if it
-/// does not end, another member takes over; and if none can, PostgreSQL goes on without the command.
+/// Such a command has no deadline of its own, and PostgreSQL asks the archive once more before it ends a recovery. A member
+/// that has its WAL from the stream soon goes on without the command. Otherwise another member takes over first, if one can.
 enum RecoveryRules {
     /// How long a command of a member that is to lead may run before people are told.
     static let patience: Duration = .seconds(5)
@@ -25,11 +25,27 @@ enum RecoveryRules {
         ]
     }
 
+    /// When a promotion stops waiting for a `restore_command` that writes nothing; nil if only the archive may have the last WAL.
+    ///
+    /// A standby that streamed until the leader was lost rarely finds more there. If it is synchronous, it finds no commit that
+    /// was acknowledged.
+    static func endOfPatience(_ world: World) -> Instant? {
+        guard let wait = world.server.recovery.waiting, wait.call.command == .restore,
+            world.server.recovery.streamedAt + world.settings.ttl * 3 > world.promotion.since
+        else { return nil }
+        return wait.advancedAt + .seconds(world.isSynchronous ? 2 : 10)
+    }
+
     /// A promotion for which no other member can step in. `limit`: how long it may take.
     static func promotion(_ world: World, _ running: RunningJob, limit: Duration) -> Verdict? {
         guard case .promote = running.job else { return nil }
         let recovery = world.server.recovery
         if recovery.isPending { return stopping(world) }
+        if let wait = recovery.waiting, let end = endOfPatience(world), world.now >= end {
+            return Verdict(
+                "promote.leaveOut", .warning, "restore_command does not answer: promoting without it",
+                facts(world, wait), .leaveOut(.restore))
+        }
         guard let wait = recovery.waiting, world.now - wait.since >= patience else { return nil }
         if world.now - running.since > limit {
             return Verdict(

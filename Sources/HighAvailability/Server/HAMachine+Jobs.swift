@@ -22,6 +22,7 @@ extension HAMachine {
         }
         if let areUsed = world.server.startSettings.begin(job) { emit(.useLastSettings(areUsed)) }
         noteNames(for: job)
+        world.bypass.jobBegins(job)
         if job.replacesMembersData { noteIncomplete(true) }
         emit(.startJob(id, job))
     }
@@ -35,6 +36,7 @@ extension HAMachine {
     mutating func handle(_ end: JobEnd, ofJob id: EffectID) {
         guard let running = world.jobs.end(id) else { return }
         world.server.samples.due(at: world.now)
+        world.bypass.jobEnded(isDone: end == .done, at: world.now)
         // An answer removes its request from the list, so the loop needs its own copy.
         for waiting in world.requests.pending.filter({ $0.job == id }) {
             answer(
@@ -89,7 +91,7 @@ extension HAMachine {
                 // It may have been written, or not.
                 world.server.receiving.forget()
             }
-        case .reload, .nameStandbys: break
+        case .reload, .nameStandbys, .switchArchive: break
         case .prePromote(let fence):
             if end == .done {
                 world.promotion.agreed(to: fence)
@@ -120,7 +122,10 @@ extension HAMachine {
             if case .failed(let why) = end { record("job.failed", .warning, "failed: \(job.name): \(why)", [took]) }
             return
         }
-        guard case .reload(let role) = job else { return }
+        guard case .reload(let role) = job else {
+            if case .failed(let why) = end { record("job.failed", .warning, "failed: \(job.name): \(why)", [took]) }
+            return
+        }
         guard end == .done else {
             world.server.repeatReload(at: world.now + max(world.settings.loopWait, .seconds(5)))
             if case .failed(let why) = end { record("job.failed", .warning, "failed: \(job.name): \(why)", [took]) }

@@ -143,6 +143,7 @@ extension HAMachine {
         keepComplete(sample)
         if isStreaming {
             world.rejoin.streams()
+            world.server.recovery.streams(at: world.now)
             if let since = world.server.receiving.streamingSince, world.now - since >= .seconds(60) {
                 world.rejoin.settled()
             }

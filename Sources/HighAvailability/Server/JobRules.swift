@@ -26,8 +26,8 @@ enum JobRules {
             if let verdict = sourceChanged(world, source, name) { return verdict }
         // The handover goes on while PostgreSQL waits for its standbys and its archiver.
         case .stop where world.handover != nil && world.server.shutDown != nil: return nil
-        case .start(.standby), .restart(.standby), .stop, .demote, .follow, .reload, .nameStandbys, .bootstrap,
-            .discardBootstrap:
+        case .start(.standby), .restart(.standby), .stop, .demote, .follow, .reload, .nameStandbys, .switchArchive,
+            .bootstrap, .discardBootstrap:
             break
         }
         let facts = running.progress.map { [Fact("progress", .object($0))] } ?? []

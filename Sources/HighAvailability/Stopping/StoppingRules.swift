@@ -63,6 +63,10 @@ enum StoppingRules {
                 if world.store.isCommitting(.abandonBootstrap) {
                     return settle(world, "undoing the bootstrap")
                 }
+                // The end of the session would remove the key too, but only if the store answers at that moment.
+                if world.isLeaderKeyOurs, world.view?.leader.map({ world.isOver($0.fence) }) == true {
+                    return settle(world, "releasing the leader key")
+                }
                 return Verdict("stop.leave", .action, "PostgreSQL is down: exiting", [], .leave)
             }
         }
@@ -90,7 +94,7 @@ enum StoppingRules {
         case .stop: nil
         case .start, .restart, .prePromote, .postBootstrap, .bootstrap, .clone, .rewind: .zero
         // Usually they take a moment. A promotion may wait for an archive that does not answer.
-        case .promote, .follow, .reload, .nameStandbys: .seconds(5)
+        case .promote, .follow, .reload, .nameStandbys, .switchArchive: .seconds(5)
         // The next instance of the agent archives what is left.
         case .demote, .discardBootstrap: .seconds(30)
         }

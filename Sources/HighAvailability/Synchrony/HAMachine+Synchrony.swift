@@ -106,7 +106,7 @@ extension HAMachine {
         switch job {
         case .start(.primary): world.synchrony.write(world.namesToStartWith, isStart: true, at: world.now)
         case .start(.standby): world.synchrony.write(world.standbyNames, isStart: true, at: world.now)
-        case .restart(.standby), .reload(.standby), .nameStandbys(.standby), .follow:
+        case .restart(.standby), .reload(.standby), .nameStandbys(.standby), .switchArchive(.standby), .follow:
             // No session of a standby waits. Once any value is in effect, the next one is before the first commit.
             let names = world.standbyNames
             if let sample = world.sample, sample.synchronousNames.isEmpty, world.synchrony.isEffective,
@@ -116,7 +116,7 @@ extension HAMachine {
             }
             let isInEffect = world.synchrony.isEffective && (names?.number ?? 0) > 0
             world.synchrony.write(names, isStart: isInEffect, at: world.now)
-        case .restart(.primary), .reload(.primary), .nameStandbys(.primary):
+        case .restart(.primary), .reload(.primary), .nameStandbys(.primary), .switchArchive(.primary):
             if let sample = world.sample { adoptNames(sample) }
         case .bootstrap, .postBootstrap, .discardBootstrap, .clone, .stop, .demote, .prePromote, .promote, .rewind:
             return
@@ -249,6 +249,9 @@ extension World {
     var firstStandbyUntil: Instant? {
         guard mayTakeOver, synchrony.isEffective else { return nil }
         let until = synchrony.promotedAt + Synchrony.firstPatience
+        // A standby streams from the new primary only after it has replayed what it has.
+        let others = peers.all.filter { $0.isInRecovery == true && !peers.isUnreachable($0.name) }
+        if !others.isEmpty, others.allSatisfy(\.isReplayBehind) { return nil }
         return now < until ? until : nil
     }
 

@@ -98,7 +98,7 @@ struct SwitchoverOptions: ParsableArguments {
 
 /// Shared by switchover and failover.
 enum LeadershipChange {
-    /// The member polls for 2 x max(10, loop_wait) seconds before it reports an unknown result.
+    /// Longer than the member waits before it reports an unknown result.
     static let patience = Duration.seconds(150)
 
     static func show(_ answer: APIAnswer, _ access: ClusterAccess) async throws {

@@ -90,7 +90,7 @@ extension RuleTable {
         Look for processes that are left, and at the disks.
 
         stop.unsettled
-        The agent ends although the store does not answer. Its keys expire.
+        The agent exits although the store has not answered for 5 s. Its keys expire.
 
         store.session store.reachable
         The agent has the store.
@@ -154,8 +154,8 @@ extension RuleTable {
         Find out which one, and keep it from starting PostgreSQL.
 
         switchover.notReady
-        The candidate did not get ready, so nothing was stopped.
-        Run `matriarch doctor` on the candidate's host.
+        The candidate did not get ready, so nothing was stopped. The message says what it waits for.
+        If it has WAL to replay, try again later or name another candidate. Otherwise run `matriarch doctor` on its host.
 
         switchover.takeBack switchover.takenBack
         The candidate may lack WAL, so the old primary starts again. No commit is lost.

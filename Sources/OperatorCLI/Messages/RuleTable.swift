@@ -10,7 +10,7 @@ enum RuleTable {
         var group: Substring { codes.first?.prefix { $0 != "." } ?? "" }
     }
 
-    private static let texts = [leading, data, requests, stalls]
+    private static let texts = [leading, data, requests, stalls, blockers]
 
     static let rows: [Row] = texts.flatMap { $0.split(separator: "\n\n") }.map { paragraph in
         let lines = paragraph.split(separator: "\n").map(String.init)

@@ -98,17 +98,21 @@ private enum LeadershipPlan {
             forecast.mayLoseCommits
             || isGood && !answers && !forecast.leaders.allSatisfy(picture.sync.standbys.contains)
         var report = PlanReport(remarks: live.remarks)
+        let seconds = Int64(forecast.gap.seconds.rounded(.up))
+        let hasGap = isGood && !mayLose && picture.settings.standbyCluster == nil
         if isGood {
             report.sentences = [
                 picture.leader.map { "\(names) would take over from \($0)." } ?? "\(names) would become the leader.",
                 mayLose
                     ? "Commits that it has not received would be lost."
                     : "No commit would be lost."
-                        + (picture.settings.standbyCluster == nil ? " Writes would stop until it is promoted." : ""),
+                        + (hasGap
+                            ? " Writes would stop for \(seconds > 1 ? "about \(seconds)" : "less than 1") s." : ""),
             ]
         } else {
             report.sentences = ["No member would take over: \(forecast.answer?.text ?? "no member answers")"]
         }
+        report.delays = picture.delays(stopsPrimary: true)
         report.members =
             (successors?.fit ?? []).map { (name: $0, text: "could take over") }
             + (successors?.refused ?? []).map { (name: $0.name, text: "could not: \($0.why)") }
@@ -118,7 +122,7 @@ private enum LeadershipPlan {
             "possible": .bool(isGood), "answer": (forecast.answer?.text).map(JSONValue.string) ?? .null,
             "leader": picture.leader.map(JSONValue.string) ?? .null,
             "next_leaders": .array(isGood ? forecast.leaders.map(JSONValue.string) : []),
-            "may_lose_commits": .bool(mayLose),
+            "may_lose_commits": .bool(mayLose), "seconds_without_writes": hasGap ? .integer(seconds) : .null,
             "candidates": .array((successors?.fit ?? []).map(JSONValue.string)),
             "refused": .object(JSONObject((successors?.refused ?? []).map { ($0.name, .string($0.why)) })),
         ]

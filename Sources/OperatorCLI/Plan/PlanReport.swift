@@ -6,6 +6,8 @@ import Simulation
 /// What `plan` and `what-if` print: sentences, what concerns each member, and the decisions.
 struct PlanReport: Sendable {
     var sentences: [String] = []
+    /// What would delay a change of leader.
+    var delays: [String] = []
     /// What concerns each member, in a sentence.
     var members: [(name: String, text: String)] = []
     var steps: [Forecast.Step] = []
@@ -39,6 +41,7 @@ struct PlanReport: Sendable {
                 ]
             })
         document["sentences"] = .array(sentences.map(JSONValue.string))
+        document["obstacles"] = .array(delays.map(JSONValue.string))
         document["remarks"] = .array(remarks.map(JSONValue.string))
         switch format {
         case .json: environment.write(JSONValue.object(document).serializedPretty() + "\n")
@@ -55,7 +58,7 @@ struct PlanReport: Sendable {
 
     private func text(_ width: Int?) -> String {
         let limit = width ?? 100_000
-        var text = (sentences + remarks.map { "(\($0))" }).flatMap { TextTable.wrap($0, to: limit) }
+        var text = (sentences + delays + remarks.map { "(\($0))" }).flatMap { TextTable.wrap($0, to: limit) }
         func list(_ title: String, _ rows: [(name: String, text: String)]) {
             if rows.isEmpty { return }
             text += ["", title]

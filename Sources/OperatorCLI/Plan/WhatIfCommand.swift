@@ -172,6 +172,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
                     ? "After that, the cluster would outlast the loss of one more member."
                     : "After that, the loss of \(last.joined(last: "or")) would end it.")
         }
+        if forecast.leaders != [picture.leader] { report.delays = picture.delays(stopsPrimary: false) }
         report.example = forecast.example
         report.members = forecast.standings.map { (name: $0.member, text: $0.text) }
         report.document = [

@@ -1,0 +1,36 @@
+import ClusterModel
+import HighAvailability
+import Simulation
+
+extension ClusterPicture {
+    /// What would delay a change of leader, and what the agents would do about it.
+    ///
+    /// - Parameter stopsPrimary: whether the primary is shut down, and not lost.
+    func delays(stopsPrimary: Bool) -> [String] {
+        let clients = members.filter { stopsPrimary && $0.status.name == leader }.flatMap(\.status.walClients)
+        let late = clients.filter { $0.lag > 0 }.map { client in
+            "A WAL client has not confirmed \(Self.size(client.lag)) (\(client.backend)). "
+                + "It would be disconnected if it held up the shutdown."
+        }
+        return members.compactMap { Self.replayDelay(of: $0.status) } + late
+    }
+
+    private static func replayDelay(of status: PeerStatus) -> String? {
+        guard status.isReplayBehind else { return nil }
+        let replay = "replay \(size(status.replayBacklog)) of WAL"
+        switch status.replayWait {
+        case let wait? where wait.cause == .delay:
+            return "\(status.name) has recovery_min_apply_delay. If it were to lead, its promotion would \(replay)."
+        case let wait?:
+            return "A query blocks replay on \(status.name) (\(wait.backends.summary)). "
+                + "If \(status.name) were to lead, it would cancel the query and \(replay)."
+        case nil where status.isReplayPaused:
+            return "Replay is paused on \(status.name). If it were to lead, it would resume and \(replay)."
+        case nil: return "\(status.name) has yet to \(replay)."
+        }
+    }
+
+    private static func size(_ bytes: UInt64) -> String {
+        bytes < 1 << 20 ? "\((bytes + 1023) >> 10) kB" : FreeSpace.size(bytes)
+    }
+}

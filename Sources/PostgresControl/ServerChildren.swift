@@ -1,0 +1,59 @@
+import Glibc
+
+/// The processes that a postmaster has started, as /proc shows them. Nothing here touches the data directory.
+public struct ServerChildren: Sendable {
+    /// What a process does, by its title.
+    enum Role: Hashable {
+        case sender
+        /// It goes on until the shutdown checkpoint is written, or longer.
+        case service
+        case other
+
+        /// `postgres: demo: walsender replicator 10.0.0.2(40112) streaming 0/3000148`. The cluster's name is optional, and
+        /// the titles of sessions begin with their users.
+        init(title: String) {
+            let parts = title.split(separator: ": ", maxSplits: 2).dropFirst()
+            func has(_ names: String...) -> Bool {
+                parts.contains { part in
+                    names.contains { part.hasPrefix($0) && part.dropFirst($0.count).first?.isLetter != true }
+                }
+            }
+            if has("walsender") {
+                self = .sender
+            } else {
+                self = has("checkpointer", "archiver", "logger", "stats collector", "io worker") ? .service : .other
+            }
+        }
+    }
+
+    private let postmaster: Int32
+    /// Those that ran when this value was made. Later ones only refuse a connection.
+    private let known: Set<Int32>
+
+    /// Blocks.
+    public init(of postmaster: Int32) {
+        self.postmaster = postmaster
+        known = Set(ProcessFacts.children(of: postmaster))
+    }
+
+    /// The WAL senders, if a shutdown has ended all sessions and workers and is not writing its checkpoint; otherwise nil.
+    /// Blocks.
+    public func lastSenders() -> [Int32]? {
+        var senders: [Int32] = []
+        for pid in ProcessFacts.children(of: postmaster).reversed() where known.contains(pid) {
+            // A process that is exiting has no title.
+            guard let title = try? Files.readText("/proc/\(pid)/cmdline"), !title.isEmpty else { return nil }
+            switch Role(title: title) {
+            case .sender: senders.append(pid)
+            case .service: if title.contains("performing shutdown") { return nil }
+            case .other: return nil
+            }
+        }
+        return senders
+    }
+
+    /// Sends a signal, unless the process has ended and its ID is in use elsewhere.
+    public static func signal(_ number: Int32, to pid: Int32, childOf postmaster: Int32) {
+        if pid > 1, ProcessFacts.read(pid)?.parent == postmaster { kill(pid, number) }
+    }
+}
