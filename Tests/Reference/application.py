@@ -23,10 +23,21 @@ def stop_writers():
     APPLICATION.stop_job("writers")
 
 
-def settle(cluster, ledger, seconds=90, steady=1.5):
+@contextlib.contextmanager
+def writer_on(host):
+    """A writer on a member's own host, which still reaches that member when nobody else does."""
+    target = f"host={host.address} dbname=app password={manual.PASSWORD}"
+    host.start_job("near", "client.py", "near", "/mnt/share/ledger", target)
+    try:
+        yield
+    finally:
+        host.stop_job("near")
+
+
+def settle(cluster, ledger, seconds=90, **steady):
     """Waits until the cluster is whole and all paths take writes, and returns the leader."""
     return wait("one leader, two standbys that stream, and writes on all paths",
-                lambda: ledger.is_steady(steady) and cluster.whole(), seconds, every=0.4)
+                lambda: ledger.is_steady(1.5, **steady) and cluster.whole(), seconds, every=0.4)
 
 
 def start_reports():
@@ -71,8 +82,12 @@ def wait_for_copies_of_slot(cluster):
     wait("the standbys have complete copies of the slot", are_complete, 120, every=1)
 
 
+def is_subscribed():
+    return value(APPLICATION, "select count(*) from pg_subscription")
+
+
 def unsubscribe():
-    if value(APPLICATION, "select count(*) from pg_subscription"):
+    if is_subscribed():
         sql(APPLICATION, f"alter subscription {SLOT} disable", f"alter subscription {SLOT} set (slot_name = none)",
             f"drop subscription {SLOT}")
     sql(APPLICATION, "drop table if exists writes")

@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """The application, which runs on the fourth host.
 
-client.py write DIRECTORY   inserts rows on each path, and notes each acknowledgement in a file for that writer
-client.py report            keeps a report open on each standby, and makes the primary's WAL conflict with it
+client.py write DIRECTORY         inserts rows on each path, and notes each acknowledgement in that writer's file
+client.py near DIRECTORY TARGET   the same for one more writer, which may run on any host
+client.py report                  keeps a report open on each standby, and makes the primary's WAL conflict with it
 """
 
 import contextlib
@@ -46,11 +47,11 @@ def is_standby(cursor):
 
 def write(directory, name, target):
     """No number is sent twice. The times are those of a clock that all hosts share."""
-    numbers = itertools.count(1)
+    numbers = itertools.count(time.monotonic_ns())
     interval = 0.01 if name in MEMBERS else 0.02
 
     def work(cursor):
-        while name in MEMBERS and is_standby(cursor):
+        while name not in PATHS and is_standby(cursor):
             time.sleep(interval)
         for number in numbers:
             sent = time.monotonic()
@@ -59,7 +60,7 @@ def write(directory, name, target):
             print(number, sent, acknowledged, *cursor.fetchone(), file=notes)
             time.sleep(max(0, sent + interval - time.monotonic()))
 
-    with open(f"{directory}/{name}", "w", buffering=1) as notes:
+    with open(f"{directory}/{name}", "a", buffering=1) as notes:
         keep_connected(target, "writer", 0.02, work)
 
 
@@ -77,6 +78,8 @@ def report(target):
 def main():
     if sys.argv[1] == "write":
         jobs = [(write, (sys.argv[2], name, target)) for name, target in (MEMBERS | PATHS).items()]
+    elif sys.argv[1] == "near":
+        jobs = [(write, (sys.argv[2], "near", sys.argv[3]))]
     else:
         jobs = [(report, (target,)) for target in MEMBERS.values()]
     for job, arguments in jobs:

@@ -10,7 +10,7 @@ import ensemble
 import manual
 import yaml
 from database import sql, value
-from hosts import MEMBERS, on_each, wait
+from hosts import MEMBERS, Failure, on_each, wait
 
 FILE = "/etc/matriarch/matriarch.yml"
 
@@ -51,8 +51,9 @@ def others(host):
 
 def erase():
     """Ends whatever cluster runs, and removes its data, its archive and its keys."""
+    on_each(MEMBERS, lambda host: host.switch_on())
     on_each(MEMBERS, lambda host: host.output(f"""
-        systemctl disable matriarch
+        for unit in matriarch patroni; do systemctl disable $unit; done
         systemctl stop --no-block matriarch patroni
         for unit in matriarch patroni bare; do systemctl kill --signal=KILL $unit; done
         systemctl stop matriarch patroni bare
@@ -61,6 +62,7 @@ def erase():
         ipcrm --all
         rm -rf {manual.DATA} {manual.DATA}.* /run/postgresql/.s.PGSQL.* /dev/shm/PostgreSQL.*"""))
     MEMBERS[0].run(f"find {manual.ARCHIVE} -mindepth 1 -delete")
+    wait("the ensemble serves", ensemble.is_whole)
     ensemble.clear()
 
 
@@ -106,11 +108,12 @@ class Cluster:
             "create publication audit for table writes")
 
     def is_listed(self, leader):
-        """Whether the store names this leader, and both standbys as those that may lead next."""
+        """Whether all agents answer, and the store names this leader, and both standbys as fit to lead next."""
         members = document(leader, "/cluster").get("members", [])
         roles = {member["name"]: (member.get("role"), member.get("state")) for member in members}
         standbys = {host.name: ("quorum_standby", "streaming") for host in others(leader)}
-        return roles == {leader.name: ("leader", "running"), **standbys}
+        return roles == {leader.name: ("leader", "running"), **standbys} and all(
+            request(host, "/health")[0] == 200 for host in MEMBERS)
 
     def whole(self):
         """The leader, if there is exactly one, two standbys stream from it, and all of ZooKeeper serves."""
@@ -124,6 +127,18 @@ class Cluster:
 
     def wait_until_whole(self, seconds=90):
         return wait("one leader and two standbys that stream", self.whole, seconds, every=0.4)
+
+    def switch_over(self, leader, candidate, seconds=60):
+        status, text = request(leader, "/switchover", {"leader": leader.name, "candidate": candidate.name},
+                               seconds=seconds)
+        if status != 200 or candidate.name not in text:
+            raise Failure(f"switchover to {candidate.name}: {text}")
+
+    def forget_takeovers(self):
+        """Each takeover doubles the standbys' wait for ten minutes. New agents begin afresh, and PostgreSQL goes on."""
+        for host in MEMBERS:
+            host.run("systemctl kill --kill-whom=main --signal=KILL matriarch")
+            self.wait_until_whole()
 
     def add_slot(self, name):
         """Adds a permanent logical slot, and waits until every member has it."""

@@ -114,7 +114,7 @@ APPLICATION = Host(4)
 ALL = [*MEMBERS, APPLICATION]
 
 
-def save_logs(occasion):
+def save_logs(occasion, since=0):
     """Copies each host's journal and PostgreSQL's log into a directory, and returns that."""
     directory = LOGS / occasion
     directory.mkdir(parents=True, exist_ok=True)
@@ -125,7 +125,7 @@ def save_logs(occasion):
         reader = host if host.init() else APPLICATION
         copy = SHARE / f"journal{host.number}"
         subprocess.run(["cp", "-aT", disk / "var/log/journal", copy], stderr=subprocess.DEVNULL, check=False)
-        journal = reader.output(f"journalctl --no-pager -o short-iso-precise -D /mnt/share/{copy.name}")
+        journal = reader.output(f"journalctl -o short-iso-precise --since @{since:.0f} -D /mnt/share/{copy.name}")
         subprocess.run(["rm", "-rf", copy], check=False)
         (directory / f"h{host.number}-journal.log").write_text(journal)
         for pattern in ("var/lib/postgresql/*/postgres.log*", "var/log/postgresql/*.log"):

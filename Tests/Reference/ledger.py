@@ -18,6 +18,8 @@ Write = collections.namedtuple("Write", "number sent acknowledged server timelin
 class Ledger:
     def __init__(self):
         self._writes = {writer: [] for writers in PATHS.values() for writer in writers}
+        # It runs on a host that is cut off, and so belongs to no path.
+        self._writes["near"] = []
         self._offsets = dict.fromkeys(self._writes, 0)
         for writer in self._writes:
             (DIRECTORY / writer).unlink(missing_ok=True)
@@ -53,9 +55,10 @@ class Ledger:
         """Whether a write that was sent after `start` has been acknowledged."""
         return any(write.sent > start for write in self._since(path, start))
 
-    def is_steady(self, seconds):
-        """Whether all paths have taken writes throughout the last seconds."""
-        return max(self.gaps(time.monotonic() - seconds).values()) < 0.5
+    def is_steady(self, seconds, after=0, paths=PATHS):
+        """Whether the paths have taken writes throughout the last seconds, and these lie after that time."""
+        start = time.monotonic() - seconds
+        return start > after and all(self.gap(path, start) < 0.5 for path in paths)
 
     def acknowledged(self):
         return {(writer, write.number) for writer in self._writes for write in self.writes(writer)}

@@ -32,7 +32,12 @@ def example(path):
 
 _FILE = yaml.safe_load(block("first-cluster.md", "Write the file", "yaml"))
 PASSWORD = _FILE["postgresql"]["authentication"]["superuser"]["password"]
+REPLICATOR = "user={username} password={password}".format(**_FILE["postgresql"]["authentication"]["replication"])
 DATA = _FILE["postgresql"]["data_dir"]
 BIN = _FILE["postgresql"]["bin_dir"]
 ARCHIVE = _FILE["wal_archive"]["directory"]
+# For servers without Matriarch.
+COPY_TO_ARCHIVE = f"cp %p {ARCHIVE}/%f.$$ && sync {ARCHIVE}/%f.$$ && mv {ARCHIVE}/%f.$$ {ARCHIVE}/%f"
+# The file leaves it at its default.
+TTL = 30
 OPERATOR = "{username}:{password}".format(**_FILE["restapi"]["authentication"])

@@ -3,11 +3,33 @@
 import argparse
 
 
+def positive(text):
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError("must be at least 1")
+    return int(text)
+
+
 def parse():
     parser = argparse.ArgumentParser(prog="Tests/run.sh extras hosts", allow_abbrev=False)
     parser.add_argument("--trace", action="store_true", help="print the agents' decisions after each act")
     parser.add_argument("--keep", action="store_true", help="leave the hosts running at the end")
-    return parser.parse_args()
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--soak", type=positive, metavar="SECONDS", help="random acts for so long")
+    mode.add_argument("--benchmark", action="store_true", help="measure each row of the table")
+    parser.add_argument("--only", action="append", metavar="NAME", help="this act or row; may be repeated, or have *")
+    soak = parser.add_argument_group("with --soak")
+    soak.add_argument("--seed", type=int, metavar="N", help="repeats the order of an earlier run")
+    benchmark = parser.add_argument_group("with --benchmark")
+    benchmark.add_argument("--rounds", type=positive, default=3, metavar="N", help="rounds of each cell (3)")
+    benchmark.add_argument("--patroni-rounds", type=positive, default=1, metavar="N", help="those of Patroni (1)")
+    benchmark.add_argument("--limit", type=positive, default=40, metavar="SECONDS",
+                           help="give up on a cell after so long without a write (40)")
+    for name in ("matriarch", "patroni", "floor"):
+        benchmark.add_argument(f"--no-{name}", action="store_true", help="leave this column out")
+    options = parser.parse_args()
+    if options.only and not (options.soak or options.benchmark):
+        parser.error("--only needs --soak or --benchmark")
+    return options
 
 
 if __name__ == "__main__":

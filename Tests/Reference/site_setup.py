@@ -17,6 +17,7 @@ def install():
         directory.chmod(0o755)
     shutil.copyfile(os.environ["MATRIARCH_PACKAGE"], SHARE / "packages/matriarch_tested.deb")
     on_each(ALL, lambda host: host.switch_on())
+    on_each(ALL, lambda host: host.write("/usr/local/bin/client.py", (HERE / "client.py").read_text(), mode="755"))
     on_each(ALL, lambda host: application() if host is APPLICATION else member(host))
     wait("the ensemble serves", ensemble.is_whole)
     print("ok: three hosts have the package and ZooKeeper, a fourth has HAProxy and pgbouncer")
@@ -46,7 +47,6 @@ def application():
     services = re.sub(r"^#(?=tcp_user_timeout=)", "", manual.example("clients/pg_service.conf"), flags=re.M)
     host.write("~postgres/.pg_service.conf", services, "postgres")
     host.write("~postgres/.pgpass", f"*:*:*:postgres:{manual.PASSWORD}\n", "postgres", "600")
-    host.write("/usr/local/bin/client.py", (HERE / "client.py").read_text(), mode="755")
     # Debian's own cluster is the subscriber.
     host.write("/etc/postgresql/15/main/conf.d/subscriber.conf",
                "listen_addresses = '*'\nwal_retrieve_retry_interval = 500ms\nfsync = off\n")

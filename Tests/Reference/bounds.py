@@ -1,0 +1,60 @@
+"""How long each kind of act may stop writes, and the row of docs/failures.md that this follows from.
+
+A bound is about twice the row's figure for `quorum`, and a second for the hosts that share this machine's processors.
+"""
+
+import dataclasses
+
+import manual
+from hosts import ROOT
+
+
+@dataclasses.dataclass(frozen=True)
+class Bound:
+    seconds: float
+    row: str
+    # The standbys wait for `takeover_after`, and the clients get no answer from the old host.
+    is_silent: bool = False
+
+
+NOTHING = 1.0
+SWITCHOVER = Bound(2, "a switchover")
+AGENT_STOPPED = Bound(2, "the leader's agent is stopped")
+SERVER_CRASH = Bound(2, "PostgreSQL crashes on the leader")
+AGENT_CRASH = Bound(NOTHING, "the leader's agent crashes, and is started again")
+HOST_LOST = Bound(2, "the leader's host is lost", is_silent=True)
+HOST_CUT_OFF = Bound(2, "the leader's host is cut off", is_silent=True)
+REPLICA_LOST = Bound(NOTHING, "a replica's host is lost or cut off")
+STORE_LEADER_LOST = Bound(NOTHING, "the leading server of the store is lost")
+LEADER_REBOOT = Bound(2, "the leader's host reboots")
+SERVER_RESTART = Bound(4, "PostgreSQL is restarted on the leader")
+HELD_SWITCHOVER = Bound(3, "a switchover while a subscriber does not confirm")
+REPLICA_RESTART = Bound(NOTHING, "a replica's agent, PostgreSQL or host restarts")
+ROUTINE = Bound(NOTHING, "a reload, a pause or a backup")
+
+# These are added if the cluster's leader and ZooKeeper's go together. The followers notice a silent leader after
+# syncLimit ticks, which is 10 s, and then elect.
+STORE_ELECTION = Bound(3, "the leader's host reboots with the leading server of the store")
+STORE_SILENCE = Bound(13, "the leader's host is lost with the leading server of the store")
+
+# What a path adds, by docs/load-balancers.md: to find the new primary, and to give up on a silent host. libpq then
+# spends its connect_timeout on that host once more.
+FINDING = {"direct": 0, "haproxy": 1, "pgbouncer": 1, "libpq": 1}
+GIVING_UP = {"direct": 0, "haproxy": 4, "pgbouncer": 4, "libpq": 8}
+
+
+def limits(bound, with_store_leader, takeovers):
+    """Seconds for each path. `takeovers` is their number in the last ten minutes: each doubles the standbys' wait."""
+    seconds = bound.seconds
+    if bound.is_silent:
+        seconds += min(2 ** takeovers, manual.TTL) + (STORE_SILENCE.seconds if with_store_leader else 0)
+        return {path: max(seconds + (2 if path == "libpq" else 0), GIVING_UP[path]) + FINDING[path] for path in FINDING}
+    if bound is LEADER_REBOOT and with_store_leader:
+        seconds += STORE_ELECTION.seconds
+    # libpq may try a lost replica first only when it connects, which it does not while the primary stays.
+    return {path: seconds + (FINDING[path] if seconds > NOTHING else 0) for path in FINDING}
+
+
+def rows_not_in_manual():
+    page = (ROOT / "docs/failures.md").read_text()
+    return [one.row for one in globals().values() if isinstance(one, Bound) and f"| {one.row} |" not in page]
