@@ -251,9 +251,9 @@ public actor PostgresMonitor {
             r.written_lsn, 'flushed', r.flushed_lsn) FROM pg_stat_wal_receiver r) END AS receiver,
           (SELECT json_agg(json_build_object('application', s.application_name, 'user', s.usename, 'address',
             host(s.client_addr), 'state', s.state, 'sync', s.sync_state, 'priority', s.sync_priority, 'sent', s.sent_lsn,
-            'flushed', s.flush_lsn, 'replayed', s.replay_lsn, 'pid', s.pid, 'logical', EXISTS (SELECT 1 FROM
-            pg_replication_slots l WHERE l.active_pid = s.pid AND l.slot_type = 'logical'))) FROM pg_stat_replication s)
-            AS senders,
+            'flushed', coalesce(s.flush_lsn, l.confirmed_flush_lsn), 'replayed', s.replay_lsn, 'pid', s.pid, 'logical',
+            l.slot_type = 'logical')) FROM pg_stat_replication s LEFT JOIN (SELECT DISTINCT ON (active_pid) *
+            FROM pg_replication_slots WHERE slot_type = 'logical') l ON l.active_pid = s.pid) AS senders,
           CASE WHEN recovering THEN (\(replayWaitStatement)) END AS replay_wait,
           (SELECT json_agg(json_build_object('name', l.slot_name, 'type', l.slot_type, 'active', l.active, 'restart',
             l.restart_lsn, 'xmin', l.xmin, 'wal', l.wal_status, 'database', l.database, 'plugin', l.plugin, 'confirmed',

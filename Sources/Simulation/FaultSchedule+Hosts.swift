@@ -52,8 +52,8 @@ extension FaultSchedule {
         for member in cluster.all where member !== promoted { cluster.killHost(member) }
         cluster.emptyStore()
         stage.wait(40_000)
-        // Its cached configuration still has the pause.
-        if stage.placing == 1 { promoted.cachedConfiguration?["pause"] = nil }
+        // Otherwise the cached configurations still have the pause.
+        for member in cluster.all where stage.placing == 1 { member.cachedConfiguration?["pause"] = nil }
         cluster.start(promoted)
         stage.wait(1000)
         cluster.takeBackPause()

@@ -70,7 +70,7 @@ import Testing
     func client() async throws {
         var plan = ClusterPlan(.embedded, ttl: 30)
         plan.members = 2
-        plan.parameters = ["wal_level": "logical"]
+        plan.dynamicLines = ["      parameters: {wal_level: logical}"]
         try await TestCluster.with(plan) { cluster in
             let old = try cluster.leader()
             _ = try cluster.query(old, "select pg_create_logical_replication_slot('stuck', 'test_decoding')")
