@@ -28,7 +28,7 @@ class BareCluster(Cluster):
 
     def create(self):
         settings = {
-            "listen_addresses": "*", "wal_level": "logical", "wal_log_hints": "on", "wal_keep_size": "1GB",
+            "listen_addresses": "*", "wal_level": "logical", "wal_log_hints": "on", "wal_keep_size": "128MB",
             "wal_retrieve_retry_interval": "200ms", **dict(self.variant.parameters),
             "primary_conninfo": f"host={','.join(host.address for host in MEMBERS)} user=postgres "
                                 f"password={manual.PASSWORD} target_session_attrs=read-write"}

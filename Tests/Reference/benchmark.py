@@ -48,6 +48,7 @@ class Bench:
             self.cluster, self.variant = self.kind(row.variant), row.variant
             self.led_until, self.has_taken_over = {}, False
             self.cluster.create()
+            self.cluster.recycle_wal()
             self.created = time.monotonic()
             self.ledger = application.start_writers()
         if row.prepare:

@@ -107,6 +107,20 @@ class Cluster:
         sql(leader, "create table writes (writer text, number bigint)", "create table sales as select 1 as amount",
             "create publication audit for table writes")
 
+    def recycle_wal(self):
+        """A server in use has old WAL segments ready for reuse. A new one has to create each, even during a shutdown."""
+        leader = self.wait_until_whole()
+        for _ in range(14):
+            sql(leader, "select pg_logical_emit_message(true, 'ballast', '')", "select pg_switch_wal()")
+        for _ in range(2):
+            wait("the segments are archived", lambda: value(
+                leader, "select count(*) = 0 from pg_ls_archive_statusdir() where name ~ 'ready$'"))
+            end = sql(leader, "checkpoint", "select pg_current_wal_lsn()")[0][0]
+            for host in others(leader):
+                wait("the standby has the checkpoint", lambda host=host: value(
+                    host, f"select pg_last_wal_replay_lsn() >= '{end}'"))
+                sql(host, "checkpoint")
+
     def is_listed(self, leader):
         """Whether all agents answer, and the store names this leader, and both standbys as fit to lead next."""
         members = document(leader, "/cluster").get("members", [])
