@@ -206,12 +206,13 @@ extension Agent {
             setup: setup, inForce: inForce, link: link, catalog: catalog, standbyNames: standbyNames,
             leader: machine.world.leaderTarget, doomedSlots: machine.world.doomedByPromotion,
             trustsRemoteArchive: machine.world.trustsRemoteArchive,
-            leftOut: Set(machine.world.leftOutCommands.map(\.rawValue)),
+            leftOut: Set(machine.world.server.recovery.leftOut.map(\.rawValue)),
             systemIdentifier: machine.world.view?.systemIdentifier, logger: logger,
             judgeOldData: { [shared, yield] missing, isReady in
                 await shared.askAboutOldData { yield(.copyLacksRoom($0, missing, isReady: isReady)) }
             },
             progress: progress)
+        runner.bypassesArchive = machine.world.bypass.isOn
         runner.judge = judge
         runner.lastStart = lastStart
         runner.inForce.layout.otherServers = otherServers

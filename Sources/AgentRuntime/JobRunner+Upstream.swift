@@ -9,6 +9,7 @@ extension JobRunner {
     func standbySettings(_ upstream: UpstreamTarget?) throws(PostgresError) -> StandbySettings {
         var settings = try settings(of: upstream)
         settings.leftOut = leftOut
+        settings.bypassesArchive = bypassesArchive
         return settings
     }
 

@@ -23,7 +23,7 @@ struct JobRunner: Sendable {
     let doomedSlots: [String]
     /// Whether a standby without an upstream may read the remote cluster's archive.
     let trustsRemoteArchive: Bool
-    /// Settings of a standby's recovery that have no effect, because their commands do not end or would delay a switchover.
+    /// Settings of a standby's recovery that have no effect, because their commands do not end.
     let leftOut: Set<String>
     /// The cluster's, as the store has it; nil before the cluster is registered.
     let systemIdentifier: String?
@@ -38,6 +38,8 @@ struct JobRunner: Sendable {
     var shutdownWaits: @Sendable (ShutdownWait) -> Void = { _ in }
     /// Whether the member that is to lead still receives the last WAL of that primary.
     var isSuccessorReceiving: @Sendable () async -> Bool = { false }
+    /// Whether a standby does without `restore_command` for a switchover.
+    var bypassesArchive = false
     /// Whether `before_stop` has run already.
     var hasAskedHooks = false
     /// Has the agent's permanent session with its server.

@@ -88,23 +88,29 @@ public struct ReplayWait: Hashable, Sendable {
 /// A client of a primary's WAL that is not a member, such as a subscriber or `pg_receivewal`.
 public struct WALClient: Hashable, Sendable {
     public var backend: Backend
-    public var isLogical: Bool
-    /// How many bytes of WAL it has not confirmed.
+    /// Its slot, if it is a logical client.
+    public var logicalSlot: String?
+    /// How many bytes of WAL it has not received.
     public var lag: UInt64
 
-    public init(_ backend: Backend, isLogical: Bool, lag: UInt64) {
+    public init(_ backend: Backend, logicalSlot: String?, lag: UInt64) {
         self.backend = backend
-        self.isLogical = isLogical
+        self.logicalSlot = logicalSlot
         self.lag = lag
     }
 
     public var json: JSONValue {
-        ["backend": backend.json, "logical": .bool(isLogical), "lag": .integer(Int64(clamping: lag))]
+        [
+            "backend": backend.json, "logical_slot": logicalSlot.map(JSONValue.string) ?? .null,
+            "lag": .integer(Int64(clamping: lag)),
+        ]
     }
 
     /// nil if the backend is missing.
     public init?(json: JSONValue) {
         guard let backend = Backend(json: json["backend"]) else { return nil }
-        self.init(backend, isLogical: json["logical"]?.bool == true, lag: UInt64(clamping: json["lag"]?.integer ?? 0))
+        self.init(
+            backend, logicalSlot: json["logical_slot"]?.string.map { String($0.prefix(63)) },
+            lag: UInt64(clamping: json["lag"]?.integer ?? 0))
     }
 }

@@ -57,8 +57,12 @@ public struct PostgresSample: Hashable, Sendable {
         public var flushLSN: LSN?
         public var replayLSN: LSN?
         public var pid: Int32 = 0
-        /// Whether it decodes WAL for a logical slot.
-        public var isLogical = false
+        /// The slot for which it decodes WAL; nil for a physical sender.
+        public var logicalSlot: String?
+        public var writeLSN: LSN?
+
+        /// How much its client has received. Many clients report a flush only now and then.
+        public var receivedLSN: LSN? { [writeLSN, flushLSN].compactMap(\.self).max() }
 
         public var backend: Backend { Backend(pid: pid, user: user, application: applicationName) }
 
@@ -140,6 +144,8 @@ public struct PostgresSample: Hashable, Sendable {
     /// `max_slot_wal_keep_size` in bytes: PostgreSQL removes the WAL of a slot that keeps more. nil: no limit.
     public var slotLimit: UInt64?
     public var hasRestoreCommand: Bool
+    /// Whether an agent has suspended `restore_command` for a switchover.
+    public var bypassesArchive = false
     /// Whether the position of a standby counts all WAL that it has. After a start it first reads its own.
     public var hasReadOwnWAL = true
     /// Whether a standby has replayed everything that it has, and waits for more.

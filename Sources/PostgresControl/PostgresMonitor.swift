@@ -251,8 +251,8 @@ public actor PostgresMonitor {
             r.written_lsn, 'flushed', r.flushed_lsn) FROM pg_stat_wal_receiver r) END AS receiver,
           (SELECT json_agg(json_build_object('application', s.application_name, 'user', s.usename, 'address',
             host(s.client_addr), 'state', s.state, 'sync', s.sync_state, 'priority', s.sync_priority, 'sent', s.sent_lsn,
-            'flushed', coalesce(s.flush_lsn, l.confirmed_flush_lsn), 'replayed', s.replay_lsn, 'pid', s.pid, 'logical',
-            l.slot_type = 'logical')) FROM pg_stat_replication s LEFT JOIN (SELECT DISTINCT ON (active_pid) *
+            'flushed', coalesce(s.flush_lsn, l.confirmed_flush_lsn), 'replayed', s.replay_lsn, 'pid', s.pid, 'slot',
+            l.slot_name, 'written', s.write_lsn)) FROM pg_stat_replication s LEFT JOIN (SELECT DISTINCT ON (active_pid) *
             FROM pg_replication_slots WHERE slot_type = 'logical') l ON l.active_pid = s.pid) AS senders,
           CASE WHEN recovering THEN (\(replayWaitStatement)) END AS replay_wait,
           (SELECT json_agg(json_build_object('name', l.slot_name, 'type', l.slot_type, 'active', l.active, 'restart',
@@ -265,6 +265,7 @@ public actor PostgresMonitor {
           CASE WHEN recovering AND NOT EXISTS (SELECT 1 FROM pg_stat_wal_receiver) THEN (SELECT a.wait_event IN ('RecoveryWalStream',
             'RecoveryRetrieveRetryInterval') FROM pg_stat_activity a WHERE a.backend_type = 'startup') END AS all_read,
           current_setting('synchronous_standby_names') AS synchronous_names,
+          current_setting('\(StandbySettings.bypassSetting)', true) AS bypass,
           current_setting('synchronous_commit') AS synchronous_commit,
           pg_conf_load_time()::text AS loaded,
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN
@@ -296,6 +297,7 @@ public actor PostgresMonitor {
         sample.replayTimestamp = result["replay_time"]
         sample.isReplayPaused = result["paused"] == "t"
         sample.replayWait = ReplayWait(json: json("replay_wait"))
+        sample.bypassesArchive = result["bypass"] == "on"
         sample.hasRestoreCommand = !(result["restore_command"] ?? "").isEmpty
         sample.isWaitingForWAL = sample.isInRecovery && result["all_read"] == "t"
         sample.hasReadOwnWAL = !sample.isInRecovery || result["received"] != nil || sample.isWaitingForWAL
@@ -329,7 +331,8 @@ public actor PostgresMonitor {
             syncState: row["sync"]?.string ?? "", syncPriority: Int(row["priority"]?.integer ?? 0),
             sentLSN: position("sent"), flushLSN: position("flushed"), replayLSN: position("replayed"))
         sender.pid = row["pid"]?.integer.flatMap { Int32(exactly: $0) } ?? 0
-        sender.isLogical = row["logical"]?.bool == true
+        sender.logicalSlot = row["slot"]?.string
+        sender.writeLSN = position("written")
         return sender
     }
 

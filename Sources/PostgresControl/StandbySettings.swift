@@ -14,6 +14,10 @@ public struct StandbySettings: Hashable, Sendable {
     public var isStandbyLeader = false
     /// The commands that the standby does without, by the names of their settings.
     public var leftOut: Set<String> = []
+    /// Whether it does without `restore_command` for a switchover.
+    public var bypassesArchive = false
+    /// The setting that says so, to an operator and to an agent that restarts meanwhile.
+    static let bypassSetting = "matriarch.restore_command_suspended"
     /// The name under which the standby logs in to its upstream; nil: the member's own.
     public var applicationName: String?
 
@@ -73,6 +77,10 @@ public struct StandbySettings: Hashable, Sendable {
             put("recovery_min_apply_delay", recoveryMinApplyDelay)
         }
         for name in leftOut { put(name, "") }
+        if bypassesArchive {
+            put("restore_command", "")
+            put(Self.bypassSetting, "on")
+        }
         put("recovery_target_timeline", "latest")
         put("primary_conninfo", primaryConnInfo(layout) ?? "")
         put("primary_slot_name", upstream == nil ? "" : slotName ?? "")

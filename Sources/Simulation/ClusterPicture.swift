@@ -102,6 +102,8 @@ extension SimulatedCluster {
         node.grants = GrantRecord()
         node.hasUnprovenSlots = member.status.hasUnprovenSlots
         node.postgres = ModelPostgres(member, picture, started: newBranch())
+        // Replay has come no further when the question is asked.
+        node.postgres.run?.replay?.since = now + ClusterPicture.settling
         if node.postgres.run != nil {
             ask(node, MG_EVENT_STARTED, picture.isPaused ? MG_MODE_PAUSED : MG_MODE_REPLICA)
         }
@@ -188,8 +190,8 @@ extension ModelPostgres {
         run = Run(
             isPrimary: !isInRecovery, isAdopted: status.fenceState == .adopted,
             upstream: isInRecovery ? upstream(of: status, picture) : nil, started: started)
-        // One that has confirmed everything does so again in a moment.
-        run?.walClients = status.walClients.filter { $0.lag > 0 }
+        // Under load, a healthy client lacks a little at any time.
+        run?.walClients = status.walClients.filter { $0.lag > 1 << 20 }
         guard isInRecovery else {
             let number = picture.sync.standbys.count - picture.sync.quorum
             if number > 0 {
@@ -199,7 +201,7 @@ extension ModelPostgres {
             }
             return
         }
-        if status.replayWait != nil || status.isReplayPaused {
+        if status.isReplayBehind {
             let from = LSN(lsn.bytes - min(status.replayBacklog, lsn.bytes))
             run?.replay = ModelReplay(
                 from: from, since: .distantPast,

@@ -64,11 +64,38 @@ extension FaultSchedule {
         },
         FaultSchedule(name: "blocker: a WAL client does not confirm", placings: 4) { stage in
             stage.old.postgres.run?.walClients = [
-                WALClient(Backend(pid: 88, application: "feed"), isLogical: stage.placing % 2 == 0, lag: 100)
+                WALClient(
+                    Backend(pid: 88, application: "feed"), logicalSlot: stage.placing % 2 == 0 ? "feed" : nil, lag: 100)
             ]
-            if stage.placing < 2 { return stage.switchOver(gapBelow: 900) }
+            if stage.placing < 2 { return stage.switchOver(gapBelow: 1400) }
             stage.cluster.ask(stage.old.name, .restart(RestartRequest()))
             stage.expectGap(below: 1500, during: 15_000)
+        },
+        FaultSchedule(name: "blocker: the candidate stops receiving", mode: .off, placings: 3) { stage in
+            let (cluster, next) = (stage.cluster, stage.others[0])
+            let id = cluster.ask(
+                stage.old.name, .switchover(leader: stage.old.name, candidate: next.name, scheduledAt: nil))
+            stage.wait("a checkpoint begins", within: .seconds(5)) { _ in
+                guard let handover = stage.old.machine?.world.handover else { return false }
+                return stage.placing == 0 ? !handover.candidates.isEmpty : handover.isPrepared
+            }
+            next.postgres.isReplicationHeld = true
+            cluster.clientsWrite(50 << 20)
+            // Its sender's buffer is full.
+            let sender = Backend(pid: cluster.senderID(of: next), application: next.name)
+            if stage.placing == 1 {
+                stage.old.postgres.run?.walClients = [WALClient(sender, logicalSlot: nil, lag: 50 << 20)]
+            }
+            if stage.placing == 2 {
+                stage.wait("the shutdown begins", within: .seconds(5)) { _ in stage.old.job?.job == .stop(.fast) }
+                cluster.replicate()
+                cluster.crashPostgres(stage.old)
+            }
+            stage.expectGap(below: 4000, during: 20_000)
+            if cluster.leader == next.name {
+                cluster.complain("\(next.name) leads without 50 MB of WAL: \(cluster.answer(id)?.text ?? "")")
+            }
+            next.postgres.isReplicationHeld = false
         },
         FaultSchedule(name: "blocker: the rest of a segment crosses a slow link", placings: 1) { stage in
             stage.old.postgres.segmentRest = 16 << 20

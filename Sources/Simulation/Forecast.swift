@@ -32,7 +32,7 @@ extension ClusterPicture {
     /// Chance decides between equal candidates, so everything is tried several times.
     private static let attempts: ClosedRange<UInt64> = 1...4
     /// How long a new agent needs until it knows everything that the one before it knew.
-    private static let settling: Duration = .seconds(15)
+    static let settling: Duration = .seconds(15)
 
     /// What an operator's request to the leader, or to another member if there is none, would bring about.
     package func forecast(_ request: OperatorRequest) -> Forecast {

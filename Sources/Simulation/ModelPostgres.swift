@@ -148,6 +148,7 @@ package struct ModelPostgres {
         var sample = PostgresSample(
             takenAt: now, isInRecovery: !run.isPrimary, serverVersion: version, timeline: branch.timeline)
         sample.systemIdentifier = identifier
+        sample.bypassesArchive = run.bypassesArchive
         sample.postmasterStartTime = "start \(run.started)"
         if run.isPrimary {
             sample.writeLSN = lsn

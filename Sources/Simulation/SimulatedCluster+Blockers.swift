@@ -45,7 +45,7 @@ extension SimulatedCluster {
         guard !node.isServerFrozen, var run = node.postgres.run else { return }
         let successor = node.machine?.world.succession.notice.flatMap { member($0.candidate) }
         if let successor, terminate.contains(senderID(of: successor)), reachable(node, successor), !successor.isFrozen,
-            successor.machine != nil
+            successor.machine != nil, !successor.postgres.isReplicationHeld
         {
             complain("\(node.name): ends the WAL sender of \(successor.name), which is to lead")
         }

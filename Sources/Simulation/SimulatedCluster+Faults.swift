@@ -255,7 +255,8 @@ extension SimulatedCluster {
             }
         case .stopAgent:
             deliver(node, .stopAsked)
-            watchEnd(of: node, node.instance)
+            // A leader also tries to release its key for five seconds.
+            watchEnd(of: node, node.instance, limit: Self.mostSecondsToLeave + (node.witness.term == nil ? 0 : 5))
             after(fault.lasts) { [unowned self, unowned node] in
                 if node.machine == nil { self.start(node) }
             }
@@ -264,18 +265,18 @@ extension SimulatedCluster {
     }
 
     /// An agent that is asked to stop must exit soon, even without the store and the other members.
-    private func watchEnd(of node: SimulatedMember, _ instance: Int, undisturbed: Int = 0) {
+    private func watchEnd(of node: SimulatedMember, _ instance: Int, limit: Int, undisturbed: Int = 0) {
         after(.seconds(1)) { [unowned self, unowned node] in
             guard node.machine != nil, node.instance == instance else { return }
             // The agent may wait for a cut-over that is in progress. The lease limits that time.
             let isDisturbed =
                 node.isFrozen || node.isGuardFrozen || node.isServerFrozen || node.isHostPaused || node.job != nil
                 || node.witness.cutOverFrom != nil || node.isStalled
-            if !self.isExcused(.stopDelayed, if: isDisturbed), undisturbed >= Self.mostSecondsToLeave {
+            if !self.isExcused(.stopDelayed, if: isDisturbed), undisturbed >= limit {
                 self.complain("\(node.name): still running \(undisturbed) s after it was asked to stop")
                 return
             }
-            self.watchEnd(of: node, instance, undisturbed: isDisturbed ? 0 : undisturbed + 1)
+            self.watchEnd(of: node, instance, limit: limit, undisturbed: isDisturbed ? 0 : undisturbed + 1)
         }
     }
 

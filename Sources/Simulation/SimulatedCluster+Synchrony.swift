@@ -57,7 +57,7 @@ extension SimulatedCluster {
             let confirmed = LSN(node.postgres.lsn.bytes - min(client.lag, node.postgres.lsn.bytes))
             var sender = PostgresSample.Sender(
                 applicationName: client.backend.application, user: client.backend.user, flushLSN: confirmed)
-            (sender.pid, sender.isLogical) = (client.backend.pid, client.isLogical)
+            (sender.pid, sender.logicalSlot) = (client.backend.pid, client.logicalSlot)
             return sender
         }
         return members + clients

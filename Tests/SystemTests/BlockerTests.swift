@@ -97,6 +97,40 @@ import Testing
         }
     }
 
+    @Test("A healthy client whose slot is not copied gets all changes before a switchover", .timeLimit(.minutes(5)))
+    func drain() async throws {
+        var plan = ClusterPlan(.embedded, ttl: 30)
+        plan.members = 2
+        plan.dynamicLines = ["      parameters: {wal_level: logical}"]
+        try await TestCluster.with(plan) { cluster in
+            let old = try cluster.leader()
+            _ = try cluster.query(old, "select pg_create_logical_replication_slot('feed', 'test_decoding')")
+            let changes = cluster.directory + "/changes"
+            let client = try LocalProcess(
+                "pg_recvlogical",
+                [
+                    cluster.environment.postgres + "/pg_recvlogical", "-d", cluster.connectionString(old, name: "feed"),
+                    "-S", "feed", "--start", "--no-loop", "-s", "1", "-f", changes,
+                ], account: cluster.environment.account, directory: cluster.directory, log: changes + ".log")
+            try waitUntil("the client streams", within: 20) {
+                try cluster.query(old, "select active from pg_replication_slots where slot_name = 'feed'") == "t"
+            }
+            kill(client.pid, SIGSTOP)
+            defer { kill(client.pid, SIGKILL) }
+            _ = try cluster.query(
+                old, "create table wide as select repeat('x', 500), generate_series(1, 20000) as number")
+            let began = wallNow()
+            let switchover = try cluster.startMatriarch(["switchover", "--force"])
+            try waitUntil("the leader waits for the client", within: 20) {
+                try cluster.explain(since: began).contains { $0.rule == "switchover.drain" }
+            }
+            kill(client.pid, SIGCONT)
+            _ = try cluster.waitForLeader(otherThan: old, within: 30)
+            #expect(readText(changes)?.contains("number[integer]:20000") == true)
+            withExtendedLifetime(switchover) {}
+        }
+    }
+
     @Test(
         "A switchover does not wait for the archive, and a recovery crosses it", .timeLimit(.minutes(6)),
         arguments: [false, true])

@@ -84,6 +84,7 @@ extension HAMachine {
     private mutating func resumeReplay(_ sample: PostgresSample) {
         // PostgreSQL shuts down if it is resumed while its settings are lower than the primary's.
         guard sample.isReplayPaused, sample.lowSettings.isEmpty, world.term == nil,
+            sample.replayBacklog > ReplayRules.smallBacklog,
             sample.takenAt >= world.blockers.resumedAt + .seconds(1)
         else { return }
         world.blockers.resume(at: world.now)

@@ -5,10 +5,14 @@ import ClusterModel
 /// The sender of the member that is to lead is never ended. The others are, in the order in which they can be spared.
 enum ShutdownRules {
     private enum Receiver {
-        case logicalClient, physicalClient, member, successor
+        /// A logical client that can go on from where it is, here or on the next leader.
+        case logicalClient
+        /// A logical client whose slot the next leader lacks. It never gets what it has not received by the shutdown.
+        case slotlessClient
+        case physicalClient, member, successor
     }
 
-    /// A client that has not confirmed so much WAL is disconnected at once if writes wait for the shutdown.
+    /// A client that lacks so much WAL is disconnected at once if writes wait for the shutdown.
     static let hopelessLag: UInt64 = 1 << 20
     /// How long any sender may hold up a shutdown for which no writes wait.
     static let usualPatience: Duration = .seconds(1)
@@ -17,16 +21,22 @@ enum ShutdownRules {
 
     /// The senders to terminate now.
     static func victims(_ world: World, _ wait: ShutdownWait) -> [PostgresSample.Sender] {
-        let successors = successors(world)
-        let receivers = wait.senders.map { receiver(of: $0, world, successors) }
-        // It may stream through another member, or have connected a moment ago.
-        let isIndirect = !successors.isEmpty && !receivers.contains(.successor)
+        let path = pathToSuccessors(world)
+        let receivers = wait.senders.map { receiver(of: $0, world, path) }
+        // It may have connected after the senders were listed.
+        let isUnknown = !path.isEmpty && !receivers.contains(.successor)
+        let hasLogical = wait.senders.contains { $0.logicalSlot != nil }
         return zip(wait.senders, receivers).filter { sender, receiver in
-            if isIndirect, receiver == .member || sender.applicationName.isEmpty { return false }
+            if isUnknown, sender.applicationName.isEmpty { return false }
             guard let patience = patience(receiver, world, wait.stage) else { return false }
-            guard case .begins(let position) = wait.stage else { return wait.lasted >= patience }
-            return receiver != .member && patience < usualPatience
-                && sender.flushLSN.map { position.bytes(aheadOf: $0) > hopelessLag } == true
+            guard case .begins(let position) = wait.stage else {
+                // While a logical sender is left, the others are not known to be in the way.
+                return wait.lasted >= patience && (sender.logicalSlot != nil || !hasLogical)
+            }
+            guard let received = sender.receivedLSN else { return false }
+            // It has had its time while the primary still accepted writes.
+            if receiver == .slotlessClient { return world.handover?.position.map { received < $0 } == true }
+            return receiver != .member && patience < usualPatience && position.bytes(aheadOf: received) > hopelessLag
         }.map(\.0)
     }
 
@@ -40,37 +50,59 @@ enum ShutdownRules {
         case .logicalClient where isRestart || isHandover: return .milliseconds(100)
         case .physicalClient where isRestart || isHandover: return .milliseconds(300)
         case .member where isRestart || isHandover: return .milliseconds(600)
-        case .logicalClient, .physicalClient, .member: return usualPatience
+        case .logicalClient, .slotlessClient, .physicalClient, .member: return usualPatience
         }
     }
 
-    /// The members that may lead after this shutdown. One that has become unreachable will not.
-    private static func successors(_ world: World) -> [String] {
-        let names = world.succession.notice.map { [$0.candidate] } ?? world.handover?.candidates ?? []
-        return names.filter { !world.peers.isUnreachable($0) }
+    /// The members that may lead after this shutdown, and those through which they stream. A candidate that has become
+    /// unreachable, or has stopped receiving, will not lead.
+    private static func pathToSuccessors(_ world: World) -> Set<String> {
+        guard let handover = world.handover, !handover.isCandidateStuck else { return [] }
+        let names = world.succession.notice.map { [$0.candidate] } ?? handover.candidates
+        var next = names.filter { !world.peers.isUnreachable($0) }
+        var path: Set<String> = []
+        while let name = next.popLast() {
+            guard path.insert(name).inserted, let upstream = world.view?.member(name)?.tags.replicateFrom else {
+                continue
+            }
+            next.append(upstream)
+        }
+        return path
     }
 
-    private static func receiver(of sender: PostgresSample.Sender, _ world: World, _ successors: [String]) -> Receiver {
-        guard let name = world.member(servedBy: sender) else {
-            return sender.isLogical ? .logicalClient : .physicalClient
-        }
-        return successors.contains(name) ? .successor : .member
+    private static func receiver(of sender: PostgresSample.Sender, _ world: World, _ path: Set<String>) -> Receiver {
+        if sender.logicalSlot != nil { return world.losesSlot(of: sender) ? .slotlessClient : .logicalClient }
+        guard let name = world.member(servedBy: sender) else { return .physicalClient }
+        return path.contains(name) ? .successor : .member
     }
 }
 
 extension World {
     /// The member that streams through this sender; nil for any other client.
     fileprivate func member(servedBy sender: PostgresSample.Sender) -> String? {
-        guard !sender.isLogical else { return nil }
+        guard sender.logicalSlot == nil else { return nil }
         let name = SynchronousNames.fold(StandbyLogin.memberName(sender.applicationName))
         return view?.members.first { SynchronousNames.fold(String($0.name.prefix(63))) == name }?.name
+    }
+
+    /// Whether this logical client's slot stays behind in the handover that is under way.
+    fileprivate func losesSlot(of sender: PostgresSample.Sender) -> Bool {
+        guard let slot = sender.logicalSlot, handover?.candidates.isEmpty == false else { return false }
+        return !settings.slots.permanent.contains { $0.name == slot }
+    }
+
+    /// How many bytes the clients that lose their slots lack of what was written when the handover began.
+    var lagOfSlotlessClients: UInt64 {
+        guard let position = handover?.position, let sample else { return 0 }
+        return sample.senders.filter(losesSlot).compactMap(\.receivedLSN).map(position.bytes(aheadOf:)).max() ?? 0
     }
 
     /// The clients of this primary's WAL that are not members.
     var walClients: [WALClient] {
         guard isRunningPrimary, !isSampleOld, let sample else { return [] }
         return sample.senders.filter { $0.state != "backup" && member(servedBy: $0) == nil }.map {
-            WALClient($0.backend, isLogical: $0.isLogical, lag: $0.flushLSN.map(sample.position.bytes(aheadOf:)) ?? 0)
+            WALClient(
+                $0.backend, logicalSlot: $0.logicalSlot, lag: $0.receivedLSN.map(sample.position.bytes(aheadOf:)) ?? 0)
         }
     }
 
@@ -83,10 +115,32 @@ extension World {
 extension HAMachine {
     mutating func shutdownWaits(_ id: EffectID, _ wait: ShutdownWait) {
         guard world.job?.id == id else { return }
+        var wait = wait
+        // The server may not have answered the job before its shutdown.
+        wait.senders = wait.senders.map { sender in
+            sender.applicationName.isEmpty ? world.sample?.senders.first { $0.pid == sender.pid } ?? sender : sender
+        }
+        if wait.stage == .beforeCheckpoint { watchCandidate(heldUpFor: wait.lasted) }
         let victims = ShutdownRules.victims(world, wait).map(\.backend)
         if victims.isEmpty { return }
         report("shutdown.sender", "disconnecting WAL clients that hold up the shutdown", victims)
         // A sender that cannot send its last message to the client obeys only the second signal.
         signal(terminate: victims)
+    }
+
+    /// When all other senders have been ended, only the candidate's can still hold up the checkpoint.
+    private mutating func watchCandidate(heldUpFor time: Duration) {
+        guard let handover = world.handover, case .stopping = handover.phase, !handover.isCandidateStuck,
+            !handover.candidates.isEmpty, time > .milliseconds(300)
+        else { return }
+        if world.now - handover.lastAdvance(since: world.now - time) > HandoverRules.takingBackLimit {
+            world.succession.giveUpCandidate()
+            return record(
+                "switchover.candidateStuck", .warning,
+                "the candidate has stopped receiving WAL, which holds up the shutdown: not waiting for it any longer")
+        }
+        guard world.now - (handover.askedAgainAt ?? .distantPast) >= HandoverRules.laterAskInterval else { return }
+        world.succession.askedAgain(at: world.now)
+        askPeers(handover.candidates)
     }
 }

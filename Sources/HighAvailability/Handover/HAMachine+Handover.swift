@@ -15,11 +15,11 @@ extension HAMachine {
         case .handOver(let candidates):
             let id = newID()
             let notice = CandidateChoice.notice(world, among: candidates)
-            world.succession.choose(candidates, notice: notice, checkpoint: id, at: world.now)
+            world.succession.choose(candidates, notice: notice, position: world.position, checkpoint: id, at: world.now)
             emit(.checkpoint(id))
             return false
         case .handOverKey(let candidates):
-            world.succession.choose(candidates, notice: nil, checkpoint: newID(), at: world.now)
+            world.succession.choose(candidates, notice: nil, position: nil, checkpoint: newID(), at: world.now)
             world.succession.release()
             release()
             return false
@@ -122,10 +122,13 @@ extension HAMachine {
             world.succession.notice?.candidate ?? status.name == status.name, let position = status.position
         else { return }
         switch handover.phase {
-        case .preparing where status.replayBacklog > ReplayRules.smallBacklog:
-            world.succession.note(left: status.replayBacklog, at: world.now)
-        case .confirming(let final, _, _): world.succession.note(left: final.bytes(aheadOf: position), at: world.now)
-        case .choosing, .checkpointing, .asking, .preparing, .stopping, .releasing: break
+        case .preparing:
+            // Small figures vary with the load.
+            let left = [status.replayBacklog, world.lag(of: status.name), world.lagOfSlotlessClients]
+                .reduce(0) { $0 + min($1, 1 << 60) }
+            if left > ReplayRules.smallBacklog { world.succession.note(left: left, at: world.now) }
+        case .stopping, .confirming: world.succession.note(left: LSN.last.bytes(aheadOf: position), at: world.now)
+        case .choosing, .checkpointing, .asking, .releasing: break
         }
     }
 
@@ -197,16 +200,15 @@ extension HAMachine {
         commit(ClusterChange(if: world.leaderIsOurs(world.term?.fence), [.putStatus(status)]), .finalStatus)
     }
 
-    /// Whether the candidate is no synchronous standby and may lack WAL. It would lead without acknowledged commits. Once the
-    /// request is gone, the synchronous standbys go first.
+    /// Whether the named candidate may lack WAL, and no election would notice. It would lead without acknowledged commits. Once
+    /// the request is gone, the synchronous standbys go first, or the standby with the most WAL.
     private mutating func isLaggard(_ final: LSN) -> Bool {
-        guard world.isSynchronous, let name = world.handover?.candidate, !world.syncInForce.admits(name) else {
-            return false
-        }
-        if world.hasAllWAL(name, final) { return false }
-        record(
-            "switchover.candidateBehind", .warning,
-            "\(name) may not have received all WAL, so a synchronous standby leads")
+        guard let name = world.handover?.candidate, !world.hasAllWAL(name, final),
+            world.isSynchronous
+                ? !world.syncInForce.admits(name) : world.handover?.request?.isSwitchover == true && !world.isPaused
+        else { return false }
+        let other = world.isSynchronous ? "a synchronous standby" : "the member with the most WAL"
+        record("switchover.candidateBehind", .warning, "\(name) may not have received all WAL, so \(other) leads")
         return true
     }
 
@@ -248,6 +250,11 @@ extension World {
     /// unknown.
     func hasAllWAL(_ name: String, _ final: LSN) -> Bool {
         finalControl?.state == .shutDown && peers[name]?.position.map { $0 > final } == true
+    }
+
+    /// How many bytes of this primary's WAL a member had not received when it last answered.
+    func lag(of name: String) -> UInt64 {
+        peers[name]?.position.flatMap { theirs in position.map { $0.bytes(aheadOf: theirs) } } ?? 0
     }
 
     /// What the candidate that this leader has named says of this handover.

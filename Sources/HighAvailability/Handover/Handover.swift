@@ -62,6 +62,10 @@ package struct Handover: Hashable, Sendable {
     /// When candidates that were too far behind were last asked.
     package var askedAgainAt: Instant?
 
+    /// What this primary had written when the candidates were first chosen.
+    var position: LSN?
+    /// Whether the candidate has stopped receiving WAL during the shutdown.
+    var isCandidateStuck = false
     /// How far the candidate has come with what the present phase waits for.
     var advance: Advance?
     /// How long the checkpoints after the preparation have taken.

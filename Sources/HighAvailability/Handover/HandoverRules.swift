@@ -129,6 +129,11 @@ enum HandoverRules {
 
     /// PostgreSQL still accepts writes, so a candidate that does not get ready costs nothing.
     private static func preparing(_ world: World, _ handover: Handover, _ since: Instant, _ facts: [Fact]) -> Verdict {
+        let isOver =
+            world.now - handover.lastAdvance(since: since) >= preparingLimit
+            || !isOptional(handover, world) && world.now - since >= replayLimit
+        // A report may have been lost with its connection.
+        let again: Intention = world.now - (handover.askedAgainAt ?? since) >= laterAskInterval ? .askLagging : .nothing
         if let name = world.succession.notice?.candidate, world.isServerUp {
             let report = world.reportOfCandidate
             if world.peers[name]?.tags.isNoFailover == true, isOptional(handover, world) {
@@ -136,24 +141,25 @@ enum HandoverRules {
                 return Verdict(
                     "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
             }
-            let isOver =
-                world.now - handover.lastAdvance(since: since) >= preparingLimit
-                || !isOptional(handover, world) && world.now - since >= replayLimit
-            if let what = report?.waitsFor, isOver, isOptional(handover, world) {
+            let lag = world.lag(of: name)
+            let isBehind = lag > max(ReplayRules.tolerableBacklog, world.settings.maximumLagOnFailover)
+            let what = report?.waitsFor ?? (isBehind ? "\(FreeSpace.size(lag)) of WAL from \(world.me)" : nil)
+            if let what, isOver, isOptional(handover, world) {
                 let why = "\(name) did not get ready: it waits for \(what)"
                 return Verdict(
                     "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
             }
-            let isAwaited =
-                report.map { $0.waitsFor != nil && !isOver }
-                ?? (world.now - handover.chosenAt < noticeLimit)
-            if isAwaited {
-                // Its report may have been lost with its connection.
-                let isDue = world.now - (handover.askedAgainAt ?? since) >= laterAskInterval
+            if what != nil && !isOver || report == nil && world.now - handover.chosenAt < noticeLimit {
                 return Verdict(
                     "switchover.preparing", .routine, "waiting until \(name) is ready",
-                    facts + [Fact("waits_for", report?.waitsFor)], isDue ? .askLagging : .nothing)
+                    facts + [Fact("waits_for", what)], again)
             }
+        }
+        if world.lagOfSlotlessClients > 0, world.isServerUp, !isOver {
+            return Verdict(
+                "switchover.drain", .action, "waiting for logical clients whose slots the next leader does not have",
+                facts,
+                again)
         }
         return Verdict(
             "switchover.prepared", .routine, "switchover: running a second checkpoint before the stop", facts,
@@ -217,7 +223,7 @@ enum HandoverRules {
                 .releaseToCandidate(final))
         }
         let idle = world.now - handover.lastAdvance(since: since)
-        if isOptional(handover, world), idle > takingBackLimit {
+        if isOptional(handover, world), idle > takingBackLimit || handover.isCandidateStuck {
             let why = "\(handover.candidate ?? "the candidate") did not confirm that it has received all WAL"
             return Verdict(
                 "switchover.takeBack", .warning, "\(why): this member leads again", facts,

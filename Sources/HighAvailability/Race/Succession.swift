@@ -80,7 +80,10 @@ package struct Succession: Hashable, Sendable {
         handover?.askedAgainAt = now
     }
 
-    mutating func choose(_ candidates: [String], notice: HandoverNotice?, checkpoint: EffectID, at now: Instant) {
+    mutating func choose(
+        _ candidates: [String], notice: HandoverNotice?, position: LSN?, checkpoint: EffectID, at now: Instant
+    ) {
+        if handover?.position == nil { handover?.position = position }
         handover?.candidates = candidates
         handover?.chosenAt = now
         self.notice = notice
@@ -100,6 +103,10 @@ package struct Succession: Hashable, Sendable {
         guard handover?.advance.map({ left < $0.left }) ?? true else { return }
         let at = handover?.advance == nil ? .distantPast : now
         handover?.advance = Handover.Advance(left: left, at: at)
+    }
+
+    mutating func giveUpCandidate() {
+        handover?.isCandidateStuck = true
     }
 
     mutating func checkpointed(after time: Duration) {

@@ -28,6 +28,7 @@ package struct ArchiveBypass: Hashable, Sendable {
     private(set) var isInFiles: Bool? = false
     /// What the running job writes.
     private var writing: Bool?
+    private var writtenAt: Instant = .distantPast
     private(set) var nextTryAt: Instant = .distantPast
 
     package init() {}
@@ -61,6 +62,15 @@ package struct ArchiveBypass: Hashable, Sendable {
         (phase, notice, endsAt) = (.off, nil, nil)
     }
 
+    /// Whether a sample shows a bypass that this instance of the agent does not know: an earlier one has left it.
+    func isLeftOver(in sample: PostgresSample) -> Bool {
+        sample.bypassesArchive && isInFiles == false && writing == nil && sample.takenAt > writtenAt + .seconds(1)
+    }
+
+    mutating func adopt() {
+        isInFiles = true
+    }
+
     mutating func jobBegins(_ job: Job) {
         switch job {
         case .start, .restart, .follow, .reload, .nameStandbys, .switchArchive: writing = isOn
@@ -72,6 +82,7 @@ package struct ArchiveBypass: Hashable, Sendable {
     mutating func jobEnded(isDone: Bool, at now: Instant) {
         guard let written = writing else { return }
         writing = nil
+        writtenAt = now
         if isDone {
             isInFiles = written
         } else if isInFiles != written {
@@ -93,7 +104,8 @@ extension World {
     /// PostgreSQL 13 reads `restore_command` only when it starts.
     fileprivate var mayBypassArchive: Bool {
         guard isRunningStandby, !isStandbyCluster, let sample, sample.serverVersion >= 140_000 else { return false }
-        return (sample.hasRestoreCommand || bypass.isInFiles != false) && sample.replicationState == .streaming
+        return sample.replayWait?.cause != .delay && (sample.hasRestoreCommand || bypass.isInFiles != false)
+            && sample.replicationState == .streaming
     }
 
     /// Whether the archive may have something that this member needs after all.
@@ -105,6 +117,7 @@ extension World {
 
 extension HAMachine {
     mutating func keepBypass() {
+        if let sample = world.sample, world.bypass.isLeftOver(in: sample) { world.bypass.adopt() }
         if world.bypass.notice != nil { followHandover() }
         if let notice = world.currentNotice, notice.final == nil, notice != world.bypass.notice, world.mayBypassArchive
         {
@@ -138,7 +151,9 @@ extension HAMachine {
     /// The role for which the running server's files are written; nil while it changes.
     private var runningRole: StartRole? {
         if world.isRunningPrimary { return world.handover == nil ? world.term.map { .primary($0.fence) } : nil }
-        guard world.isRunningStandby, let upstream = world.server.receiving.upstream else { return nil }
-        return .standby(upstream)
+        guard world.isRunningStandby else { return nil }
+        if let upstream = world.server.receiving.upstream { return .standby(upstream) }
+        // A new agent learns the upstream from the leader. If that is this member, there is none.
+        return world.term != nil && !world.isStandbyCluster ? .standby(nil) : nil
     }
 }

@@ -101,9 +101,6 @@ extension World {
         isServerUp && !isRunningPrimary && (sample?.receiver?.status != "streaming" || isBecomingPrimary)
     }
 
-    /// The commands that a standby's files are written without.
-    package var leftOutCommands: Set<RecoveryCommand> { server.recovery.leftOut.union(bypass.isOn ? [.restore] : []) }
-
     /// The timeline that a promotion under way creates.
     package var timelineToCome: Timeline? {
         if case .promoting(_, let timeline) = promotion.phase { return timeline }

@@ -33,7 +33,8 @@ enum RecoveryRules {
         guard let wait = world.server.recovery.waiting, wait.call.command == .restore,
             world.server.recovery.streamedAt + world.settings.ttl * 3 > world.promotion.since
         else { return nil }
-        return wait.advancedAt + .seconds(world.isSynchronous ? 2 : 10)
+        let sync = world.syncBeforePromotion ?? world.syncInForce
+        return wait.advancedAt + .seconds(VotingRules.isVoter(world.me, sync) ? 2 : 10)
     }
 
     /// A promotion for which no other member can step in. `limit`: how long it may take.

@@ -221,6 +221,7 @@ extension World {
     var standbyNames: SynchronousNames? {
         guard settings.synchronous.isOn else { return nil }
         guard settings.synchronous.isStrict || mayTakeOver else { return .noStandby }
+        if candidacy.call != nil, !settings.synchronous.isStrict, areStandbysBehind { return .noStandby }
         return race?.freeSince == nil && candidacy.call == nil ? .blocking : firstStandbys ?? .blocking
     }
 
@@ -249,10 +250,13 @@ extension World {
     var firstStandbyUntil: Instant? {
         guard mayTakeOver, synchrony.isEffective else { return nil }
         let until = synchrony.promotedAt + Synchrony.firstPatience
-        // A standby streams from the new primary only after it has replayed what it has.
+        return now < until && !areStandbysBehind ? until : nil
+    }
+
+    /// Whether no other standby will stream from a new primary soon: each first has to replay what it has.
+    private var areStandbysBehind: Bool {
         let others = peers.all.filter { $0.isInRecovery == true && !peers.isUnreachable($0.name) }
-        if !others.isEmpty, others.allSatisfy(\.isReplayBehind) { return nil }
-        return now < until ? until : nil
+        return !others.isEmpty && others.allSatisfy(\.isReplayBehind)
     }
 
     /// Whether the running standby has another setting than it should be promoted with.

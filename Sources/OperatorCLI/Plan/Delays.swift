@@ -9,8 +9,13 @@ extension ClusterPicture {
     func delays(stopsPrimary: Bool) -> [String] {
         let clients = members.filter { stopsPrimary && $0.status.name == leader }.flatMap(\.status.walClients)
         let late = clients.filter { $0.lag > 0 }.map { client in
-            "A WAL client has not confirmed \(Self.size(client.lag)) (\(client.backend)). "
+            let lost = client.logicalSlot.flatMap { slot in
+                settings.slots.permanent.contains { $0.name == slot } ? nil : slot.printable
+            }
+            return "A WAL client has not received \(Self.size(client.lag)) (\(client.backend)). "
                 + "It would be disconnected if it held up the shutdown."
+                + (lost.map { " Its slot \($0) is not in `slots`, so it could not get the rest from the next leader." }
+                    ?? "")
         }
         return members.compactMap { Self.replayDelay(of: $0.status) } + late
     }
@@ -22,10 +27,11 @@ extension ClusterPicture {
         case let wait? where wait.cause == .delay:
             return "\(status.name) has recovery_min_apply_delay. If it were to lead, its promotion would \(replay)."
         case let wait?:
-            return "A query blocks replay on \(status.name) (\(wait.backends.summary)). "
+            let which = wait.cause == .conflict && wait.backends.count > 1 ? "one of: " : ""
+            return "A query blocks replay on \(status.name) (\(which)\(wait.backends.summary)). "
                 + "If \(status.name) were to lead, it would cancel the query and \(replay)."
         case nil where status.isReplayPaused:
-            return "Replay is paused on \(status.name). If it were to lead, it would resume and \(replay)."
+            return "Replay is paused on \(status.name). If it were to lead, it would have to \(replay)."
         case nil: return "\(status.name) has yet to \(replay)."
         }
     }
