@@ -97,6 +97,23 @@ extension FaultSchedule {
             }
             next.postgres.isReplicationHeld = false
         },
+        FaultSchedule(name: "blocker: the candidate of an ordered failover pauses", mode: .off, placings: 1) { stage in
+            let (cluster, next) = (stage.cluster, stage.others[0])
+            cluster.ask(stage.old.name, .failover(candidate: next.name))
+            stage.wait("the last checkpoint begins", within: .seconds(5)) { _ in
+                stage.old.machine?.world.handover?.isPrepared == true
+            }
+            next.postgres.isReplicationHeld = true
+            let sender = Backend(pid: cluster.senderID(of: next), application: next.name)
+            stage.old.postgres.run?.walClients = [WALClient(sender, logicalSlot: nil, lag: 1 << 20)]
+            stage.wait(3000)
+            if stage.old.postgres.run?.walClients.isEmpty != false {
+                cluster.complain("\(next.name) has lost its WAL sender, although it leads in any case")
+            }
+            next.postgres.isReplicationHeld = false
+            stage.old.postgres.run?.walClients = []
+            stage.waitForService(otherThan: stage.old, within: 1000)
+        },
         FaultSchedule(name: "blocker: the rest of a segment crosses a slow link", placings: 1) { stage in
             stage.old.postgres.segmentRest = 16 << 20
             for node in stage.others { node.postgres.linkRate = 64 << 10 }

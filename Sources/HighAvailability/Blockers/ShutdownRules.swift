@@ -28,7 +28,10 @@ enum ShutdownRules {
         let hasLogical = wait.senders.contains { $0.logicalSlot != nil }
         return zip(wait.senders, receivers).filter { sender, receiver in
             if isUnknown, sender.applicationName.isEmpty { return false }
-            guard let patience = patience(receiver, world, wait.stage) else { return false }
+            guard var patience = patience(receiver, world, wait.stage) else { return false }
+            if receiver == .member, wait.stage == .beforeCheckpoint, isFurthest(sender, world, path) {
+                patience = HandoverRules.takingBackLimit + .milliseconds(500)
+            }
             guard case .begins(let position) = wait.stage else {
                 // While a logical sender is left, the others are not known to be in the way.
                 return wait.lasted >= patience && (sender.logicalSlot != nil || !hasLogical)
@@ -38,6 +41,15 @@ enum ShutdownRules {
             if receiver == .slotlessClient { return world.handover?.position.map { received < $0 } == true }
             return receiver != .member && patience < usualPatience && position.bytes(aheadOf: received) > hopelessLag
         }.map(\.0)
+    }
+
+    /// Whether this member has more WAL than the candidate, whose sender is then the one in the way.
+    private static func isFurthest(_ sender: PostgresSample.Sender, _ world: World, _ path: Set<String>) -> Bool {
+        guard let name = world.member(servedBy: sender), !world.peers.isUnreachable(name),
+            let position = world.peers[name]?.position
+        else { return false }
+        let candidates = world.handover?.isCandidateStuck == true ? world.handover?.candidates ?? [] : Array(path)
+        return candidates.contains { world.peers[$0]?.position.map { $0 < position } == true }
     }
 
     /// nil: unlimited.
@@ -128,12 +140,14 @@ extension HAMachine {
         signal(terminate: victims)
     }
 
-    /// When all other senders have been ended, only the candidate's can still hold up the checkpoint.
+    /// The members' positions tell whose sender holds up the checkpoint.
     private mutating func watchCandidate(heldUpFor time: Duration) {
         guard let handover = world.handover, case .stopping = handover.phase, !handover.isCandidateStuck,
             !handover.candidates.isEmpty, time > .milliseconds(300)
         else { return }
-        if world.now - handover.lastAdvance(since: world.now - time) > HandoverRules.takingBackLimit {
+        // Otherwise the named candidate leads in any case, and needs its sender to get the last commits.
+        let isDispensable = handover.candidate == nil || HandoverRules.isOptional(handover, world)
+        if isDispensable, world.now - handover.lastAdvance(since: world.now - time) > HandoverRules.takingBackLimit {
             world.succession.giveUpCandidate()
             return record(
                 "switchover.candidateStuck", .warning,
@@ -141,6 +155,6 @@ extension HAMachine {
         }
         guard world.now - (handover.askedAgainAt ?? .distantPast) >= HandoverRules.laterAskInterval else { return }
         world.succession.askedAgain(at: world.now)
-        askPeers(handover.candidates)
+        askPeers()
     }
 }

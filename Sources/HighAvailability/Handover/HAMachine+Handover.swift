@@ -123,10 +123,10 @@ extension HAMachine {
         else { return }
         switch handover.phase {
         case .preparing:
-            // Small figures vary with the load.
-            let left = [status.replayBacklog, world.lag(of: status.name), world.lagOfSlotlessClients]
-                .reduce(0) { $0 + min($1, 1 << 60) }
-            if left > ReplayRules.smallBacklog { world.succession.note(left: left, at: world.now) }
+            // The candidate's small figures vary with the load.
+            let behind = [status.replayBacklog, world.lag(of: status.name)].filter { $0 > ReplayRules.smallBacklog }
+            let left = (behind + [world.lagOfSlotlessClients]).reduce(0) { $0 + min($1, 1 << 60) }
+            if left > 0 { world.succession.note(left: left, at: world.now) }
         case .stopping, .confirming: world.succession.note(left: LSN.last.bytes(aheadOf: position), at: world.now)
         case .choosing, .checkpointing, .asking, .releasing: break
         }

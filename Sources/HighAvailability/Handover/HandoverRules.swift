@@ -173,7 +173,7 @@ enum HandoverRules {
     }
 
     /// Whether this member can go on leading if the handover fails.
-    private static func isOptional(_ handover: Handover, _ world: World) -> Bool {
+    static func isOptional(_ handover: Handover, _ world: World) -> Bool {
         handover.request?.isSwitchover == true && !handover.isLeaving && world.obstacles.isEmpty && !world.isPaused
     }
 

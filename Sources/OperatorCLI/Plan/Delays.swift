@@ -8,13 +8,15 @@ extension ClusterPicture {
     /// - Parameter stopsPrimary: whether the primary is shut down, and not lost.
     func delays(stopsPrimary: Bool) -> [String] {
         let clients = members.filter { stopsPrimary && $0.status.name == leader }.flatMap(\.status.walClients)
-        let late = clients.filter { $0.lag > 0 }.map { client in
+        let late = clients.compactMap { client -> String? in
             let lost = client.logicalSlot.flatMap { slot in
                 settings.slots.permanent.contains { $0.name == slot } ? nil : slot.printable
             }
+            // Under load, a healthy client lacks a little at any time.
+            guard client.lag > (lost == nil ? 1 << 20 : 0) else { return nil }
             return "A WAL client has not received \(Self.size(client.lag)) (\(client.backend)). "
                 + "It would be disconnected if it held up the shutdown."
-                + (lost.map { " Its slot \($0) is not in `slots`, so it could not get the rest from the next leader." }
+                + (lost.map { " Its slot \($0) is not in `slots`, so it might not get the rest from the next leader." }
                     ?? "")
         }
         return members.compactMap { Self.replayDelay(of: $0.status) } + late
