@@ -210,6 +210,8 @@ public struct PeerStatus: Hashable, Sendable {
     public var isStalled = false
     /// Whether its PostgreSQL streams from another one.
     public var isStreaming = false
+    /// How much a standby has received. After a change of the WAL's segment, replay is at its end before that has arrived.
+    public var receivedPosition: LSN?
     /// How many bytes it has received and not replayed.
     public var replayBacklog: UInt64 = 0
     public var isReplayPaused = false

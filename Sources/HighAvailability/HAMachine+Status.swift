@@ -106,6 +106,7 @@ extension HAMachine {
         status.role = world.memberRole
         status.isInRecovery = sample?.isInRecovery
         status.isStreaming = sample?.replicationState == .streaming && !world.isSampleOld
+        status.receivedPosition = sample?.receiveLSN
         status.replayBacklog = sample?.replayBacklog ?? 0
         status.isReplayPaused = sample?.isReplayPaused ?? false
         status.replayWait = sample?.replayWait

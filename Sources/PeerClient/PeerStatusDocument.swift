@@ -15,6 +15,7 @@ extension PeerStatus {
             status.position =
                 isPrimary ? location : max(position("received_location"), position("replayed_location"))
             if let replayed = LSN(stored: log["replayed_location"]), !isPrimary {
+                status.receivedPosition = position("received_location")
                 status.replayBacklog = position("received_location").bytes(aheadOf: replayed)
             }
             status.isReplayPaused = log["paused"]?.bool ?? false

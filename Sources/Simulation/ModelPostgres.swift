@@ -25,6 +25,8 @@ package struct ModelPostgres {
         var bypassesArchive = false
         /// How its replay lags behind what it has received; nil if it does not.
         var replay: ModelReplay?
+        /// The end of a segment whose switch it has replayed, perhaps before the rest has arrived.
+        var switchedTo = LSN.zero
         /// The clients of its WAL that do not confirm, so that its shutdown waits for them.
         var walClients: [WALClient] = []
         /// Whether a fast shutdown has begun that waits for them.
@@ -154,7 +156,7 @@ package struct ModelPostgres {
             sample.writeLSN = lsn
         } else {
             sample.receiveLSN = lsn
-            sample.replayLSN = run.replay?.position(at: now, received: lsn) ?? lsn
+            sample.replayLSN = run.replay?.position(at: now, received: lsn) ?? max(lsn, run.switchedTo)
             sample.replayWait = run.replay?.wait
             sample.isReplayPaused = run.replay?.isPaused == true
             sample.hasRestoreCommand = archive != nil && !run.bypassesArchive

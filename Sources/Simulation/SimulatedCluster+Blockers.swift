@@ -108,6 +108,7 @@ extension SimulatedCluster {
         for standby in slow {
             let next = LSN(standby.postgres.lsn.bytes + (standby.postgres.linkRate ?? 0))
             standby.postgres.lsn = min(next, node.postgres.lsn)
+            standby.postgres.run?.switchedTo = node.postgres.checkpoint
         }
         report(.afterCheckpoint, of: node, since: since)
         after(.milliseconds(20)) { [unowned self, unowned node] in self.linger(node, since: since, done) }

@@ -278,6 +278,7 @@ extension SimulatedCluster {
                     status.isInRecovery = sample.isInRecovery
                     status.position = sample.position
                     status.timeline = sample.timeline
+                    status.receivedPosition = sample.receiveLSN
                     status.replayBacklog = sample.replayBacklog
                     status.replayWait = sample.replayWait
                 } else {

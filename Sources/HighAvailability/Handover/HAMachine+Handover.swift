@@ -127,7 +127,8 @@ extension HAMachine {
             let behind = [status.replayBacklog, world.lag(of: status.name)].filter { $0 > ReplayRules.smallBacklog }
             let left = (behind + [world.lagOfSlotlessClients]).reduce(0) { $0 + min($1, 1 << 60) }
             if left > 0 { world.succession.note(left: left, at: world.now) }
-        case .stopping, .confirming: world.succession.note(left: LSN.last.bytes(aheadOf: position), at: world.now)
+        case .stopping, .confirming:
+            world.succession.note(left: LSN.last.bytes(aheadOf: status.receivedPosition ?? position), at: world.now)
         case .choosing, .checkpointing, .asking, .releasing: break
         }
     }
