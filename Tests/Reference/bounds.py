@@ -20,7 +20,7 @@ class Bound:
 NOTHING = 1.0
 SWITCHOVER = Bound(2, "a switchover")
 AGENT_STOPPED = Bound(2, "the leader's agent is stopped")
-SERVER_CRASH = Bound(2, "PostgreSQL crashes on the leader")
+SERVER_CRASH = Bound(5, "PostgreSQL crashes on the leader, with the files of a real database")
 AGENT_CRASH = Bound(NOTHING, "the leader's agent crashes, and is started again")
 HOST_LOST = Bound(2, "the leader's host is lost", is_silent=True)
 HOST_CUT_OFF = Bound(2, "the leader's host is cut off", is_silent=True)
