@@ -72,10 +72,24 @@ extension Agent {
                 }
             }
             var report = archiveLook.report(at: now)
+            await skipAbandonedWAL()
             await count(&report)
             yield(.archiveSeen(report))
             try? await Task.sleep(for: .seconds(15), tolerance: .seconds(1))
         }
+    }
+
+    /// On standbys too: the checkpoint after a promotion may hand such a segment to the archiver at once.
+    private func skipAbandonedWAL() async {
+        guard machine.world.isServerUp, machine.world.job == nil, let timeline = machine.world.sample?.timeline,
+            timeline.number > 1
+        else { return }
+        let directory = inForce.layout.dataDirectory
+        let names = await blocking {
+            (try? UnarchivedWAL.skipAbandoned(dataDirectory: directory, timeline: timeline)) ?? []
+        }
+        if names.isEmpty { return }
+        logger.debug("not archiving \(names.joined(separator: ", ")), in which an earlier timeline ended")
     }
 
     /// Counts the WAL that waits for `archive_command`.

@@ -60,6 +60,31 @@ public enum UnarchivedWAL {
         return segment.start.bytes + segmentSize <= step.switchpoint.bytes
     }
 
+    /// Keeps PostgreSQL from archiving the segments in which an earlier timeline ended. Returns their names.
+    ///
+    /// Each member may have another part of such a segment, and a rewound primary even WAL that the cluster has not. PostgreSQL
+    /// archives it when it is old, so the second member to do that would find a different file, and archive nothing more.
+    /// Recovery reads that segment from the next timeline.
+    public static func skipAbandoned(dataDirectory: String, timeline: Timeline) throws(PostgresError) -> [String] {
+        guard let history = try TimelineAncestry.read(dataDirectory: dataDirectory, timeline: timeline)?.ancestry,
+            let control = try ControlFile.read(dataDirectory: dataDirectory), control.geometry.walSegmentSize >= 1 << 20
+        else { return [] }
+        let size = UInt64(control.geometry.walSegmentSize)
+        let names = (try Files.list(dataDirectory + "/pg_wal") ?? []).filter {
+            isAbandoned($0, history, segmentSize: size) && status($0, dataDirectory: dataDirectory) != .done
+        }
+        for name in names { try markArchived(name, dataDirectory: dataDirectory) }
+        return names.sorted()
+    }
+
+    /// Whether this is a segment of an ancestor that had ended before the segment was complete.
+    static func isAbandoned(_ file: String, _ history: TimelineAncestry, segmentSize: UInt64) -> Bool {
+        guard let segment = WALSegment(named: file, size: segmentSize),
+            history.steps.contains(where: { $0.timeline == segment.timeline })
+        else { return false }
+        return !isShared(file, history, segmentSize: segmentSize)
+    }
+
     /// Notes that a file is in the archive, as PostgreSQL does.
     public static func markArchived(_ file: String, dataDirectory: String) throws(PostgresError) {
         let status = dataDirectory + "/pg_wal/archive_status/" + file

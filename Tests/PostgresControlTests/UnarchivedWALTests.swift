@@ -22,4 +22,13 @@ struct UnarchivedWALTests {
     func `only WAL that the new primary has is archived`(_ file: String, _ isShared: Bool) {
         #expect(UnarchivedWAL.isShared(file, Self.history, segmentSize: 16 << 20) == isShared)
     }
+
+    @Test(arguments: [
+        ("000000010000000000000004", false), ("000000010000000000000005", true), ("000000020000000000000009", true),
+        ("000000010000000000000005.partial", false), ("0000000300000000000000FF", false),
+        ("000000040000000000000001", false), ("00000002.history", false),
+    ])
+    func `a segment is abandoned if an ancestor ended before it was complete`(_ file: String, _ isAbandoned: Bool) {
+        #expect(UnarchivedWAL.isAbandoned(file, Self.history, segmentSize: 16 << 20) == isAbandoned)
+    }
 }

@@ -132,6 +132,38 @@ import Testing
     }
 
     @Test(
+        "A member's own copy of the segment in which a timeline ended does not block the archiver",
+        .timeLimit(.minutes(5)))
+    func abandonedSegment() async throws {
+        let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"
+        try makeDirectory(archive, account: try SystemEnvironment.read().account)
+        defer { removeTree(archive) }
+        var plan = ClusterPlan(.embedded, ttl: 10)
+        plan.members = 2
+        plan.topLines = ["wal_archive: {directory: '\(archive)'}"]
+        try await TestCluster.with(plan) { cluster in
+            let old = try cluster.leader()
+            _ = try Self.succeed(try cluster.matriarch(["switchover", "--force"]))
+            let next = try cluster.waitForLeader(otherThan: old, within: 30)
+            // What a rewind or an ended WAL receiver leaves: that segment under its old name, unlike any other member's.
+            let script = """
+                for file in *.partial; do name=${file%.partial}; done
+                cp -p "$name.partial" "$name"; truncate -s 100 "$name"
+                touch "archive_status/$name.ready"
+                """
+            _ = try Self.succeed(
+                try CommandResult.run(
+                    ["/bin/sh", "-ec", script], directory: next.dataDirectory + "/pg_wal", within: 10))
+            _ = try cluster.query(next, "create table orders()")
+            let last = try cluster.query(next, "select pg_walfile_name(pg_switch_wal())")
+            try waitUntil("\(last) is archived", within: 120) {
+                try cluster.query(next, "select count(*) from pg_ls_archive_statusdir() where name = '\(last).done'")
+                    == "1"
+            }
+        }
+    }
+
+    @Test(
         "A switchover does not wait for the archive, and a recovery crosses it", .timeLimit(.minutes(6)),
         arguments: [false, true])
     func archive(exits: Bool) async throws {
