@@ -108,7 +108,7 @@ class Cluster:
             "create publication audit for table writes")
 
     def recycle_wal(self):
-        """A server in use has old WAL segments ready for reuse. A new one has to create each, even during a shutdown."""
+        """A server in use has old WAL segments to reuse. A new one has to create each, even during a shutdown."""
         leader = self.wait_until_whole()
         for _ in range(14):
             sql(leader, "select pg_logical_emit_message(true, 'ballast', '')", "select pg_switch_wal()")
@@ -117,7 +117,7 @@ class Cluster:
                 leader, "select count(*) = 0 from pg_ls_archive_statusdir() where name ~ 'ready$'"))
             end = sql(leader, "checkpoint", "select pg_current_wal_lsn()")[0][0]
             for host in others(leader):
-                wait("the standby has the checkpoint", lambda host=host: value(
+                wait("the standby has the checkpoint", lambda host=host, end=end: value(
                     host, f"select pg_last_wal_replay_lsn() >= '{end}'"))
                 sql(host, "checkpoint")
 
