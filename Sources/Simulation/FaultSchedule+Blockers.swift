@@ -161,15 +161,16 @@ extension FaultSchedule {
             stage.cluster.killHost(stage.old)
             stage.waitForService(otherThan: stage.old, within: 2500)
         },
-        FaultSchedule(name: "blocker: the store is unreachable when the leader's agent exits", placings: 2) { stage in
+        FaultSchedule(name: "blocker: the store is unreachable when the leader's agent exits", placings: 3) { stage in
             let cluster = stage.cluster
             // Nothing but the release frees the key early.
             if stage.placing == 0 { stage.configure { settings, _ in settings.takeoverAfter = .zero } }
-            cluster.deliver(stage.old, .stopAsked)
+            cluster.begin(Fault(.stopAgent, at: .zero, lasts: .seconds(60), target: stage.old.index))
             stage.wait("PostgreSQL is stopped", within: .seconds(10)) { _ in stage.old.job?.job == .stop(.fast) }
             cluster.cutStore(stage.old)
             stage.wait(2000)
             if stage.placing == 0 { cluster.joinStore(stage.old) }
+            if stage.placing == 2 { stage.wait("the agent exits", within: .seconds(30)) { _ in !stage.old.hasMachine } }
             stage.waitForService(otherThan: stage.old, within: stage.placing == 0 ? 3000 : 6000)
         },
     ]

@@ -327,7 +327,7 @@ MUTATIONS = [
      "        guard let since = world.stopping.settlingSince, world.now",
      "        guard !@, let since = world.stopping.settlingSince, world.now",
      "an agent that is asked to stop waits for its store as long as that is away",
-     Found("--handovers", by="after it was asked to stop", at=188)),
+     Found("schedules --only 'agent exits'", by="after it was asked to stop", at=2)),
     ("waiting-not-seen", SYNCHRONY,
      "isFirst: synchrony.acknowledgement.number == 0))",
      "isFirst: !@ && synchrony.acknowledgement.number == 0))",
