@@ -65,13 +65,16 @@ public enum UnarchivedWAL {
     /// Each member may have another part of such a segment, and a rewound primary even WAL that the cluster has not. PostgreSQL
     /// archives it when it is old, so the second member to do that would find a different file, and archive nothing more.
     /// Recovery reads that segment from the next timeline.
+    ///
+    /// A segment that already waits for the archiver is left alone: after a point-in-time recovery it may be the only copy of
+    /// the WAL beyond the target.
     public static func skipAbandoned(dataDirectory: String, timeline: Timeline) throws(PostgresError) -> [String] {
         guard let history = try TimelineAncestry.read(dataDirectory: dataDirectory, timeline: timeline)?.ancestry,
             let control = try ControlFile.read(dataDirectory: dataDirectory), control.geometry.walSegmentSize >= 1 << 20
         else { return [] }
         let size = UInt64(control.geometry.walSegmentSize)
         let names = (try Files.list(dataDirectory + "/pg_wal") ?? []).filter {
-            isAbandoned($0, history, segmentSize: size) && status($0, dataDirectory: dataDirectory) != .done
+            isAbandoned($0, history, segmentSize: size) && status($0, dataDirectory: dataDirectory) == nil
         }
         for name in names { try markArchived(name, dataDirectory: dataDirectory) }
         return names.sorted()

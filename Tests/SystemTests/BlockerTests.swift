@@ -146,14 +146,18 @@ import Testing
             _ = try Self.succeed(try cluster.matriarch(["switchover", "--force"]))
             let next = try cluster.waitForLeader(otherThan: old, within: 30)
             // What a rewind or an ended WAL receiver leaves: that segment under its old name, unlike any other member's.
+            let partial = try cluster.query(
+                next, "select left(max(name), 24) from pg_ls_waldir() where name ~ 'partial$'")
             let script = """
-                for file in *.partial; do name=${file%.partial}; done
-                cp -p "$name.partial" "$name"; truncate -s 100 "$name"
-                touch "archive_status/$name.ready"
+                name=\(partial)
+                cp -p "$name.partial" "$name"; truncate -s 100 "$name"; rm -f "archive_status/$name.done"
                 """
-            _ = try Self.succeed(
-                try CommandResult.run(
-                    ["/bin/sh", "-ec", script], directory: next.dataDirectory + "/pg_wal", within: 10))
+            let wal = next.dataDirectory + "/pg_wal"
+            _ = try Self.succeed(try CommandResult.run(["/bin/sh", "-ec", script], directory: wal, within: 10))
+            try waitUntil("the old segment is kept from the archiver", within: 60) {
+                try cluster.query(
+                    next, "select count(*) from pg_ls_archive_statusdir() where name = '\(partial).done'") == "1"
+            }
             _ = try cluster.query(next, "create table orders()")
             let last = try cluster.query(next, "select pg_walfile_name(pg_switch_wal())")
             try waitUntil("\(last) is archived", within: 120) {
