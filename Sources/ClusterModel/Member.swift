@@ -98,6 +98,8 @@ public struct Member: Hashable, Sendable {
     public var knowsAcknowledged = false
     /// Matriarch only: whether the member follows the rules of an in-place restore.
     public var knowsRestore = false
+    /// Matriarch only: the restored timeline toward which the member replays, with data that had not reached the restore's target.
+    public var replaysToRestore: Timeline?
     /// Matriarch only: the settings that keep the member from leading because its release does not support them.
     public var keptFromLeadingBy: [String] = []
     /// Matriarch only: how far the new copy is, while the member is creating its replica.
@@ -135,6 +137,11 @@ public struct Member: Hashable, Sendable {
     /// The position for comparing members: the highest of written, received and replayed.
     public var position: LSN? { [xlogLocation, receiveLSN, replayLSN].compactMap { $0 }.max() }
 
+    /// Whether the member runs on the history of a restored timeline, or on the way to it.
+    package func follows(restored: Timeline) -> Bool {
+        replaysToRestore == restored || timeline ?? Timeline(0) >= restored
+    }
+
     /// The name of Matriarch's own field in the member's value.
     public static let ownField = "x_matriarch"
 
@@ -147,7 +154,8 @@ public struct Member: Hashable, Sendable {
         if let localCommits { own["local_commits"] = .string(localCommits) }
         if knowsMajority { own["majority"] = true }
         if knowsAcknowledged { own["acknowledged"] = true }
-        if knowsRestore { own["restore"] = true }
+        if knowsRestore { (own["restore"], own["restore_by_copy"]) = (true, true) }
+        if let replaysToRestore { own["replays_to_restore"] = .integer(Int64(replaysToRestore.number)) }
         if !keptFromLeadingBy.isEmpty {
             own["kept_from_leading_by"] = .array(keptFromLeadingBy.map(JSONValue.string))
         }
@@ -260,7 +268,9 @@ public struct Member: Hashable, Sendable {
         member.localCommits = own?["local_commits"]?.string
         member.knowsMajority = own?["majority"]?.bool ?? false
         member.knowsAcknowledged = own?["acknowledged"]?.bool ?? false
-        member.knowsRestore = own?["restore"]?.bool ?? false
+        // A release that publishes only `restore` would rewind its standby.
+        member.knowsRestore = own?["restore_by_copy"]?.bool ?? false
+        member.replaysToRestore = Timeline(stored: own?["replays_to_restore"])
         member.copyProgress = CopyProgress(own?["progress"])
         member.lease = own?["lease_ms"]?.integer.flatMap { $0 > 0 ? Duration.milliseconds($0).believable : nil }
         member.knowsRollingRestart = own?["rolling_restart"]?.bool ?? false

@@ -36,6 +36,9 @@ public struct WALSegment: Hashable, Sendable {
         return padded(UInt64(timeline.number)) + padded(start.bytes >> 32) + padded(start.bytes % (1 << 32) / size)
     }
 
+    /// The position after its last byte.
+    package var end: LSN { next?.start ?? LSN(.max) }
+
     /// The one after it on the same timeline; nil if there can be none.
     public var next: WALSegment? {
         let (following, isBeyond) = start.bytes.addingReportingOverflow(size)

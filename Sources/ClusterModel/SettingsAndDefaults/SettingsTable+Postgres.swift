@@ -61,7 +61,7 @@ extension SettingsTable {
             "Remove diverged data once the reinitialized replica is streaming. Otherwise the old data is kept."),
         SettingRow(
             "postgresql.remove_data_directory_if_copy_does_not_fit", .flag, default: false, ours: true,
-            "Remove the old data before reinitializing if there is not enough disk space for both the old and the new data."
+            "Remove the old data before reinitializing if there is not enough disk space for both the old and the new data. After an in-place restore, the standbys do so in any case, one at a time."
         ),
 
         // Connections.

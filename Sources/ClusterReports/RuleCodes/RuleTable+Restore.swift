@@ -16,7 +16,7 @@ extension RuleTable {
         The restored history is now the cluster's. This member installs the recovered data, and keeps the former data.
 
         restore.leave
-        This member has data that an in-place restore has discarded. It stops PostgreSQL, and is then rewound or reinitialized.
+        This member's data is from before an in-place restore. It stops PostgreSQL. If it has replayed WAL beyond the target, it is then reinitialized. Otherwise it keeps its data.
 
         restore.waitPrimary
         This member's data is from before an in-place restore. PostgreSQL stays down until a primary runs on the restored data.

@@ -222,11 +222,12 @@ enum BootstrapRules {
             let isLeaderNear = view.member(leader.name)?.tags.zone == zone && isLeaderServing(world)
             if !near.isEmpty || isLeaderNear { offering = near }
         }
-        let isCopiedDirectly =
-            world.rejoin.copiesFromLeader || world.rejoin.isUntriedCopy && !world.isStandbyCluster
+        // After a restore, the newest backup and the other standbys may have the abandoned history.
+        let needsLeader = world.rejoin.copiesFromLeader || world.abandoningRestore != nil
+        let isCopiedDirectly = needsLeader || world.rejoin.isUntriedCopy && !world.isStandbyCluster
         // Those members may be unreachable from here, so after several failures the leader is tried as well.
         let triesLeader = world.jobs.failures > 3 && isLeaderServing(world) && (world.random >> 32) % 2 == 0
-        if !offering.isEmpty, !world.rejoin.copiesFromLeader, !triesLeader {
+        if !offering.isEmpty, !needsLeader, !triesLeader {
             let chosen = offering[Int(world.random % UInt64(offering.count))]
             var target = UpstreamTarget(name: chosen.name, connURL: chosen.connURL ?? "", fence: leader.fence)
             target.isCopiedDirectly = isCopiedDirectly

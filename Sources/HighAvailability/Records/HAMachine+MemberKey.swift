@@ -108,6 +108,7 @@ extension World {
         member.role = memberRole
         if let sample, isServerUp, !isSampleOld {
             member.timeline = sample.timeline
+            if missedRestore?.timeline == restore.startedFor { member.replaysToRestore = restore.startedFor }
             if sample.isInRecovery {
                 member.receiveLSN = sample.receiveLSN
                 member.replayLSN = sample.replayLSN

@@ -63,7 +63,7 @@ extension World {
     ///
     /// It may be the only data that is left, so another member has to lead, and to serve.
     package var whyOldDataStays: String? {
-        if !settings.removesOldDataForRoom {
+        if !mayRemoveOldDataForRoom {
             return "free the space, or set \(CopyRoom.setting) to true: then the old data is removed first"
         }
         guard term == nil, store.facts != nil, store.trouble == nil, let leader = view?.leader, leader.name != me else {
@@ -77,7 +77,16 @@ extension World {
         if syncInForce.hasVoter(me) {
             return "the old data is kept as long as this member is a synchronous standby"
         }
-        return nil
+        return abandoningRestore.flatMap { RestoreRules.whyFormerDataStays(self, $0) }
+    }
+
+    /// The plan of a restore has told the operator which standbys lack the room.
+    var mayRemoveOldDataForRoom: Bool { settings.removesOldDataForRoom || abandoningRestore != nil }
+
+    /// The restore that has abandoned this standby's data, unless the data is to be replaced for another reason. The member that
+    /// restored keeps all of its commits.
+    var abandoningRestore: RestoreRecord? {
+        control?.isStandby == true && rejoin.needsClone == nil ? missedRestore : nil
     }
 }
 

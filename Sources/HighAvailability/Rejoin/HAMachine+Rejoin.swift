@@ -44,7 +44,7 @@ extension HAMachine {
         }
         if let refusal {
             record("clone.keepOldData", .warning, "\(missing); \(refusal)")
-            if world.settings.removesOldDataForRoom {
+            if world.mayRemoveOldDataForRoom {
                 world.rejoin.needsOldData(
                     world.syncInForce.hasVoter(world.me) ? .asVoter : .untilLeaderServes)
             }

@@ -113,7 +113,8 @@ enum RewindOrCopy {
         if world.rejoin.rewoundTo == leader.fence {
             return clone(world, "rewinding did not help: \(why)", facts)
         }
-        if world.settings.usesRewind {
+        // pg_rewind would leave hint bits of the abandoned transactions in place.
+        if world.settings.usesRewind, world.missedRestore == nil {
             return Verdict(
                 "rejoin.rewind", .action, "rewinding to \(leader.name): \(why)", told, .startJob(.rewind(target)))
         }
@@ -128,7 +129,8 @@ enum RewindOrCopy {
         if let verdict = BootstrapRules.copyHindrance(world, target) { return verdict }
         // An operator who orders a new copy does not need the old data. Diverged data may have writes that exist
         // nowhere else.
-        let removesOld = world.rejoin.isOldDataUseless || world.settings.removesOldData
+        let removesOld =
+            world.rejoin.isOldDataUseless || world.settings.removesOldData || world.abandoningRestore != nil
         return Verdict(
             "rejoin.clone", .warning,
             "reinitializing this member from \(target.name), next to the old data directory: \(why)", told,

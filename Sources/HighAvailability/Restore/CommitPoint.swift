@@ -24,7 +24,7 @@ extension World {
             ])
     }
 
-    /// The ancestors of the restored timeline. All other timelines become orphans, from which members are rewound.
+    /// The ancestors of the restored timeline. All other timelines become orphans.
     private func history(of seal: RestoreSeal, _ view: ClusterView) -> TimelineHistory {
         var rows = seal.ancestry.steps.map { step in
             view.history?.rows.first { $0.timeline == step.timeline && $0.switchLSN == step.switchpoint }

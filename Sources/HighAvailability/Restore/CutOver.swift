@@ -54,9 +54,10 @@ package struct RestoreState: Hashable, Sendable {
     var mayBeCommitted = true
     /// The timeline of the recovered data that this instance has installed, or has seen running.
     var installed: Timeline?
-    /// The timeline of the last committed restore that this instance has read, and when it first did.
+    /// The timeline of the last committed restore that this instance has read.
     var seen: Timeline?
-    var seenAt = Instant.distantPast
+    /// The restored timeline that PostgreSQL was last started to follow, with data from before that restore.
+    var startedFor: Timeline?
     /// The change of the key `promotions` that is in flight.
     var write: ClusterChange?
     /// The earliest time of the next one, after a failure.
@@ -87,6 +88,13 @@ extension World {
     var missedRestore: RestoreRecord? {
         guard let restore = restoreInForce, let timeline = dataTimeline else { return nil }
         return timeline < restore.timeline ? restore : nil
+    }
+
+    /// The primary with the restored data, if it runs and this member's data is from before the restore.
+    package var restoredPrimary: UpstreamTarget? {
+        guard let restore = missedRestore, let leader = leaderTarget, leaderTimeline ?? Timeline(0) >= restore.timeline
+        else { return nil }
+        return restore.state == .done || peers[leader.name]?.isAccepting == true ? leader : nil
     }
 
     /// The restore whose cut-over the store shows as requested from this member.

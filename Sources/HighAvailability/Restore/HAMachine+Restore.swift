@@ -112,18 +112,11 @@ extension HAMachine {
 
     private mutating func noteCommitted(_ restore: RestoreRecord) {
         if world.restore.seen != restore.timeline {
-            (world.restore.seen, world.restore.seenAt) = (restore.timeline, world.now)
-            // The leader has another history in the same term, so a second rewind does not mean that the first has failed.
+            world.restore.seen = restore.timeline
+            // The leader has another history in the same term, so an earlier rewind does not make the data fit it.
             world.rejoin.forgetRewind()
         }
-        guard world.missedRestore != nil else {
-            if world.isRunningPrimary { world.restore.installed = restore.timeline }
-            return
-        }
-        // Only a new sample shows whether this standby has replayed WAL beyond the restore's target.
-        if let sample = world.sample, sample.takenAt < world.restore.seenAt, world.server.samples.failures == 0 {
-            world.server.samples.hurry(at: world.now)
-        }
+        if world.missedRestore == nil, world.isRunningPrimary { world.restore.installed = restore.timeline }
     }
 
     /// Records that a cut-over is abandoned which the store shows as requested, and on which this member no longer works.

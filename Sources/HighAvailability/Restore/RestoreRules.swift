@@ -33,35 +33,46 @@ enum RestoreRules {
                 restore.facts, .startJob(.installRestore(restore.id, restore.timeline)))
     }
 
-    /// A member with the old history stops serving it, and stays down until it can be rewound to the restored one.
+    /// A member with the old history stops, and stays down until a primary runs on the restored one.
+    ///
+    /// That includes a standby that has not replayed up to the target: PostgreSQL would go on into the abandoned WAL. Only the
+    /// control file of the stopped server shows whether the data can be kept, because samples report a new timeline late.
     static func leaveOldHistory(_ world: World) -> Verdict? {
         guard let restore = world.missedRestore, world.lease.isNone, !world.isPaused, !world.isOrderedToLead else {
             return nil
         }
         let facts = restore.facts + [Fact("timeline", world.dataTimeline)]
         guard world.isServerUp else {
-            if isPrimaryRunning(world, since: restore) { return nil }
+            if world.restoredPrimary != nil { return nil }
             return Verdict(
                 "restore.waitPrimary", world.view?.leader == nil ? .warning : .action,
                 "this member's data is from before the in-place restore: waiting for a primary with the restored data",
                 facts)
         }
-        // A new copy from a backup reports the backup's timeline for a while, although it replays the restored history.
-        guard let sample = world.sample, restore.state == .committed || !world.rejoin.isIncomplete,
-            sample.replayLSN ?? sample.position > world.end(of: sample.timeline) ?? .zero
-        else { return nil }
+        guard let sample = world.sample else { return nil }
+        let isBeyond = world.end(of: sample.timeline).map { sample.replayLSN ?? sample.position > $0 } ?? false
+        guard isBeyond || world.restore.startedFor != restore.timeline else { return nil }
         return JobRules.backoff(world, facts)
             ?? Verdict(
                 "restore.leave", .action,
-                "this member has data that the in-place restore has discarded: stopping PostgreSQL to rejoin", facts,
-                world.view?.leader.map { .stopDiverged($0.fence) } ?? .startJob(.stop(.fast)))
+                "this member's data is from before the in-place restore: stopping PostgreSQL to follow the restored history",
+                facts, .startJob(.stop(.fast)))
     }
 
-    /// A rewind before that would fail, and repeated failures lead to a needless base backup.
-    private static func isPrimaryRunning(_ world: World, since restore: RestoreRecord) -> Bool {
-        guard let leader = world.view?.leader, world.leaderTimeline ?? Timeline(0) >= restore.timeline else {
-            return false
+    /// Why a standby without room for both must not remove its former data for the new copy yet; nil if it may.
+    ///
+    /// The standbys take turns by name. So if the restoring host is lost, one of them still has the former history or a
+    /// complete copy.
+    static func whyFormerDataStays(_ world: World, _ restore: RestoreRecord) -> String? {
+        guard let view = world.view else { return nil }
+        let others = view.members.filter { $0.name != world.me && $0.name != view.leader?.name }
+        if let first = others.first(where: { $0.name < world.me && !$0.follows(restored: restore.timeline) }) {
+            return
+                "the old data is kept until \(first.name) has its new copy, because only one standby at a time does without data"
         }
-        return restore.state == .done || world.peers[leader.name]?.isAccepting == true
+        guard let missing = view.missingMembers.first,
+            !others.contains(where: { $0.follows(restored: restore.timeline) })
+        else { return nil }
+        return "the old data is kept until \(missing.name) is back, or is removed with `matriarch remove-member`"
     }
 }

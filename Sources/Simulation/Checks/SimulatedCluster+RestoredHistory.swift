@@ -67,6 +67,14 @@ extension SimulatedCluster {
         }
     }
 
+    /// pg_rewind would leave the hint bits of the abandoned history.
+    func judgeRewindAcrossRestore(_ node: SimulatedMember, to source: SimulatedMember) {
+        // If the store has lost the record, the job itself finds the restore in the history files.
+        guard lacksRestore(node), !lacksRestore(source), node.machine?.world.view?.promotions.restoreInForce != nil
+        else { return }
+        complain("\(node.name) is rewound across a restore")
+    }
+
     /// After the commit point, the old history accepts no writes, and its members are not synchronous standbys.
     func checkRestoredHistory() {
         guard restoredBranch != nil else { return }

@@ -49,6 +49,7 @@ extension SimulatedCluster {
             if source.settings.hasPostBootstrap, !source.postgres.isPrepared {
                 self.complain("\(node.name): copies \(source.name) before its bootstrap has ended")
             }
+            if isRewind { self.judgeRewindAcrossRestore(node, to: source) }
             if !isRewind, node.postgres.lacksRoom, node.postgres.identifier != nil {
                 return self.askForRoom(node, id, source, later)
             }

@@ -15,19 +15,15 @@ extension FaultSchedule.Stage {
         wait("the restore is \(state.rawValue)", within: .seconds(seconds)) { _ in record?.state == state }
     }
 
-    /// The members with the old history stop at once, and all stream again without a new copy.
+    /// The members with the old history stop at once, and all stream again.
     fileprivate func expectQuickEnd() {
         waitFor(.committed)
         let term = cluster.store.leaderTerm
-        let copies = cluster.lines.count { $0.decision.rule == "rejoin.clone" }
         wait("the standbys stop serving the old history", within: .milliseconds(500)) { cluster in
             !cluster.all.contains { cluster.lacksRestore($0) && $0.postgres.run != nil }
         }
         wait("the cluster is healthy", within: .seconds(30)) { $0.isHealthy($0.all) }
         if cluster.store.leaderTerm != term { cluster.complain("the cut-over has caused a failover") }
-        if cluster.lines.count(where: { $0.decision.rule == "rejoin.clone" }) > copies {
-            cluster.complain("a standby is reinitialized although it can be rewound")
-        }
     }
 
     /// One of several faults, after one of the member's decisions, for less or more than a lease.
@@ -68,7 +64,7 @@ extension FaultSchedule {
                 stage.requestRestore(on: stage.old)
                 stage.disturb(stage.old, steps: 14, [.storeOutage])
             },
-            lostCommitAnswer, slowStart, lostMember, lateCancel, overtaken,
+            lostCommitAnswer, slowStart, noRoom, behind, lostMember, lateCancel, overtaken,
         ]
 
     /// On the leader, and on a standby that is not synchronous if there is one.
@@ -108,6 +104,47 @@ extension FaultSchedule {
         stage.old.postgres.startTakes = .seconds(15)
         stage.requestRestore(on: stage.old)
         stage.expectQuickEnd()
+    }
+
+    /// The restoring host could be lost at any moment, so one of the standbys must have data throughout.
+    private static let noRoom = FaultSchedule(
+        name: "restore: no standby has room for a second copy", mode: .off, placings: 2
+    ) { stage in
+        for member in stage.others { member.postgres.lacksRoom = true }
+        stage.requestRestore(on: stage.old)
+        stage.waitFor(.committed)
+        if stage.placing == 1 {
+            // A standby that is lost without its data does not free the other one to remove its own.
+            stage.wait("a standby removes its data", within: .seconds(30)) { _ in
+                stage.others.contains { $0.postgres.identifier == nil }
+            }
+            for member in stage.others where member.postgres.identifier == nil {
+                stage.cluster.begin(Fault(.killHost, at: .zero, lasts: .seconds(90), target: member.index, choice: 1))
+            }
+        }
+        var isUnprotected = false
+        stage.wait("all standbys have a new copy", within: .seconds(200)) { cluster in
+            if stage.others.allSatisfy({ $0.postgres.identifier == nil }) { isUnprotected = true }
+            return cluster.isHealthy(cluster.all) && !cluster.all.contains(where: cluster.lacksRestore)
+        }
+        if isUnprotected { stage.cluster.complain("all standbys are without data at the same time") }
+    }
+
+    private static let behind = FaultSchedule(
+        name: "restore: a standby has not reached the target", mode: .off, placings: 1
+    ) { stage in
+        let late = stage.others[0]
+        late.postgres.isReplicationHeld = true
+        stage.wait(3000)
+        stage.requestRestore(on: stage.old, of: stage.cluster.recovered(on: stage.old, back: 0))
+        stage.wait("the standby is started for the restored history", within: .seconds(30)) {
+            $0.store.view(at: .distantPast).member(late.name)?.replaysToRestore != nil
+        }
+        late.postgres.isReplicationHeld = false
+        stage.wait("the cluster is healthy", within: .seconds(30)) { $0.isHealthy($0.all) && !$0.lacksRestore(late) }
+        if stage.cluster.said(late.name, "rejoin.clone") {
+            stage.cluster.complain("a standby behind the target loses its data")
+        }
     }
 
     /// No other member leads until an operator goes back to the old history.
