@@ -16,7 +16,7 @@ bootstrap:
     keep_existing_recovery_conf: true           # pgBackRest writes the recovery settings
     # For `matriarch restore` and `matriarch backup rehearse`, which recover beside the running cluster and never use `command`:
     staging_command: >-
-      pgbackrest --stanza=demo --pg1-path={datadir} --tablespace-map-all={tablespaces}
+      pgbackrest --stanza=demo --pg1-path={datadir} --tablespace-map-all={tablespaces} --reset-link-map
       --type={type} --target={target} --target-timeline={timeline} --set={backup} restore
 
 postgresql:

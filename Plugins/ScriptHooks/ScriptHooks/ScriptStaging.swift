@@ -97,7 +97,9 @@ struct ScriptStaging: StagingMethod {
             }
             return word
         }
-        // Scripts often take their directory from this variable.
-        return PluginCommand(executable, arguments, environment: ["PGDATA": context.dataDirectory])
+        // Scripts often take their directory from PGDATA. pgBackRest prefers its variables to its configuration file, with which it
+        // may restore pg_wal to the directory of the running cluster, and replace the files there.
+        let environment = ["PGDATA": context.dataDirectory, "PGBACKREST_LINK_ALL": "n", "PGBACKREST_DELTA": "n"]
+        return PluginCommand(executable, arguments, environment: environment)
     }
 }
