@@ -2,6 +2,14 @@ import Glibc
 
 /// Operations on a directory with its content. They never follow links.
 extension Files {
+    /// Makes a new directory that only this account can use, with a short path: that of a socket has at most 107 bytes, so the
+    /// data directory may be too deep.
+    package static func temporaryDirectory(_ name: String) throws(PostgresError) -> String {
+        var template = Array("/tmp/\(name).XXXXXX".utf8CString)
+        guard mkdtemp(&template) != nil else { throw failure("create a directory in", "/tmp") }
+        return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    }
+
     /// Removes a file, a link or a directory, if it exists.
     package static func removeTree(_ path: String) throws(PostgresError) {
         guard exists(path) else { return }

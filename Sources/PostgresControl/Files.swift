@@ -11,7 +11,7 @@ package enum Files {
         var isFile: Bool
         package var mode: UInt32
         package var device: UInt64
-        var inode: UInt64
+        package var inode: UInt64
         var size: Int64
         package var modified: Int64
         package var owner: UInt32

@@ -45,7 +45,7 @@ package enum Quoting {
     }
 
     /// An SQL literal, valid with any `standard_conforming_strings`.
-    static func literal(_ value: String) -> String {
+    package static func literal(_ value: String) -> String {
         var text = ""
         var hasBackslash = false
         for character in value.unicodeScalars where character != "\0" {

@@ -12,7 +12,7 @@ import Testing
     private func cluster() throws -> ClusterReport {
         var report = try #require(ClusterReport(.object(FakeCluster.cluster())))
         for index in report.members.indices {
-            report.members[index].entry["x_matriarch"] = ["restore": true]
+            report.members[index].entry["x_matriarch"] = ["restore": true, "restore_by_copy": true]
             report.members[index].status = [
                 "state": "running", "replication_state": "streaming", "details": ["free_bytes": .integer(1 << 30)],
             ]
@@ -34,6 +34,7 @@ import Testing
             ("pg2 cannot be promoted", { $0.members[1].entry["tags"] = ["nofailover": true] }),
             ("pg3 does not respond", { $0.members[2].status = nil }),
             ("pg3 runs Patroni", { $0.members[2].entry["x_matriarch"] = nil }),
+            ("an older release", { $0.members[2].entry["x_matriarch"] = ["restore": true] }),
             ("pg3 is not streaming", { $0.members[2].status?["replication_state"] = nil }),
             ("pg3 has only 1 MB", { $0.members[2].status?["details"] = ["free_bytes": .integer(1 << 20)] }),
         ]
@@ -58,10 +59,28 @@ import Testing
         #expect(lines.contains { $0.contains("subscription prices in the database shop") })
     }
 
-    @Test func `standbys without disk space for a base backup are listed`() throws {
-        #expect(RestoreEffects.ofDiskSpace(try cluster(), member: "pg1", dataBytes: 1 << 29) == [])
-        let lines = RestoreEffects.ofDiskSpace(try cluster(), member: "pg1", dataBytes: 1 << 31)
-        #expect(lines.map { $0.prefix(3) } == ["pg2", "pg3"])
+    @Test func `the plan says what happens to each standby, and to commits`() throws {
+        func plan(_ report: ClusterReport, _ bytes: UInt64, _ configuration: JSONObject = [:]) -> String {
+            RestoreEffects.ofStandbys(
+                report, member: "pg1", dataBytes: bytes, stop: .position(LSN(900)), configuration: configuration
+            )
+            .joined(separator: "\n")
+        }
+        var report = try cluster()
+        #expect(
+            plan(report, 500 << 20).contains("can take over for about 15 s")
+                && !plan(report, 500 << 20).contains("removes"))
+        #expect(
+            plan(report, 500 << 20, ["synchronous_mode": true, "synchronous_mode_strict": true]).contains(
+                "COMMITS WAIT"))
+        #expect(plan(report, 1 << 31).ranges(of: "removes the old data first").count == 2)
+        #expect(!plan(report, 1 << 31).contains("NO STANDBY HAS ANY DATA"))
+        report.members[2].status?["xlog"] = ["replayed_location": 800]
+        #expect(
+            plan(report, 1 << 20).contains("pg3 is behind") && plan(report, 1 << 20).contains("The standbys (pg2) take")
+        )
+        report.members.removeLast()
+        #expect(plan(report, 1 << 31).contains("NO STANDBY HAS ANY DATA"))
     }
 
     @Test func `a relative target keeps its meaning for hours, but not for days`() throws {
@@ -77,7 +96,7 @@ import Testing
     }
 
     @Test func `a recovery leaves a reserve on its disks`() throws {
-        let place = TrialPlace(rehearsal: try temporaryDirectory("matriarch-reserve"))
+        let place = TrialPlace(rehearsal: try Files.temporaryDirectory("matriarch-reserve"))
         defer { try? Files.removeTree(place.directory) }
         try Files.makeDirectory(place.data, mode: 0o700)
         try place.requireFreeSpace(reserve: 1)

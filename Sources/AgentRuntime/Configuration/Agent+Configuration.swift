@@ -246,6 +246,7 @@ extension Agent {
             progress: progress)
         runner.standbySlots = machine.world.standbySlots.text
         runner.bypassesArchive = machine.world.bypass.isOn
+        runner.restoredPrimary = machine.world.restoredPrimary
         runner.judge = judge
         runner.lastStart = lastStart
         if machine.world.logicalSlots.isSynchronizing { runner.inForce.layout.copiesLogicalSlots = true }

@@ -22,6 +22,7 @@ extension JobRunner {
         case .standby(let upstream):
             try await finishDemotion()
             await keepUnarchivedWAL()
+            if let restoredPrimary { try await discardAbandonedWAL(following: restoredPrimary) }
             tell(
                 try await files.prepareStart(
                     as: .standby(try standbySettings(upstream)), synchronousStandbyNames: standbyNames))

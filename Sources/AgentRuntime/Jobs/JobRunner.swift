@@ -41,6 +41,8 @@ struct JobRunner: Sendable {
     var isSuccessorReceiving: @Sendable () async -> Bool = { false }
     /// Whether a standby does without `restore_command` for a switchover.
     var bypassesArchive = false
+    /// The primary with the restored data, if this member's data is from before an in-place restore.
+    var restoredPrimary: UpstreamTarget?
     /// The value of `synchronized_standby_slots` to write; nil: the administrator's own.
     var standbySlots: String?
     /// Whether `before_stop` has run already.
@@ -113,6 +115,14 @@ struct JobRunner: Sendable {
     }
 
     // MARK: - For all jobs
+
+    /// Runs the programs that read WAL.
+    var runReading: WALSearch.Run {
+        { [logger, inForce] command, onLine in
+            await ChildProcess.run(
+                command, environment: inForce.childEnvironment, onLine: { _, line in onLine(line) }, logger: logger)
+        }
+    }
 
     func postmaster(_ mode: GuardMode, _ term: Fence? = nil) -> Postmaster {
         Postmaster(

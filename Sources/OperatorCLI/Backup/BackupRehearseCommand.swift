@@ -103,19 +103,23 @@ struct BackupRehearseCommand: AsyncParsableCommand {
                 "the disk of \(work) has \(FreeSpace.size(free)) left, and a rehearsal needs \(FreeSpace.size(need)): specify another directory with --in"
             )
         }
-        if plan.target != nil { plan.lines.forEach(terminal.writeLine) }
+        if plan.target != nil { (plan.lines + plan.warnings).forEach(terminal.writeLine) }
         let start = SystemClock.now()
         let restoreCommand = try await source.restore(plan, to: server.place)
         let restored = SystemClock.now()
         terminal.writeLine("replaying the WAL of the archive")
         var configuration = try await PrivateConfiguration(.rehearsal, source.host, data: server.place.data)
-        configuration.restoreCommand = server.place.redirecting(restoreCommand)
+        configuration.restoreCommand = server.place.screening(restoreCommand, stop: plan.stop)
         (configuration.target, configuration.timeline) = (plan.stop, plan.timeline)
         let point = try await server.run(configuration, until: plan.end)
         let (copying, replaying) = (restored - start, SystemClock.now() - restored)
         terminal.writeLine("recovered up to \(point.words)")
         // Before the statements: one that fails is no reason to repeat a long recovery.
         if keepsRunning { try keep(server) }
+        if let why = try await ArchiveEnd.shortfall(server.layout, restoreCommand: restoreCommand, run: runReading) {
+            throw CommandFailure(why)
+        }
+        for loss in try await server.losses() { terminal.complain("warning: " + loss.text) }
         for statement in sql { try await server.query(statement, database: database) }
         let backup = plan.backup.map { " \($0.name)" } ?? ""
         let amount = plan.backup.map { "\(FreeSpace.size(point.position.bytes(aheadOf: $0.start))) of" } ?? "the"

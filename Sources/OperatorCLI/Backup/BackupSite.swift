@@ -117,7 +117,7 @@ extension JobContext {
 }
 
 /// Prints how far a job is: each step, and now and then a percentage.
-private final class ProgressLines: Sendable {
+final class ProgressLines: Sendable {
     private let last = Mutex<(step: String, at: Instant)>(("", .distantPast))
 
     func tell(_ progress: JobProgress) {

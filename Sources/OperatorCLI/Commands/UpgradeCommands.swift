@@ -103,7 +103,7 @@ struct UpgradeRunCommand: AsyncParsableCommand {
         try UpgradeHost.restoreControlFile(of: host.data.path)
         let (old, new) = try options.programs(host)
         let upgrade = MajorUpgrade(
-            old: old, new: new, oldData: host.data.path, work: host.work, layout: host.layout,
+            old: old, new: new, oldData: host.data.path, work: host.work, host: host,
             transfer: options.transfer, jobs: options.jobs, isRehearsal: false)
         if Files.exists(host.work) { await upgrade.remove() }
 
@@ -115,16 +115,12 @@ struct UpgradeRunCommand: AsyncParsableCommand {
         if let lack = UpgradeRecord.lack(of: control.data, end: control.end, member: host.settings.name, in: view) {
             throw CommandFailure("the data of \(host.settings.name) is not the cluster's newest: \(lack)")
         }
-        if let wal = Files.linkTarget(host.data.path + "/pg_wal"), Files.isMountPoint(wal) {
-            throw CommandFailure(
-                "pg_wal is the mount point \(wal), so the new WAL directory cannot be created next to it: move the WAL into a directory below it, "
-                    + "and link pg_wal to that")
-        }
+        try MajorUpgrade.requirePlaces(host, from: old.version, to: new.version)
         let aside = host.data.path + "." + UpgradeHost.label(old.version)
-        for place in [aside] + (try upgrade.outside()) where Files.exists(place) {
-            throw CommandFailure("\(place) is left from an earlier upgrade: remove it, or move it away")
-        }
         try await host.requireSpace(options.transfer, isRehearsal: false)
+        let facts = try await upgrade.describe()
+        let effects = UpgradeEffects(facts["effects"])
+        effects.show(from: old.version)
         if !force {
             try Prompt.confirm(
                 "Upgrade the cluster '\(host.settings.scope)' from PostgreSQL \(old.version) to \(new.version)?")
@@ -137,7 +133,7 @@ struct UpgradeRunCommand: AsyncParsableCommand {
             try Files.makeDirectory(host.work, mode: 0o700)
             // The rest takes moments, and is not interrupted.
             extensions = try await interruptible {
-                let extensions = try await upgrade.make()
+                let extensions = try await upgrade.make(facts, slots: effects.slots)
                 try await upgrade.carryOver()
                 return extensions
             }
@@ -176,8 +172,11 @@ struct UpgradeRunCommand: AsyncParsableCommand {
             4. run \(new.directory)/vacuumdb --all --analyze-in-stages: until then, queries may be slow
             """)
         if let extensions { terminal.writeLine("5. run in psql:\n\(extensions)") }
+        // The output of pg_upgrade has pushed it off the screen.
+        effects.show(from: old.version)
         terminal.writeLine(
             """
+
             To go back before clients write: stop all agents and run `matriarch upgrade undo FILE` on each host, here first.
             The old data is in \(aside). When you no longer need it: \(kept.removal)
             """)

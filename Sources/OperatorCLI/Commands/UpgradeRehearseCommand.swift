@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterModel
+import ClusterReports
 import PluginInterfaces
 import PostgresControl
 
@@ -30,10 +31,12 @@ struct UpgradeRehearseCommand: AsyncParsableCommand {
         }
         let work = host.data.path + ".rehearsal"
         let upgrade = MajorUpgrade(
-            old: old, new: new, oldData: work + "/old", work: work, layout: host.layout, transfer: options.transfer,
+            old: old, new: new, oldData: work + "/old", work: work, host: host, transfer: options.transfer,
             jobs: options.jobs, isRehearsal: true)
         if Files.exists(work) { await upgrade.remove() }
+        try MajorUpgrade.requirePlaces(host, from: old.version, to: new.version)
         try await host.requireSpace(options.transfer, isRehearsal: true)
+        let slots = try await Self.slotsOfPrimary(host, version: old.version)
         do {
             try Files.makeDirectory(work, mode: 0o700)
             let start = SystemClock.now()
@@ -41,17 +44,44 @@ struct UpgradeRehearseCommand: AsyncParsableCommand {
             try await Self.copy(host, upgrade)
             let copied = SystemClock.now()
             terminal.writeLine("upgrading the copy from PostgreSQL \(old.version) to \(new.version)")
-            let extensions = try await upgrade.make()
+            let facts = try await upgrade.describe()
+            let extensions = try await upgrade.make(facts, slots: slots)
             func seconds(_ time: Duration) -> String { "\(max(1, time.components.seconds)) s" }
             terminal.writeLine(
                 "the upgrade works. It took \(seconds(SystemClock.now() - copied)), which is about the downtime to expect; "
                     + "the copy took \(seconds(copied - start)), and each replica will need about as long")
             if let extensions { terminal.writeLine("afterwards, extensions need this in psql:\n\(extensions)") }
+            var effects = UpgradeEffects(facts["effects"])
+            effects.slots = slots
+            effects.show(from: old.version)
         } catch {
             await upgrade.remove()
             throw error
         }
         await upgrade.remove()
+    }
+
+    /// The logical slots, which a copy does not have. Throws if pg_upgrade would refuse one.
+    private static func slotsOfPrimary(_ host: UpgradeHost, version: Int) async throws -> [UpgradeEffects.Slot] {
+        let effects: UpgradeEffects
+        do {
+            let leader = try await ClusterAccess.with(try ConnectionOptions.parse(["-c", host.file])) {
+                try await $0.report().leader
+            }
+            guard let leader else { throw CommandFailure("the cluster has no leader") }
+            let answer = try await PostgresConnection.with(leader.connection(from: host.layout), within: .seconds(10)) {
+                server throws(PostgresError) in try await server.simpleQuery(UpgradeEffects.query, within: .seconds(30))
+            }
+            effects = UpgradeEffects(try JSONValue.parse(answer.value ?? ""))
+        } catch  where !Task.isCancelled {
+            CommandEnvironment.current.complain(
+                "warning: the logical slots are not checked, because the leader cannot be queried: \(error)\n  To check them, rehearse on the leader's host."
+            )
+            return []
+        }
+        let obstacles = effects.obstacles(from: version)
+        guard obstacles.isEmpty else { throw CommandFailure(obstacles.joined(separator: "\n")) }
+        return effects.slots
     }
 
     private static func copy(_ host: UpgradeHost, _ upgrade: MajorUpgrade) async throws {

@@ -1,6 +1,5 @@
 import AgentConfiguration
 import ArgumentParser
-import ChildProcesses
 import ClusterModel
 import ClusterStore
 import PluginInterfaces
@@ -128,8 +127,7 @@ struct UpgradeUndoCommand: AsyncParsableCommand {
             let found = try await CommittedTransactions.read(
                 wal: host.data.path + "/pg_wal", history: history ?? TimelineAncestry(timeline: timeline),
                 fork: record.checkpoint, last: control.end, program: programs.directory + "/pg_waldump", limit: 0,
-                within: .seconds(600)
-            ) { command, onLine in await ChildProcess.run(command, onLine: { _, line in onLine(line) }) }
+                within: .seconds(600), run: runReading)
             return found.count > 0
                 ? "the upgraded cluster has taken writes (transactions: \(found.count)), which would be lost" : nil
         } catch {

@@ -23,7 +23,7 @@ enum ArchiveLook {
             else { return nil }
             return directories.compactMap { unmounted(for: Files.resolved($0), fstab: table, mounts: mounts) }.first
         }
-        if let backup = facts.content.backups.newest, let scratch = try? temporaryDirectory("matriarch-doctor") {
+        if let backup = facts.content.backups.newest, let scratch = try? Files.temporaryDirectory("matriarch-doctor") {
             defer { rmdir(scratch) }
             facts.lastCommit = try await site.archive.lastCommit(of: backup, site.context(scratch))
         }

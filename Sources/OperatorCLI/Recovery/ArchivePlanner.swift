@@ -1,12 +1,17 @@
 import ClusterModel
 import PluginInterfaces
+import PostgresControl
 
-/// Chooses the backup of `wal_archive` for a target, and checks that the archived WAL leads from there to the target.
+/// Chooses the backup of `wal_archive` for a target, turns the target into a WAL position, and checks that the archived WAL leads
+/// there.
+///
+/// Given a time or a transaction, PostgreSQL would replay everything up to the first commit that it must leave out. That includes
+/// what takes effect without a commit, such as the removal of a database's files, and the locks of the transaction.
 struct ArchivePlanner: Sendable {
     /// The backups and the WAL of one cluster, as seen from the timeline that the recovery follows.
     let content: ArchiveContent
-    /// Searches these segments for a record, newest first.
-    let search: @Sendable (WALSearch.Goal, [WALSegment]) async throws -> WALSearch.Match?
+    /// Searches that WAL.
+    let search: WALSearch
 
     private static let archiveNow =
         "To archive the latest WAL, run `select txid_current()` and `select pg_switch_wal()` on the primary"
@@ -16,30 +21,65 @@ struct ArchivePlanner: Sendable {
             throw CommandFailure("\(history) is missing from the archive, so recovery cannot follow that timeline")
         }
         let usable = try usable(plan)
-        var position: LSN?
-        if case .position(let given)? = plan.target { position = given }
-        if let target = plan.target, let goal = WALSearch.Goal(target), !content.segments.isEmpty {
-            let first = usable.map(\.start).min() ?? .zero
-            guard let match = try await search(goal, content.segments.filter { $0.end > first }) else {
-                throw CommandFailure(
-                    "\(goal.words) is not in the archived WAL after the backup \(usable[0].name). "
-                        + Self.archiveNow)
-            }
-            position = match.position
-            if case .restorePoint = target { plan.stop = .position(match.position) }
-            let time = match.time.map { ", at \(TypedTime.local.words($0))" } ?? ""
-            plan.lines.append("\(goal.words) is at WAL position \(match.position)\(time)")
-        }
-        let backup = try choose(usable, plan.target, position)
+        var search = search
+        search.segments.removeAll { $0.end <= usable.map(\.start).min() ?? .zero }
+        if let target = plan.target, !content.segments.isEmpty { try await place(target, in: &plan, search, usable[0]) }
+        if case .position(let given)? = plan.target { plan.limit = given }
+        let backup = try choose(usable, plan.target, plan.limit)
         plan.backup = backup
         plan.dataBytes = size(of: backup)
-        plan.end = try await end(from: backup, plan.target, position)
+        plan.end = try await end(from: backup, plan.target, plan.limit)
+        if let limit = plan.limit, plan.end != nil {
+            var stop = limit
+            if plan.target?.isBetweenTransactions == true {
+                let last = try await search.lastTransaction(from: backup.end, before: limit)
+                stop = last.map(Self.position(after:)) ?? backup.end
+            }
+            (plan.stop, plan.end) = (.position(stop), stop)
+        }
         let taking = RecoveryPlan.words((backup.finishedAt ?? backup.startedAt) - backup.startedAt)
         plan.lines.append("the backup \(backup.name) has \(FreeSpace.size(backup.bytes)); taking it took \(taking)")
         plan.lines.append(
             plan.walBytes.map { "at most \(FreeSpace.size($0)) of WAL will be replayed" }
                 ?? "the archived WAL cannot be listed, so only the replay will show whether it reaches the target")
     }
+
+    /// Finds the first position that the target leaves out. For a time, there may be none yet.
+    private func place(
+        _ target: RecoveryTarget, in plan: inout RecoveryPlan, _ search: WALSearch, _ oldest: BaseBackup
+    ) async throws {
+        func require(_ record: DumpedRecord?, _ words: String) throws -> DumpedRecord {
+            guard let record else {
+                let other = content.formerTimelines.keys.max().map {
+                    ". If it is in a history that a restore has abandoned, add --timeline \($0), or run `matriarch restore undo`"
+                }
+                throw CommandFailure(
+                    "\(words) is not in the archived WAL after the backup \(oldest.name). \(Self.archiveNow)\(other ?? "")"
+                )
+            }
+            let time = record.time.map { ", at \(TypedTime.local.words($0))" } ?? ""
+            plan.lines.append("\(words) is at WAL position \(record.position)\(time)")
+            return record
+        }
+        switch target {
+        case .position: break
+        case .time(let time): plan.limit = try await search.firstTransaction(after: time)?.position
+        case .restorePoint(let name):
+            plan.limit = try require(try await search.restorePoint(name), "the restore point '\(name)'").position
+        case .transaction(let id, let isIncluded):
+            let end = try require(try await search.end(ofTransaction: id), "the end of transaction \(id)")
+            plan.limit = isIncluded ? Self.position(after: end) : end.position
+            guard !isIncluded, let start = try await search.startOfDrop(by: id, endingAt: end.position) else { return }
+            plan.limit = start
+            plan.warnings.append(
+                "Transaction \(id) drops a database or a tablespace, which takes effect before its commit. The recovery "
+                    + "stops before that begins, at WAL position \(start), and so also leaves out the commits that other "
+                    + "sessions made during the statement.")
+        }
+    }
+
+    /// The recovery stops at the first record that begins at or after its target, and records are longer than this.
+    private static func position(after record: DumpedRecord) -> LSN { LSN(record.position.bytes &+ 8) }
 
     /// The backups from which recovery can follow the timeline, oldest first. There is at least one.
     private func usable(_ plan: RecoveryPlan) throws -> [BaseBackup] {
@@ -57,7 +97,7 @@ struct ArchivePlanner: Sendable {
     /// The newest backup that ends before the target.
     private func choose(_ usable: [BaseBackup], _ target: RecoveryTarget?, _ position: LSN?) throws -> BaseBackup {
         let found = usable.last { backup in
-            if case .time(let time)? = target { return backup.finishedAt.map { $0 <= time } ?? false }
+            if case .time(let time)? = target, backup.finishedAt ?? time > time { return false }
             return position.map { backup.end <= $0 } ?? true
         }
         if let found { return found }
@@ -95,11 +135,10 @@ struct ArchivePlanner: Sendable {
         if content.segments.isEmpty { return nil }
         var reach = "WAL position \(end)"
         if let position, position < end { return position }
-        if case .time(let time) = target {
-            // PostgreSQL recognizes a time only by a transaction that ended after it.
-            let last = try await search(.lastTransaction, unbroken)?.time
-            if let last, last > time { return end }
-            if let last { reach = "a transaction that ended at \(TypedTime.local.words(last))" }
+        var reachable = search
+        reachable.segments = unbroken
+        if case .time = target, let last = try await reachable.lastTransaction()?.time {
+            reach = "a transaction that ended at \(TypedTime.local.words(last))"
         }
         throw CommandFailure(
             gap.map { "\($0) is missing from the archive, so recovery would end before the target, with \(reach)" }
@@ -107,7 +146,12 @@ struct ArchivePlanner: Sendable {
     }
 }
 
-extension WALSegment {
-    /// The position after its last byte.
-    var end: LSN { next?.start ?? LSN(.max) }
+extension RecoveryTarget {
+    /// Whether only the transactions before the target matter, and not the other records.
+    fileprivate var isBetweenTransactions: Bool {
+        switch self {
+        case .time, .transaction(_, isIncluded: false): true
+        case .position, .restorePoint, .transaction: false
+        }
+    }
 }

@@ -2,7 +2,7 @@ import ClusterModel
 import PluginInterfaces
 import PostgresControl
 
-/// The settings of a ``PrivateServer``.
+/// The settings of every temporary server: a ``PrivateServer``, and those of a major upgrade.
 ///
 /// The cluster's own configuration is not used: it has addresses, paths and commands that act on the outside, and it reserves
 /// memory that the live server is using. Only what the data depends on is taken over.
@@ -14,6 +14,8 @@ struct PrivateConfiguration: Sendable {
         case rehearsal
         /// Is promoted at the target, to become the cluster's data.
         case sealing
+        /// Runs for pg_upgrade, on the old data or on the new.
+        case upgrade
     }
 
     /// Only a part of the socket's name.
@@ -31,6 +33,8 @@ struct PrivateConfiguration: Sendable {
     /// `max_connections` and the other settings that must not be lower than on the server that wrote the WAL.
     private var limits: [String: Int64] = [:]
     private var inherited: [String: String] = [:]
+    /// They take precedence over all others.
+    var overrides: [String: String] = [:]
 
     init(_ purpose: Purpose, _ host: RecoveryHost, data: String) async throws {
         self.purpose = purpose
@@ -48,7 +52,7 @@ struct PrivateConfiguration: Sendable {
             let program = host.layout.program("pg_controldata")
             let lines = try? await runProgram(program, ["-D", directory], limit: .seconds(30))
             guard let lines else {
-                if purpose == .rehearsal { continue }
+                if purpose == .rehearsal, directory != data { continue }
                 throw CommandFailure("pg_controldata cannot read \(directory)")
             }
             for (name, value) in highest
@@ -60,7 +64,11 @@ struct PrivateConfiguration: Sendable {
     }
 
     mutating func raiseLimits(toThoseOf data: String) async throws {
-        limits.merge(try await ControlFile.load(dataDirectory: data)?.data.settings ?? [:], uniquingKeysWith: max)
+        guard let (control, geometry) = try await ControlFile.load(dataDirectory: data) else { return }
+        // In megabytes. PostgreSQL requires room for two segments.
+        let segment = Int64(max(16, geometry.walSegmentSize >> 20))
+        limits.merge(control.settings, uniquingKeysWith: max)
+        limits.merge(["min_wal_size": 2 * segment, "max_wal_size": max(1024, 4 * segment)], uniquingKeysWith: max)
     }
 
     /// Whether the replayed WAL has raised a setting that a hot standby must follow. PostgreSQL notes that in the control file.
@@ -71,22 +79,22 @@ struct PrivateConfiguration: Sendable {
         return control.settings.contains { $0.value > limits[$0.key] ?? 0 }
     }
 
-    /// Writes the configuration files and the signal file. Returns the path of the main file.
-    func write(in place: TrialPlace, sockets: String) throws -> String {
+    /// Writes the configuration files to a directory. Returns the path of the main file.
+    func write(to directory: String, sockets: String) throws -> String {
         var settings = inherited.merging(limits.mapValues(String.init)) { $1 }
         settings.merge(
             [
-                "hba_file": place.directory + "/pg_hba.conf", "ident_file": place.directory + "/pg_ident.conf",
+                "hba_file": directory + "/pg_hba.conf", "ident_file": directory + "/pg_ident.conf",
                 "listen_addresses": "", "port": "\(Self.port)", "unix_socket_directories": sockets,
                 "huge_pages": "off", "autovacuum": "off", "max_logical_replication_workers": "0", "lc_messages": "C",
                 "hot_standby": purpose == .inspection ? "on" : "off",
             ]) { $1 }
         if loadsLibraries { settings["shared_preload_libraries"] = libraries }
-        if purpose != .inspection { settings["max_worker_processes"] = "0" }
+        if purpose == .rehearsal || purpose == .sealing { settings["max_worker_processes"] = "0" }
         switch purpose {
         case .inspection:
-            // A paused replay releases no lock.
-            settings["lock_timeout"] = "30s"
+            // A paused replay releases no lock, so waiting for one is in vain.
+            settings["lock_timeout"] = "1s"
         case .rehearsal:
             settings["fsync"] = "off"
             settings["max_prepared_transactions"] = String(max(limits["max_prepared_transactions"] ?? 0, 1000))
@@ -95,8 +103,7 @@ struct PrivateConfiguration: Sendable {
             settings["archive_mode"] = "on"
             // Standbys and slots may need the WAL from before the promotion.
             settings["wal_keep_size"] = "1TB"
-            // The replay of a tablespace that was created and dropped again finds no link.
-            if place.hasRedirections { settings["allow_in_place_tablespaces"] = "on" }
+        case .upgrade: break
         }
         if let restoreCommand {
             settings["restore_command"] = restoreCommand
@@ -106,16 +113,15 @@ struct PrivateConfiguration: Sendable {
                 settings["recovery_target_" + target.kind] = target.value
                 settings["recovery_target_inclusive"] = target.isInclusive ? "on" : "off"
             }
-            try Files.replace(place.data + "/recovery.signal", with: [], mode: 0o600)
-        } else {
-            try Files.remove(place.data + "/recovery.signal")
         }
-        let text = settings.sorted { $0.key < $1.key }.map { "\($0.key) = \(Quoting.configuration($0.value))\n" }
+        let text = settings.merging(overrides) { $1 }.sorted { $0.key < $1.key }.map {
+            "\($0.key) = \(Quoting.configuration($0.value))\n"
+        }
         for (name, content) in [
             ("postgresql.conf", text.joined()), ("pg_hba.conf", "local all all trust\n"), ("pg_ident.conf", ""),
         ] {
-            try Files.replace("\(place.directory)/\(name)", with: Array(content.utf8), mode: 0o600)
+            try Files.replace("\(directory)/\(name)", with: Array(content.utf8), mode: 0o600)
         }
-        return place.directory + "/postgresql.conf"
+        return directory + "/postgresql.conf"
     }
 }

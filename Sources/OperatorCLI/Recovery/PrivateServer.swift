@@ -30,8 +30,11 @@ struct PrivateServer: Sendable {
             let lines = try await logTail()
             try await stop()
             Self.remove(sockets)
-            // The WAL has raised a setting that a hot standby must follow.
-            if try await configuration.isTooSmall(for: place.data) { continue }
+            // The WAL has raised a setting that a hot standby must follow, or creates a tablespace.
+            if try await configuration.isTooSmall(for: place.data) || place.mounts?.areIncomplete == true { continue }
+            if lines.contains(where: { $0.contains("is before consistent recovery point") }) {
+                throw CommandFailure("the restored backup ends after the target. \(BackupCheck.remedy)")
+            }
             // Libraries are loaded before the server's first message. Without them, it does not know their WAL records.
             let isAboutLibraries =
                 configuration.loadsLibraries
@@ -52,15 +55,20 @@ struct PrivateServer: Sendable {
     /// Returns the directory of the socket.
     private func start(_ configuration: PrivateConfiguration) async throws -> String {
         try place.restore?.requireSeparate()
-        let sockets = try temporaryDirectory("matriarch-recovery")
-        let file = try configuration.write(in: place, sockets: sockets)
+        let mounting = try await place.mounts?.enter() ?? []
+        let sockets = try Files.temporaryDirectory("matriarch-recovery")
+        let file = try configuration.write(to: place.directory, sockets: sockets)
+        try Files.remove(place.data + "/recovery.signal")
+        if configuration.restoreCommand != nil {
+            try Files.replace(place.data + "/recovery.signal", with: [], mode: 0o600)
+        }
         try Files.remove(log)
         // If memory runs out, the kernel is to kill this server and not the cluster's.
         let script = #"{ echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$@""#
         try await runProgram(
             "/bin/sh",
-            [
-                "-c", script, "sh", host.layout.program("pg_ctl"), "start", "-W", "-s", "-D", place.data, "-l", log,
+            ["-c", script, "sh"] + mounting + [
+                host.layout.program("pg_ctl"), "start", "-W", "-s", "-D", place.data, "-l", log,
                 "-o", "-c " + ArchiveCommandLine.quoted("config_file=" + file),
             ], in: "/", limit: .seconds(60))
         // pg_ctl does not wait until the server has noted its process. Nor is the wait cancelled, or the caller could not stop it.
@@ -75,12 +83,16 @@ struct PrivateServer: Sendable {
 
     /// Shuts the server down, if it is running. That also happens if the caller's task is cancelled.
     func stop(_ mode: StopMode = .fast) async throws {
-        guard let process = Postmaster.running(dataDirectory: place.data) else { return }
-        let sockets = sockets
-        kill(process.processID, mode.signal)
-        guard try await Task(operation: { try await Postmaster.waitForExit(of: process, within: .seconds(3600)) }).value
-        else { throw CommandFailure("the server in \(place.data) does not stop: see \(log)") }
-        if let sockets { Self.remove(sockets) }
+        if let process = Postmaster.running(dataDirectory: place.data) {
+            let sockets = sockets
+            kill(process.processID, mode.signal)
+            guard
+                try await Task(operation: { try await Postmaster.waitForExit(of: process, within: .seconds(3600)) })
+                    .value
+            else { throw CommandFailure("the server in \(place.data) does not stop: see \(log)") }
+            if let sockets { Self.remove(sockets) }
+        }
+        try place.mounts?.leave()
     }
 
     private static func remove(_ sockets: String) {
@@ -164,14 +176,18 @@ struct PrivateServer: Sendable {
     }
 
     func state() async throws -> State {
-        let target = ConnectionTarget(local: layout, scope: .privateSocket(directory: try requireSockets()))
-        let row = try await PostgresConnection.with(target, within: .seconds(30)) { connection throws(PostgresError) in
-            try await connection.simpleQuery(Self.stateQuery, within: .seconds(30))
-        }
+        let row = try await ask(Self.stateQuery)
         let point = RecoveryPoint(
             position: row["position"].flatMap { LSN(text: $0) } ?? .zero,
             lastCommit: row["last_commit"].flatMap(WallTime.parse)?.time)
         return State(isInRecovery: row["paused"] != nil, isPaused: row["paused"] == "t", point: point)
+    }
+
+    func ask(_ statement: String) async throws -> QueryResult {
+        let target = ConnectionTarget(local: layout, scope: .privateSocket(directory: try requireSockets()))
+        return try await PostgresConnection.with(target, within: .seconds(30)) { connection throws(PostgresError) in
+            try await connection.simpleQuery(statement, within: .seconds(30))
+        }
     }
 
     /// The pause is read first, so that the position is final if it is true.
@@ -202,7 +218,7 @@ struct PrivateServer: Sendable {
     /// Runs a statement with psql, and prints the result.
     func query(_ statement: String, database: String) async throws {
         let arguments = try ["-X"] + connectionArguments(database: database) + ["-c", statement]
-        try await runProgram(host.layout.program("psql"), arguments, echoes: true)
+        try await runProgram(host.layout.program("psql"), arguments, echoes: true, echoesErrors: false)
     }
 
     func requireSockets() throws -> String {

@@ -49,10 +49,9 @@ struct RecoveryHost: Sendable {
         return await liveSetting("restore_command")
     }
 
-    /// The text of a timeline's history file in the archive; nil if the archive does not have it.
-    func archivedHistory(_ timeline: Timeline) async throws -> String? {
-        let name = TimelineAncestry.fileName(timeline)
-        let scratch = try temporaryDirectory("matriarch-history")
+    /// The text of a history file in the archive; nil if the archive does not have it.
+    func archivedText(_ name: String) async throws -> String? {
+        let scratch = try Files.temporaryDirectory("matriarch-history")
         let path = "\(scratch)/\(name)"
         defer {
             unlink(path)
@@ -62,11 +61,24 @@ struct RecoveryHost: Sendable {
             if try await site.archive.copy(name, of: identifier, to: path) { return try Files.readText(path) }
             return nil
         }
-        guard let command = await restoreCommand() else { return nil }
+        // A host without data has no directory in which the command could run.
+        guard let command = await restoreCommand(), Files.exists(layout.dataDirectory) else { return nil }
         // As in PostgreSQL, a status up to 125 means that the file is not there.
         let script = "(\(ArchiveCommandLine.expand(command, path: path, file: name))); [ $? -le 125 ]"
         try await runProgram("/bin/sh", ["-c", script], in: layout.dataDirectory, limit: .seconds(120))
         return try Files.readText(path)
+    }
+
+    func archivedHistory(_ timeline: Timeline) async throws -> String? {
+        try await archivedText(TimelineAncestry.fileName(timeline))
+    }
+
+    /// The history of a timeline, from the archive or from the live data; nil if neither has it.
+    func history(of timeline: Timeline) async throws -> TimelineAncestry? {
+        if timeline.number > 1, let text = try await archivedHistory(timeline) {
+            return TimelineAncestry(timeline: timeline, text: text)
+        }
+        return try TimelineAncestry.read(dataDirectory: layout.dataDirectory, timeline: timeline)?.ancestry
     }
 
     /// The highest timeline that the archive has, and at least the given one.

@@ -5,9 +5,10 @@ import PluginInterfaces
 struct RecoveryPlan: Sendable {
     /// What the operator has specified; nil: the end of the archived WAL.
     let target: RecoveryTarget?
-    /// What PostgreSQL is given. For a restore point that was found in the WAL, it is the position: PostgreSQL would stop at the
-    /// first point of that name, and not at the newest.
+    /// What PostgreSQL is given: a position if the WAL can be searched, else the target.
     var stop: RecoveryTarget?
+    /// Where the first record begins that the target leaves out; nil if that is not known.
+    var limit: LSN?
     /// Nil: the newest in the archive.
     let timeline: Timeline?
     /// The backup that the operator has specified.
@@ -19,6 +20,8 @@ struct RecoveryPlan: Sendable {
     var end: LSN?
     /// The plan for the operator.
     var lines: [String] = []
+    /// Where the result may differ from what the operator expects.
+    var warnings: [String] = []
 
     init(_ target: RecoveryTarget?, timeline: Timeline?, backup: String?) {
         self.target = target

@@ -62,13 +62,17 @@ struct RecoverySource: Sendable {
                     + "\(TypedTime.local.words(WallTime(seconds: now.seconds))). Check the date and the time zone")
         }
         var plan = RecoveryPlan(target, timeline: timeline, backup: backup)
+        var (followed, formerTimelines) = (timeline, [Timeline]())
         switch kind {
         case .archive(let site):
             var identifier = try await host.liveControl()?.systemIdentifier
             if identifier == nil { identifier = try await site.backup(backup).systemIdentifier }
-            let search = WALSearch(site: site, systemIdentifier: identifier ?? "")
-            let content = try await site.archive.content(of: identifier, on: timeline)
-            try await ArchivePlanner(content: content) { try await search.find($0, in: $1) }.complete(&plan)
+            let (cluster, content) = (identifier ?? "", try await site.archive.content(of: identifier, on: timeline))
+            try await WALSearch.with(content.segments, layout, run: runReading, fetch: Self.fetching(site, cluster)) {
+                try await ArchivePlanner(content: content, search: $0).complete(&plan)
+            }
+            formerTimelines = Array(content.formerTimelines.keys)
+            followed = followed ?? content.timeline
         case .tool(let name, let tool):
             let order = try order(plan)
             try tool.check(order)
@@ -80,7 +84,42 @@ struct RecoverySource: Sendable {
                 plan.lines.append("the live data has \(FreeSpace.size(size))")
             }
         }
+        if case .time(let time)? = target, let followed, let history = try await host.history(of: followed) {
+            plan.warnings += abandonment(of: time, plan, history, formerTimelines).map { [$0] } ?? []
+        }
         return plan
+    }
+
+    /// Gets segments for a search, and shows the progress of a long one.
+    private static func fetching(_ site: BackupSite, _ cluster: String) -> WALSearch.Fetch {
+        let (progress, began) = (ProgressLines(), SystemClock.now())
+        return { segment, path in
+            if SystemClock.now() - began >= .seconds(10) {
+                progress.tell(JobProgress(step: "searching the archived WAL for the target"))
+            }
+            return try await site.archive.copy(segment.name, of: cluster, to: path)
+        }
+    }
+
+    /// What the operator must know if a time lies in a period that a restore has abandoned.
+    private func abandonment(
+        of time: WallTime, _ plan: RecoveryPlan, _ history: TimelineAncestry, _ formerTimelines: [Timeline]
+    ) -> String? {
+        let restore = history.restores.last { restore in
+            if case .position(let stop)? = plan.stop, let limit = plan.limit {
+                return (stop...max(stop, limit)).contains(restore.fork)
+            }
+            // Without a search, only the time of the restore is known.
+            let own = try? TimelineAncestry.read(dataDirectory: layout.dataDirectory, timeline: restore.timeline)
+            return own?.written.map { time.seconds <= $0 } ?? false
+        }
+        guard let restore else { return nil }
+        let former =
+            formerTimelines.filter { $0 < restore.timeline }.max() ?? history.owner(ofSegmentEndingAt: restore.fork)
+        return
+            "The target \(plan.limit == nil ? "may lie" : "lies") in a period that the restore to timeline \(restore.timeline) has abandoned. "
+            + "The current history has no commits from that period, so the result is the data as of that restore's target. To "
+            + "get those commits, add --timeline \(former), or run `matriarch restore undo`."
     }
 
     private func order(_ plan: RecoveryPlan) throws -> StagingOrder {
@@ -115,6 +154,7 @@ struct RecoverySource: Sendable {
             try await accept(place, order)
             command = await restoreCommand(of: tool, in: place)
         }
+        try await BackupCheck(host: host, plan: plan).require(place.data)
         guard let command else {
             throw CommandFailure(
                 "there is no command that gets WAL from the archive: set postgresql.recovery_conf.restore_command")
@@ -123,10 +163,7 @@ struct RecoverySource: Sendable {
         for name in ["postgresql.auto.conf", "standby.signal", "postmaster.pid"] {
             try Files.remove("\(place.data)/\(name)")
         }
-        // PostgreSQL replays the backup's own WAL if the archive does not have it.
-        for name in try Files.list(place.data + "/pg_wal") ?? [] where name.utf8.count == 24 {
-            try await blocking { Result { try place.mask(file: "\(place.data)/pg_wal/\(name)") } }.get()
-        }
+        try await blocking { try place.screenOwnWAL() }
         return command
     }
 

@@ -1,6 +1,5 @@
 import ArgumentParser
 import ClusterModel
-import Glibc
 import PluginInterfaces
 import PostgresControl
 
@@ -44,47 +43,42 @@ struct TrialPlace: Sendable {
                 + "space, or use another host")
     }
 
-    // MARK: - Masked WAL
+    // MARK: - Tablespaces that the WAL creates
 
-    /// Has a line `POSITION OID` for each tablespace that the fetched WAL creates.
-    private var redirections: String { directory + "/redirections" }
+    /// Nil in a rehearsal.
+    var mounts: TablespaceMounts? { restore.map { _ in TablespaceMounts(place: self) } }
 
-    var hasRedirections: Bool { Files.exists(redirections) }
-
-    /// A `restore_command` that passes each file of another one through ``mask(file:)``.
-    func redirecting(_ command: String) -> String {
-        let place = restore.map { ["--restore", $0.live.path] } ?? ["--rehearsal", directory]
+    /// A `restore_command` that passes each file of another one through ``screen(file:before:)``.
+    func screening(_ command: String, stop: RecoveryTarget?) -> String {
+        var words = ["wal", "redirect"] + (restore.map { ["--restore", $0.live.path] } ?? ["--rehearsal", directory])
+        if case .position(let position)? = stop { words += ["--before", position.description] }
         // After a status above 125, PostgreSQL stops instead of taking the file for missing.
-        return "(\(command)) && { \(RecoveryHost.ownCommand(["wal", "redirect"] + place)) %p || exit 200; }"
+        return "(\(command)) && { \(RecoveryHost.ownCommand(words)) %p || exit 200; }"
     }
 
-    /// Makes the tablespaces that a WAL file creates go to directories of this recovery, and not to the live ones. For the hot
-    /// standby of a restore, it also hides the exclusive locks. Blocks.
-    func mask(file: String) throws {
-        try WALMask.hide(inFile: file, hidesLocks: restore != nil, notes: directory) { creation in
-            let text = try (Files.readText(redirections) ?? "") + "\(creation.position) \(creation.id)\n"
-            try Files.replace(redirections, with: Array(text.utf8), mode: 0o600)
+    /// Keeps the tablespaces that a WAL file creates away from the live ones. Blocks.
+    ///
+    /// A rehearsal hides their locations in its copy of the WAL. A restore changes no WAL, and notes which mounts it needs.
+    func screen(file: String, before stop: LSN?) throws {
+        let start = try BackupLabel(dataDirectory: data)?.start ?? .zero
+        for creation in try TablespaceRecords.find(inFile: file, hiding: restore == nil, notes: directory)
+        where creation.position >= start && creation.position < stop ?? LSN(.max) {
             let link = "\(data)/pg_tblspc/\(creation.id)"
-            if Files.exists(link) { return }
-            let place = try tablespace(id: String(creation.id), location: creation.location)
-            try Files.makeDirectory(place, mode: 0o700)
-            try Files.link(link, to: place)
+            if let mounts {
+                try mounts.add(creation)
+            } else if !Files.exists(link) {
+                let place = try tablespace(id: String(creation.id), location: creation.location)
+                try Files.makeDirectory(place, mode: 0o700)
+                try Files.link(link, to: place)
+            }
         }
     }
 
-    /// Restores the original WAL, which standbys and later recoveries read, and removes the links for tablespaces that were
-    /// created only after the end of the recovery. The server must have been promoted and shut down.
-    func endRedirections(at fork: LSN) throws {
-        for line in (try Files.readText(redirections) ?? "").split(separator: "\n") {
-            let words = line.split(separator: " ")
-            guard words.count == 2, let position = LSN(text: words[0]), position >= fork else { continue }
-            let link = "\(data)/pg_tblspc/\(words[1])"
-            // The directory stays if an earlier tablespace has the same location.
-            if let place = Files.linkTarget(link) { rmdir(place) }
-            try Files.remove(link)
+    /// PostgreSQL replays the WAL in the data directory if the archive does not have it. Blocks.
+    func screenOwnWAL() throws {
+        for name in try Files.list(data + "/pg_wal")?.sorted() ?? [] where name.utf8.count == 24 {
+            try screen(file: "\(data)/pg_wal/\(name)", before: nil)
         }
-        try WALMask.revert(before: fork, inDirectory: data + "/pg_wal", notes: directory)
-        try Files.remove(redirections)
     }
 }
 
@@ -98,6 +92,7 @@ struct WALRedirectCommand: ParsableCommand {
 
     @Option(help: "The live data directory of an in-place restore.") var restore: String?
     @Option(help: "The directory of a rehearsal.") var rehearsal: String?
+    @Option(help: "The WAL position at which the recovery stops.") var before: String?
     @Argument(help: "The WAL file.") var path: String
 
     func run() throws {
@@ -106,6 +101,7 @@ struct WALRedirectCommand: ParsableCommand {
             throw CommandFailure("specify --restore or --rehearsal", status: 2)
         }
         try place.requireFreeSpace()
-        try place.mask(file: path)
+        try place.screen(file: path, before: before.flatMap { LSN(text: $0) })
+        try place.mounts?.requireMounted()
     }
 }

@@ -16,6 +16,7 @@ extension TrialServer {
         let data = server.place.data
         try place.unseal()
         try Files.makeDirectory(directory, mode: 0o700)
+        try await discardCopy()
         try await server.stop()
         // PostgreSQL always reads this file, and it could make the server archive or listen.
         let (automatic, aside) = (data + "/postgresql.auto.conf", data + "/postgresql.auto.sealing.conf")
@@ -35,10 +36,6 @@ extension TrialServer {
         let reached = try await control(data).data.timeline
         guard reached == timeline else {
             throw CommandFailure("the data in \(data) was promoted to timeline \(reached) instead of \(timeline)")
-        }
-        // The WAL of former data was never masked.
-        if try place.staged()?.isFormer == false, let point = try record()?.point {
-            try server.place.endRedirections(at: point.position)
         }
         if Files.exists(aside) { try Files.move(aside, to: automatic) }
         return try place.seal(id: id)

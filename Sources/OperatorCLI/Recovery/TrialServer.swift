@@ -41,19 +41,21 @@ struct TrialServer: Sendable {
         if let usable = try? usableRecord(for: plan) {
             record = usable
         } else {
-            record = Record(target: target, timeline: timeline, restoreCommand: try await copy(plan, from: source))
+            record = Record(
+                target: target, timeline: timeline, restoreCommand: try await stageBackup(plan, from: source))
         }
         let server = try server()
         if record.target == target, record.isReached, let point = record.point {
-            if try isPromoted(server.place.data, record) { return point }
+            if copy.isRunning { return point }
             if (try? await server.state())?.isPaused == true { return point }
         }
         // Before the record changes: a server that is still running has the previous target.
+        try await discardCopy()
         try await server.stop()
         (record.target, record.timeline, record.isReached) = (target, timeline, false)
         try save(record)
         var configuration = try await PrivateConfiguration(.inspection, host, data: server.place.data)
-        configuration.restoreCommand = server.place.redirecting(record.restoreCommand)
+        configuration.restoreCommand = server.place.screening(record.restoreCommand, stop: target)
         (configuration.target, configuration.timeline) = (target, timeline)
         CommandEnvironment.current.writeLine("replaying the WAL of the archive")
         var point: RecoveryPoint
@@ -85,7 +87,8 @@ struct TrialServer: Sendable {
                 let end = history.switchpoint(of: record.timeline), point.position <= end
             else { return nil }
         }
-        if try isPromoted(staged.path, record) { return record.isReached && record.target == plan.stop ? record : nil }
+        // Promoted data can be neither checked nor examined. Its cut-over is resumed only while the store has its record.
+        if try isPromoted(staged.path, record) { return nil }
         return plan.stop.map(record.precedes) == true ? record : nil
     }
 
@@ -95,7 +98,7 @@ struct TrialServer: Sendable {
     }
 
     /// Replaces the staged data by a new copy of the backup. Returns its `restore_command`.
-    private func copy(_ plan: RecoveryPlan, from source: RecoverySource) async throws -> String {
+    private func stageBackup(_ plan: RecoveryPlan, from source: RecoverySource) async throws -> String {
         try await discard()
         _ = try place.stage()
         try Files.makeDirectory(directory, mode: 0o700)
@@ -111,25 +114,17 @@ struct TrialServer: Sendable {
         try await runProgram(host.layout.program("initdb"), ["--sync-only", "-D", data])
     }
 
-    // MARK: - Looking at the data
-
-    /// Runs a statement on the paused server, and prints the result.
-    func query(_ statement: String, database: String) async throws {
-        try await server().query(statement, database: database)
-    }
-
-    /// The command line with which the operator can connect; nil if the server is not running.
-    func connectCommand(database: String) -> String? { try? server().commandLine("psql", database: database) }
-
     // MARK: - Ending
 
     /// Stops the server, and keeps the data.
     func stop() async throws {
+        try await discardCopy()
         if try place.staged() != nil { try await server().stop() }
     }
 
     /// Stops the server, and removes the staged data. Former data that is staged for an undo is kept.
     func discard() async throws {
+        try await discardCopy()
         if let staged = try place.staged() { try await server().stop(staged.isFormer ? .fast : .immediate) }
         try Files.remove(recordPath)
         try place.discard()
@@ -145,6 +140,8 @@ struct TrialServer: Sendable {
 
     func record() throws -> Record? {
         guard let value = try Files.readText(recordPath).flatMap({ try? JSONValue.parse($0) }),
+            // Earlier releases have edited the WAL in their staged data, which must not become the cluster's.
+            value["wal"]?.string == "unedited",
             let target = value["target"]?.string.flatMap(RecoveryTarget.init(text:)),
             let timeline = Timeline(stored: value["timeline"]), let command = value["restore_command"]?.string
         else { return nil }
@@ -162,7 +159,7 @@ struct TrialServer: Sendable {
             "timeline": .integer(Int64(record.timeline.number)),
             "position": record.point.map { .string($0.position.description) } ?? .null,
             "last_commit": record.point?.lastCommit.map { .string($0.iso8601()) } ?? .null,
-            "reached": .bool(record.isReached),
+            "reached": .bool(record.isReached), "wal": "unedited",
         ]
         try Files.replace(recordPath, with: Array(JSONValue.object(object).serialized().utf8), mode: 0o600)
     }

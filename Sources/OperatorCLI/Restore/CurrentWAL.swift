@@ -13,12 +13,8 @@ enum CurrentWAL {
     static func archive(on leader: ClusterReport.Member, layout: PostgresLayout) async throws {
         let terminal = CommandEnvironment.current
         terminal.writeLine("Archiving the current WAL of \(leader.name)")
-        var target = ConnectionTarget(local: layout)
-        if leader.name != layout.memberName, let host = leader.host {
-            target.endpoint = ServerEndpoint(host: host, port: leader.port ?? 5432)
-        }
         do throws(PostgresError) {
-            try await PostgresConnection.with(target, within: .seconds(10), switchAndWait)
+            try await PostgresConnection.with(leader.connection(from: layout), within: .seconds(10), switchAndWait)
         } catch {
             try Task.checkCancellation()
             terminal.complain(
@@ -39,5 +35,14 @@ enum CurrentWAL {
                 throw PostgresError(.timedOut, "\(segment) was not archived within \(timeout.secondsText)")
             }
         }
+    }
+}
+
+extension ClusterReport.Member {
+    /// How the superuser of a member's host reaches this member's server.
+    func connection(from layout: PostgresLayout) -> ConnectionTarget {
+        var target = ConnectionTarget(local: layout)
+        if name != layout.memberName, let host { target.endpoint = ServerEndpoint(host: host, port: port ?? 5432) }
+        return target
     }
 }

@@ -28,7 +28,7 @@ enum RestoreChecks {
 
     private static func obstacle(_ member: ClusterReport.Member) -> String? {
         guard let status = member.status else { return "\(member.name) does not respond: start its agent" }
-        guard member.entry["x_matriarch"]?["restore"]?.bool == true else {
+        guard member.entry["x_matriarch"]?["restore_by_copy"]?.bool == true else {
             return "\(member.name) runs Patroni or an older release of Matriarch: upgrade it"
         }
         guard member.isReplicating || member.isLeader && status["state"]?.string == MemberState.running.rawValue else {
@@ -70,6 +70,7 @@ extension ClusterReport.Member {
     /// Whether the member itself reports that it receives WAL as it should.
     var isReplicating: Bool {
         guard !isLeader, status?["state"]?.string == MemberState.running.rawValue else { return false }
-        return status?["replication_state"]?.string == "streaming" || Tags(describedBy: entry).isNoStream
+        // After a restart, a delayed standby streams only when it has replayed the WAL that it has.
+        return status?["replication_state"]?.string == "streaming" || isDelayed || Tags(describedBy: entry).isNoStream
     }
 }

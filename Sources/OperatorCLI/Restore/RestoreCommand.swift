@@ -65,6 +65,12 @@ struct RestoreStartCommand: AsyncParsableCommand {
 
     @Option(help: ArgumentHelp("The database for --sql.", valueName: "name")) var database = "postgres"
 
+    @Option(
+        name: .customLong("accept-invalid"),
+        help: ArgumentHelp(
+            "Go on although this database or tablespace is invalid in the recovered data.", valueName: "name"))
+    var acceptedLosses: [String] = []
+
     @Flag(name: .customLong("prepare-only"), help: "Recover the data and run --sql, but stop before the cut-over.")
     var preparesOnly = false
 

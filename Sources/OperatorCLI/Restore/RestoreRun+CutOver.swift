@@ -134,9 +134,13 @@ extension RestoreRun {
                 let isRestored = Timeline(stored: member?.status?["timeline"]).map { $0 >= timeline } ?? false
                 // A failover may already have promoted it.
                 let follows = isRestored && (member?.isReplicating == true || member?.isLeader == true)
-                let text = follows ? "is on the restored history" : Self.activity(of: member)
+                let isBehind = Timeline(stored: member?.entry["x_matriarch"]?["replays_to_restore"]) == timeline
+                var text = follows ? "is on the restored history" : Self.activity(of: member)
+                if isBehind {
+                    text = "has not replayed up to the target: it keeps its data, and will follow the restored history"
+                }
                 if shown.updateValue(text, forKey: name) != text { terminal.writeLine("  \(name) \(text)") }
-                return follows
+                return follows || isBehind
             }
             if !late.isEmpty { try await terminal.sleep(.milliseconds(500)) }
         }

@@ -39,13 +39,14 @@ extension RestoreRun {
         let report = try await check()
         var plan = try await makePlan(target, command, source, report)
         let isResumed = trial.holdsData(for: plan)
-        show(
+        terminal.show(
             "Plan: restore the cluster \(site.settings.scope) to \(target.words)",
             (isResumed
                 ? ["The recovery continues with the data of an earlier command."] : plan.lines + Self.estimate(plan))
-                + ["The recovery runs on \(name). Clients go on working, and you can examine the result."]
-                + cutOverPlan(report)
-                + RestoreEffects.ofDiskSpace(report, member: name, dataBytes: plan.dataBytes ?? 0))
+                + plan.warnings + [
+                    "The recovery runs on \(name). Clients go on working, and you can examine the result."
+                ]
+                + (try await cutOverPlan(report, dataBytes: plan.dataBytes, stop: plan.stop)))
         showLosses(target, report)
         if options.isDryRun { return terminal.writeLine("\nDry run: the restore is possible, and was not started.") }
         if !options.force, !command.preparesOnly, !isResumed {
@@ -57,10 +58,10 @@ extension RestoreRun {
             journal.goal = .target(target, timeline: command.target.timeline)
             try await site.files(journal.write)
             announce(step: 1, "recovering to \(target.words), while the cluster keeps running")
-            try await keepingData { try await recover(plan, command, source) }
+            let obstacle = try await keepingData { try await recover(plan, command, source) }
             if command.preparesOnly { return terminal.writeLine("\n" + dataIsKept) }
             if options.force { break }
-            guard let other = try await examine(target, command, source) else { break }
+            guard let other = try await examine(target, obstacle, command, source) else { break }
             (target, plan) = other
             journal.typedTime = nil
         }
@@ -94,11 +95,26 @@ extension RestoreRun {
         ]
     }
 
-    /// Recovers, and runs the statements of `--sql`.
-    private func recover(_ plan: RecoveryPlan, _ command: RestoreStartCommand, _ source: RecoverySource) async throws {
+    /// Recovers, checks the result, and runs the statements of `--sql`. Returns what prevents the cut-over, if the operator can
+    /// still choose another target.
+    private func recover(_ plan: RecoveryPlan, _ command: RestoreStartCommand, _ source: RecoverySource) async throws
+        -> CommandFailure?
+    {
         let trial = try site.trial()
         let point = try await trial.recover(plan, from: source)
         terminal.writeLine("The recovery has reached the target: \(point.words)")
+        plan.warnings.forEach(terminal.writeLine)
+        let losses = try await trial.examined().losses().filter { !command.acceptedLosses.contains($0.name) }
+        var obstacle: CommandFailure?
+        if !losses.isEmpty {
+            let text = losses.map {
+                "\($0.text). To go on without it, add --accept-invalid \(PrivateServer.shellWord($0.name))"
+            }
+            let failure = CommandFailure(text.joined(separator: "\n"))
+            if options.force || command.preparesOnly { throw failure }
+            terminal.complain("error: \(failure)")
+            obstacle = failure
+        }
         for statement in command.sql {
             terminal.writeLine("\n" + statement)
             do {
@@ -108,15 +124,16 @@ extension RestoreRun {
                 terminal.complain("error: \(error)")
             }
         }
-        if !options.force, let line = trial.connectCommand(database: command.database) {
+        if !options.force, let line = try? trial.examined().commandLine("psql", database: command.database) {
             terminal.writeLine("\nTo examine the recovered data in another terminal: \(line)")
         }
+        return obstacle
     }
 
     /// Asks the last question until the operator has decided. Returns another target with its plan; nil to go on.
-    private func examine(_ target: RecoveryTarget, _ command: RestoreStartCommand, _ source: RecoverySource)
-        async throws -> (RecoveryTarget, RecoveryPlan)?
-    {
+    private func examine(
+        _ target: RecoveryTarget, _ obstacle: CommandFailure?, _ command: RestoreStartCommand, _ source: RecoverySource
+    ) async throws -> (RecoveryTarget, RecoveryPlan)? {
         // The recovery may have taken hours, and clients may have come and gone.
         showLosses(target, try await keepingData { try await site.report() })
         terminal.writeLine(Self.choices)
@@ -135,6 +152,7 @@ extension RestoreRun {
             do {
                 switch (word.lowercased(), rest.isEmpty) {
                 case ("yes", true):
+                    if let obstacle { throw obstacle }
                     _ = try await check()
                     return nil
                 case ("sql", false): try await site.trial().query(rest, database: command.database)
@@ -160,7 +178,7 @@ extension RestoreRun {
         """
 
     private func showLosses(_ target: RecoveryTarget, _ report: ClusterReport) {
-        show(
+        terminal.show(
             "What is lost at the cut-over:",
             [
                 "EVERY COMMIT AFTER THE TARGET, \(target.words), in all databases. That includes the commits that "

@@ -20,11 +20,11 @@ extension RestoreRun {
         let former = try await formerData(named: wanted, report)
         let time = former.time.utcText
         let bytes = try await site.files { _ in former.data.size() }
-        show(
+        terminal.show(
             "Plan: return the cluster \(site.settings.scope) to its data as of the cut-over at \(time)",
-            ["That data is in \(former.data.path). No backup is restored."] + cutOverPlan(report)
-                + RestoreEffects.ofDiskSpace(report, member: name, dataBytes: bytes))
-        show(
+            ["That data is in \(former.data.path). No backup is restored."]
+                + (try await cutOverPlan(report, dataBytes: bytes, stop: nil)))
+        terminal.show(
             "What is lost at the cut-over:",
             ["EVERY COMMIT SINCE \(time), in all databases."] + RestoreEffects.losses(report, isUndo: true))
         if options.isDryRun { return terminal.writeLine("\nDry run: the undo is possible, and was not started.") }

@@ -116,15 +116,6 @@ struct RestoreRun: Sendable {
 
     // MARK: - The operator
 
-    /// Prints a heading and its sentences.
-    func show(_ heading: String, _ sentences: [String]) {
-        terminal.writeLine("\n" + heading)
-        let width = max(40, (terminal.width() ?? .max) - 4)
-        for sentence in sentences {
-            for line in TextTable.wrap(sentence, to: width, after: "  - ") { terminal.writeLine(line) }
-        }
-    }
-
     func announce(step: Int, _ text: String) { terminal.writeLine("\nStep \(step) of 4: \(text)") }
 
     /// Returns the answer without surrounding spaces.
@@ -160,20 +151,16 @@ struct RestoreRun: Sendable {
     }
 
     /// How the cut-over goes, for the plan.
-    func cutOverPlan(_ report: ClusterReport) -> [String] {
-        let standbys = report.members.map(\.name).filter { $0 != name }
+    func cutOverPlan(_ report: ClusterReport, dataBytes: UInt64?, stop: RecoveryTarget?) async throws -> [String] {
+        let configuration = try await site.access.first("GET", of: report.leaderFirst, path: "/config").json?.object
         let switchover = report.leader?.name == name ? "" : "\(name) becomes the leader by a switchover. Then "
-        var lines = [
+        return [
             "Cut-over: \(switchover)PostgreSQL on \(name) stops, and starts on that data. "
                 + "All sessions are disconnected, and writes pause for about as long as a restart takes."
         ]
-        if !standbys.isEmpty {
-            lines.append(
-                "The standbys (\(standbys.joined(last: "and"))) are rewound or reinitialized, and serve no queries until "
-                    + "then. With synchronous_mode_strict, commits wait for the first of them.")
-        }
-        return lines + [
-            "The present data is kept in \(site.place.root), so that `matriarch restore undo` can return to it."
-        ]
+            + RestoreEffects.ofStandbys(
+                report, member: name, dataBytes: dataBytes ?? 0, stop: stop, configuration: configuration) + [
+                "The present data is kept in \(site.place.root), so that `matriarch restore undo` can return to it."
+            ]
     }
 }

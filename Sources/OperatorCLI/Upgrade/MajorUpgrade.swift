@@ -28,29 +28,42 @@ struct MajorUpgrade: Sendable {
     /// Contains everything that is made, except for tablespaces and external WAL.
     var work: String
     /// Where the old cluster's settings are read from.
-    var layout: PostgresLayout
+    var host: UpgradeHost
     var transfer: Transfer
     var jobs: Int
     /// A copy must not write into the archive.
     var isRehearsal: Bool
 
     var newData: String { work + "/new" }
+    private var layout: PostgresLayout { host.layout }
 
     /// Makes the new cluster. The result is pg_upgrade's script for extensions, if there is any.
-    func make() async throws -> String? {
-        let sockets = try temporaryDirectory("matriarch-upgrade")
-        defer {
-            for name in (try? Files.list(sockets)) ?? [] { unlink(sockets + "/" + name) }
-            rmdir(sockets)
-        }
-        let settings = try await writeConfiguration(sockets)
-        let facts = try await describe(settings.old)
+    ///
+    /// - Parameter slots: the logical slots of the primary.
+    func make(_ facts: JSONValue, slots: [UpgradeEffects.Slot]) async throws -> String? {
         try await initialize(facts)
-        try await checkConfiguration(sockets)
+        return try await withConfiguration { settings in
+            try await checkConfiguration(settings.directory)
+            // pg_upgrade checks that too, but the copy of a rehearsal has no slots.
+            for slot in slots where old.version >= 17 {
+                let statement = "load \(Quoting.literal(slot.plugin)); select to_jsonb(true) as answer"
+                guard (try? await ask(new, newData, settings.new, statement)) == nil else { continue }
+                throw CommandFailure(
+                    "PostgreSQL \(new.version) cannot load \(slot.plugin), the plugin of the logical slot \(slot.name): install it, or drop the slot"
+                )
+            }
+            let extensions = try await convert(facts, settings)
+            try await leaveArchivedTimelines(settings)
+            return extensions
+        }
+    }
+
+    private func convert(_ facts: JSONValue, _ settings: Configuration) async throws -> String? {
         try Files.makeDirectory(work + "/log", mode: 0o700)
         var arguments = [
             "--old-bindir=\(old.directory)", "--new-bindir=\(new.directory)", "--old-datadir=\(oldData)",
-            "--new-datadir=\(newData)", "--username=\(facts["owner"]?.string ?? "postgres")", "--socketdir=\(sockets)",
+            "--new-datadir=\(newData)", "--username=\(facts["owner"]?.string ?? "postgres")",
+            "--socketdir=\(settings.directory)",
             "--old-options=-c config_file=\(settings.old) \(harmless)",
             "--new-options=-c config_file=\(settings.new) \(harmless)",
             "--jobs=\(jobs)",
@@ -69,42 +82,27 @@ struct MajorUpgrade: Sendable {
 
     // MARK: - Configuration
 
-    /// The settings that decide whether a server can read its data and load its libraries.
-    private static let needed = [
-        "shared_preload_libraries", "dynamic_library_path", "max_connections", "max_worker_processes",
-        "max_wal_senders",
-        "max_prepared_transactions", "max_locks_per_transaction", "max_replication_slots", "wal_level",
-    ]
+    /// The main files of the two servers that pg_upgrade starts, and the directory for their sockets.
+    private typealias Configuration = (old: String, new: String, directory: String)
 
-    /// Writes a configuration for each of the two servers that pg_upgrade starts. The cluster's own one has addresses,
-    /// passwords and paths that do not fit.
-    private func writeConfiguration(_ directory: String) async throws -> (old: String, new: String) {
-        func text(_ names: [String]) async throws -> String {
-            var text = ""
-            for name in names {
-                let value = try await runProgram(
-                    old.directory + "/postgres",
-                    ["-C", name, "-D", layout.dataDirectory, "-c", "config_file=\(layout.mainConfigFile)"],
-                    limit: .seconds(60))
-                text += "\(name) = \(Quoting.configuration(value.joined(separator: " ")))\n"
-            }
-            return text
+    private func withConfiguration<Value>(_ body: (Configuration) async throws -> Value) async throws -> Value {
+        let directory = try Files.temporaryDirectory("matriarch-upgrade")
+        defer { try? Files.removeTree(directory) }
+        let member = try RecoveryHost(host.file)
+        let common = try await PrivateConfiguration(.upgrade, member, data: oldData)
+        var (forOld, forNew) = (common, common)
+        // What the old server still writes belongs into the archive, should the upgrade be undone.
+        for name in isRehearsal ? [] : ["archive_mode", "archive_command", "archive_library"] {
+            forOld.overrides[name] = await member.liveSetting(name)
         }
-        try Files.replace(directory + "/hba.conf", with: Array("local all all trust\n".utf8), mode: 0o600)
-        try Files.replace(directory + "/ident.conf", with: [], mode: 0o600)
-        let common =
-            "hba_file = '\(directory)/hba.conf'\nident_file = '\(directory)/ident.conf'\n"
-            + (try await text(Self.needed))
-        var archive = ""
-        if !isRehearsal {
-            // What the old server still writes belongs into the archive, should the upgrade be undone.
-            let library = old.version >= 15 ? ["archive_library"] : []
-            archive = try await text(["archive_mode", "archive_command"] + library)
-        }
-        let paths = (old: directory + "/old.conf", new: directory + "/new.conf")
-        try Files.replace(paths.old, with: Array((common + archive).utf8), mode: 0o600)
-        try Files.replace(paths.new, with: Array(common.utf8), mode: 0o600)
-        return paths
+        // Older versions have this limit in max_replication_slots.
+        if new.version >= 18 { forNew.overrides["max_active_replication_origins"] = "1000" }
+        for name in ["old", "new"] { try Files.makeDirectory("\(directory)/\(name)", mode: 0o700) }
+        return try await body(
+            (
+                try forOld.write(to: directory + "/old", sockets: directory),
+                try forNew.write(to: directory + "/new", sockets: directory), directory
+            ))
     }
 
     /// Asks the new server whether it knows all settings in the files that are carried over.
@@ -130,19 +128,48 @@ struct MajorUpgrade: Sendable {
 
     // MARK: - Steps
 
-    /// Recovers the data if necessary, and reads the options it was created with. Uses single-user mode, so that no client
-    /// can connect.
-    private func describe(_ configuration: String) async throws -> JSONValue {
+    /// Throws if this host's directories do not allow the real upgrade.
+    static func requirePlaces(_ host: UpgradeHost, from old: Int, to new: Int) throws {
+        let data = host.data.path
+        var made = [data + "." + UpgradeHost.label(old)]
+        if let wal = Files.linkTarget(data + "/pg_wal") {
+            guard !Files.isMountPoint(wal) else {
+                throw CommandFailure(
+                    "pg_wal is the mount point \(wal), so the new WAL directory cannot be created next to it: move the WAL into a directory below it, "
+                        + "and link pg_wal to that")
+            }
+            made += newWAL(of: data, version: new).map { [$0] } ?? []
+        }
+        for place in made + (try UpgradeHost.tablespaces(of: data, version: new)) where Files.exists(place) {
+            throw CommandFailure("\(place) is left from an earlier upgrade: remove it, or move it away")
+        }
+        for place in made where access(Files.parent(place), W_OK) != 0 {
+            throw CommandFailure(
+                "the upgrade creates \(place), but this user cannot write to \(Files.parent(place)): allow that")
+        }
+    }
+
+    /// Recovers the old data if necessary, and reads the options it was created with, and its ``UpgradeEffects``.
+    func describe() async throws -> JSONValue {
         // All columns, because their names depend on the version.
         let query =
             "select to_jsonb(d) || jsonb_build_object('encoding_name', pg_encoding_to_char(encoding), "
-            + "'owner', (select rolname from pg_authid where oid = 10)) as answer "
+            + "'owner', (select rolname from pg_authid where oid = 10), 'effects', (\(UpgradeEffects.query))) as answer "
             + "from pg_database d where datname = 'template0'"
+        return try await withConfiguration { try await ask(old, oldData, $0.old, query) }
+    }
+
+    /// Runs statements whose result is the JSON column `answer`. Uses single-user mode, so that no client can connect.
+    private func ask(
+        _ programs: (directory: String, version: Int), _ data: String, _ configuration: String, _ query: String,
+        options: String = ""
+    ) async throws -> JSONValue {
         let lines = try await runProgram(
             "/bin/sh",
             [
-                "-c", #"printf '%s\n' "$1" | "$2" --single -D "$3" -c config_file="$4" $5 template1"#, "sh", query,
-                old.directory + "/postgres", oldData, configuration, harmless,
+                "-c", #"printf '%s\n' "$1" | "$2" --single -D "$3" -c config_file="$4" $5 template1 2>&1"#, "sh",
+                query.replacing("\n", with: " "), programs.directory + "/postgres", data, configuration,
+                "\(harmless) \(options)",
             ])
         for line in lines {
             guard let start = line.firstRange(of: "answer = \""), let end = line.ranges(of: "\"\t(typeid").last,
@@ -150,7 +177,23 @@ struct MajorUpgrade: Sendable {
             else { continue }
             if let value = try? JSONValue.parse(String(line[start.upperBound..<end.lowerBound])) { return value }
         }
-        throw CommandFailure("cannot read the old cluster's encoding: \(lines.suffix(5).joined(separator: "\n"))")
+        throw CommandFailure("cannot query the data in \(data): \(lines.suffix(5).joined(separator: "\n"))")
+    }
+
+    /// pg_upgrade starts again with timeline 1. If the archive of the site's own commands has the old cluster's history files,
+    /// every standby and every recovery would try to follow those. So the new data is promoted to a higher timeline.
+    private func leaveArchivedTimelines(_ settings: Configuration) async throws {
+        let member = try RecoveryHost(host.file)
+        // The built-in archive has a directory for each system identifier.
+        guard member.site == nil else { return }
+        let highest = try await member.highestTimeline(from: Timeline(1))
+        if highest == Timeline(1) { return }
+        try await TimelineNumbers.leaveOut(dataDirectory: newData, from: Timeline(1), to: highest.next)
+        try Files.replace(newData + "/recovery.signal", with: [], mode: 0o600)
+        // Without archive_command, the history file waits for the archiver of the cluster's server.
+        _ = try await ask(
+            new, newData, settings.new, "select to_jsonb(true) as answer",
+            options: "-c restore_command=false -c recovery_target_timeline=current -c archive_mode=on")
     }
 
     private func initialize(_ facts: JSONValue) async throws {
@@ -186,8 +229,10 @@ struct MajorUpgrade: Sendable {
     }
 
     /// The new cluster's external WAL directory, beside the old one's; nil if the old one has its WAL inside.
-    private var newWAL: String? {
-        Files.linkTarget(oldData + "/pg_wal").map { DataDirectory($0).path + ".\(new.version)" }
+    private var newWAL: String? { Self.newWAL(of: oldData, version: new.version) }
+
+    private static func newWAL(of data: String, version: Int) -> String? {
+        Files.linkTarget(data + "/pg_wal").map { _ in Files.resolved(data + "/pg_wal") + ".\(version)" }
     }
 
     private func upgrade(_ arguments: [String]) async throws {
@@ -274,7 +319,7 @@ struct MajorUpgrade: Sendable {
     }
 
     /// The new cluster's directories in tablespaces, and its external WAL.
-    func outside() throws -> [String] {
+    private func outside() throws -> [String] {
         let wal = newWAL.map { Files.exists($0) ? [$0] : [] } ?? []
         return wal + (try UpgradeHost.tablespaces(of: oldData, version: new.version))
     }

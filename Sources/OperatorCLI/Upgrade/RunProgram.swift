@@ -1,6 +1,6 @@
 import ChildProcesses
-import Glibc
 import PluginInterfaces
+import PostgresControl
 import Synchronization
 
 /// Runs a program and returns the first thousand lines of its standard output. The error of a program that fails has its last
@@ -10,7 +10,7 @@ import Synchronization
 @discardableResult
 func runProgram(
     _ program: String, _ arguments: [String], in directory: String? = nil, limit: Duration? = nil, echoes: Bool = false,
-    environment: [String: String] = [:]
+    echoesErrors: Bool = true, environment: [String: String] = [:]
 ) async throws -> [String] {
     let lines = Mutex<[String]>([])
     let tail = LineTail(limit: 20)
@@ -22,7 +22,7 @@ func runProgram(
         command, workingDirectory: directory,
         onLine: { stream, line in
             tail.add(line)
-            if echoes, !line.isEmpty { terminal.writeLine("  " + line) }
+            if echoes, echoesErrors || stream == .standardOutput, !line.isEmpty { terminal.writeLine("  " + line) }
             if stream == .standardOutput { lines.withLock { if $0.count < 1000 { $0.append(line) } } }
         })
     guard end.isSuccess else {
@@ -32,12 +32,7 @@ func runProgram(
     return lines.withLock { $0 }
 }
 
-/// Makes a new directory that only this account can use, with a short path: that of a socket has at most 107 bytes, so the
-/// data directory may be too deep.
-func temporaryDirectory(_ name: String) throws -> String {
-    var template = Array("/tmp/\(name).XXXXXX".utf8CString)
-    guard mkdtemp(&template) != nil else {
-        throw CommandFailure("cannot create a directory in /tmp: \(String(cString: strerror(errno)))")
-    }
-    return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+/// Runs the programs that read WAL.
+let runReading: WALSearch.Run = { command, onLine in
+    await ChildProcess.run(command, onLine: { _, line in onLine(line) })
 }

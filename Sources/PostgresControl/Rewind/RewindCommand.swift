@@ -45,22 +45,11 @@ public enum RewindCommand {
         if let kept = try RestorePlace(dataDirectory: directory.path).setsInsideLiveData().first {
             return "pg_rewind would remove \(kept), which belongs to a restore"
         }
-        // pg_rewind fetches all WAL since the fork into pg_wal. After a restore, that can be the WAL of days.
-        let timeline = max(control.timeline, control.minimumRecoveryTimeline)
-        let own = try TimelineAncestry.read(dataDirectory: directory.path, timeline: timeline)?.ancestry
-        guard let fork = own?.fork(from: source) else { return nil }
-        let wal = Files.resolved(directory.path + "/pg_wal")
-        let (needed, present) = (
-            max(control.checkpoint, control.minimumRecoveryEnd).bytes(aheadOf: fork), Files.diskUsage(wal)
-        )
-        guard needed > present else { return nil }
-        let missing = needed - present
-        let text = "pg_rewind would have to fetch at least \(missing >> 20) MB of WAL from the archive"
-        if let free = DiskSpace.free(wal), missing > free {
-            return "\(text), but only \(free >> 20) MB of disk space is free in \(wal)"
-        }
-        guard missing > 1 << 30, missing > directory.usage().reduce(0, { $0 + $1.bytes }) else { return nil }
-        return "\(text), which is more than a base backup"
+        // The state machine knows only the restore that is in force, and not one that was revoked or made in another cluster.
+        let own = try TimelineAncestry.read(dataDirectory: directory.path, of: control)
+        guard Set(own.restores.map(\.timeline)) != Set(source.restores.map(\.timeline)), own.fork(from: source) != nil
+        else { return nil }
+        return "an in-place restore lies between this data and the leader's"
     }
 
     /// Whether the agent must first recover a crashed data directory itself (`ServerCommand.crashRecovery`). pg_rewind

@@ -18,7 +18,7 @@ public enum RewoundWAL {
         dataDirectory: String, leader: TimelineAncestry
     ) throws(PostgresError) -> String? {
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory),
-            let label = try Files.readText(dataDirectory + "/backup_label"), let start = startOfRecovery(label)
+            let label = try Files.readText(dataDirectory + "/backup_label"), let start = BackupLabel(label).start
         else { return nil }
         let size = UInt64(geometry.walSegmentSize)
         guard size > 0, start < control.minimumRecoveryEnd else { return nil }
@@ -28,12 +28,5 @@ public enum RewoundWAL {
             if Files.facts("\(dataDirectory)/pg_wal/\(name)")?.size != Int64(size) { return name }
         }
         return nil
-    }
-
-    /// Where recovery starts according to the backup label ("START WAL LOCATION: 0/2000028 (file …)").
-    static func startOfRecovery(_ label: String) -> LSN? {
-        let key = "START WAL LOCATION:"
-        guard let line = label.split(separator: "\n").first(where: { $0.hasPrefix(key) }) else { return nil }
-        return line.dropFirst(key.count).split(separator: " ").first.flatMap { LSN(text: $0) }
     }
 }

@@ -46,19 +46,13 @@ public struct CommittedTransactions: Hashable, Sendable {
     /// All changes of system catalogs count as those of one table with the number 0.
     public static func isCatalog(_ file: RelationFile) -> Bool { file.number == 0 }
 
-    /// Takes a line: `rmgr: Heap len (rec/tot): 61/61, tx: 726, lsn: 0/01526B40, prev 0/01526B00, desc: INSERT off 2
-    /// flags 0x00, blkref #0: rel 1663/5/16384 blk 0`.
+    /// Takes a line of pg_waldump.
     mutating func take(_ line: String) {
-        guard line.hasPrefix("rmgr: "), let tail = Self.text(in: line, after: ", tx:"),
-            let id = Decimal.number(tail.drop { $0 == " " }.prefix { $0 != "," }, as: UInt32.self),
-            let position = Self.text(in: tail, after: ", lsn: ").flatMap({ LSN(text: $0.prefix { $0 != "," }) }),
-            let description = Self.text(in: tail, after: ", desc: ")
-        else { return }
+        guard let record = DumpedRecord(line) else { return }
         hasRecords = true
-        let verb = description.prefix { $0 != " " }
-        let rest = description.dropFirst(verb.count + 1)
-        switch line.dropFirst(6).prefix(while: { $0 != " " }) {
-        case "Transaction": return end(id, verb, rest, isLost: position >= fork)
+        let (id, position, verb, rest) = (record.transaction, record.position, record.verb, record.rest)
+        switch record.manager {
+        case "Transaction": return end(record)
         case "Heap", "Heap2": change(id, verb, rest)
         case "Storage" where verb == "CREATE" && position >= fork && newFiles.count < Self.mostOpen:
             if let file = RelationFile(path: rest) { newFiles.insert(file) }
@@ -69,7 +63,7 @@ public struct CommittedTransactions: Hashable, Sendable {
     }
 
     private mutating func change(_ id: UInt32, _ verb: Substring, _ rest: Substring) {
-        guard let place = Self.text(in: rest, after: "blkref #0: rel "),
+        guard let place = rest.text(after: "blkref #0: rel "),
             var file = RelationFile(text: place.prefix { $0 != " " }), !Self.statistics.contains(file.number),
             open.count < Self.mostOpen || open[id] != nil
         else { return }
@@ -88,19 +82,9 @@ public struct CommittedTransactions: Hashable, Sendable {
     }
 
     /// `COMMIT 2026-12-20 01:13:32.903980 UTC; subxacts: 728`, `COMMIT_PREPARED 732: 2026-...`, `ABORT ...`.
-    private mutating func end(_ id: UInt32, _ verb: Substring, _ rest: Substring, isLost: Bool) {
-        let parts = rest.split(separator: "; ")
-        var id = id
-        var time = parts.first ?? ""
-        switch verb {
-        case "COMMIT", "ABORT": break
-        case "COMMIT_PREPARED", "ABORT_PREPARED":
-            guard let colon = time.firstIndex(of: ":"), let prepared = Decimal.number(time[..<colon], as: UInt32.self)
-            else { return }
-            id = prepared
-            time = time[colon...].dropFirst(2)
-        default: return
-        }
+    private mutating func end(_ record: DumpedRecord) {
+        guard let id = record.ended else { return }
+        let parts = record.rest.split(separator: "; ")
         func list(_ name: String) -> [Substring] {
             parts.first { $0.hasPrefix(name) }?.dropFirst(name.count).split(separator: " ") ?? []
         }
@@ -112,7 +96,7 @@ public struct CommittedTransactions: Hashable, Sendable {
             }
             changes.merge(more) { $0.adding($1) }
         }
-        guard isLost, verb.hasPrefix("COMMIT") else { return }
+        guard record.position >= fork, record.verb.hasPrefix("COMMIT") else { return }
         for path in list("rels:") {
             // One that was made here was never anywhere else.
             guard let file = RelationFile(path: path), !newFiles.contains(file) else { continue }
@@ -121,23 +105,7 @@ public struct CommittedTransactions: Hashable, Sendable {
         // Of a transaction without any other record, the changes are further back.
         if changes.isEmpty, known != nil { return }
         count += 1
-        if first.count < limit {
-            let written = time.hasSuffix(" UTC") ? WallTime.parse(time.dropLast(4) + "Z")?.time : nil
-            first.append(Transaction(id: id, time: written, changes: changes))
-        }
-    }
-
-    /// The text behind a mark. Compares bytes, because there may be millions of lines.
-    private static func text(in line: some StringProtocol, after mark: String) -> Substring? {
-        let line = Substring(line)
-        let mark = mark.utf8
-        var rest = line.utf8[...]
-        while let start = rest.firstIndex(of: mark.first ?? 0) {
-            rest = rest[start...]
-            if rest.starts(with: mark) { return Substring(rest.dropFirst(mark.count)) }
-            rest = rest.dropFirst()
-        }
-        return nil
+        if first.count < limit { first.append(Transaction(id: id, time: record.time, changes: changes)) }
     }
 }
 

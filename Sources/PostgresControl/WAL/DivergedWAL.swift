@@ -21,10 +21,8 @@ public struct DivergedWAL: Hashable, Sendable {
         dataDirectory: String, leader: TimelineAncestry, twin: Timeline? = nil
     ) throws(PostgresError) -> DivergedWAL? {
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory) else { return nil }
-        let timeline = max(control.timeline, control.minimumRecoveryTimeline)
-        let history =
-            try TimelineAncestry.read(dataDirectory: dataDirectory, timeline: timeline)?.ancestry
-            ?? TimelineAncestry(timeline: timeline)
+        let history = try TimelineAncestry.read(dataDirectory: dataDirectory, of: control)
+        let timeline = history.timeline
         let twinStart = twin == timeline ? history.steps.last?.switchpoint : nil
         guard let fork = [history.fork(from: leader), twinStart].compactMap(\.self).min() else { return nil }
         let size = UInt64(geometry.walSegmentSize)
@@ -44,6 +42,37 @@ public struct DivergedWAL: Hashable, Sendable {
         return DivergedWAL(
             history: history, fork: fork, end: end, files: histories + segments.map(\.name),
             size: UInt64(segments.count) * size)
+    }
+
+    /// Removes the WAL beyond the fork from a stopped standby that has not replayed any of it. Returns the fork if there was some.
+    ///
+    /// The leader's timeline gets its first segment as in a promotion: a copy of the WAL up to the fork. Without that file,
+    /// PostgreSQL would read the old timeline's instead, from `pg_wal` or from the archive, and replay all of it.
+    package static func discardUnreplayed(dataDirectory: String, leader: TimelineAncestry) throws(PostgresError) -> LSN?
+    {
+        guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory),
+            let found = try find(dataDirectory: dataDirectory, leader: leader),
+            max(control.minimumRecoveryEnd, control.checkpoint) <= found.fork,
+            // Otherwise the WAL may end just before the fork, on the same page.
+            found.end.bytes(aheadOf: found.fork) > geometry.walBlockSize
+        else { return nil }
+        let (wal, size) = (dataDirectory + "/pg_wal/", UInt64(geometry.walSegmentSize))
+        let segment = WALSegment(found.fork, leader.owner(ofSegmentEndingAt: LSN(found.fork.bytes + 1)), size: size)
+        let own = WALSegment(found.fork, found.history.owner(ofSegmentEndingAt: segment.end), size: size)
+        if !Files.exists(wal + segment.name), let bytes = try Files.read(wal + own.name, limit: Int(size)) {
+            let shared = bytes.prefix(Int(found.fork.bytes % size))
+            try UnarchivedWAL.markArchived(segment.name, dataDirectory: dataDirectory)
+            try Files.replace(
+                wal + segment.name, with: Array(shared) + [UInt8](repeating: 0, count: Int(size) - shared.count),
+                mode: 0o600)
+        }
+        // The last one first, so that an interrupted call finds the rest. An undo needs the segment of the fork again.
+        for name in found.files.reversed() where WALSegment(named: name, size: size)?.start ?? .zero >= found.fork {
+            for path in [name, "archive_status/\(name).ready", "archive_status/\(name).done"] {
+                try Files.remove(wal + path)
+            }
+        }
+        return found.fork
     }
 
     /// Whether a page was written for this place. PostgreSQL reuses old segments under new names, with their content.

@@ -11,12 +11,29 @@ extension TimelineAncestry {
         try Files.replace(path, with: Array("\(text) \(restoreMark)\n".utf8), mode: 0o600)
     }
 
+    /// The timelines of this history that a restore or an undo has created, oldest first, and where each begins.
+    package var restores: [(timeline: Timeline, fork: LSN)] {
+        zip(steps, steps.dropFirst().map(\.timeline) + [timeline]).compactMap { step, next in
+            step.reason.hasSuffix(Self.restoreMark) ? (next, step.switchpoint) : nil
+        }
+    }
+
     /// Whether a restore has replaced the cluster's data since it was on the given timeline. What this history lacks of such
     /// data was removed on purpose, and is kept in the former data of the restore.
-    package func hasRestore(after earlier: Timeline) -> Bool {
-        zip(steps, steps.dropFirst().map(\.timeline) + [timeline]).contains { step, next in
-            next > earlier && step.reason.hasSuffix(Self.restoreMark)
-        }
+    package func hasRestore(after earlier: Timeline) -> Bool { restores.contains { $0.timeline > earlier } }
+
+    /// The segments that a recovery along this history reads for a range of positions.
+    package func segments(_ range: ClosedRange<LSN>, size: UInt64) -> [WALSegment] {
+        sequence(first: WALSegment(range.lowerBound, timeline, size: size), next: \.next)
+            .prefix { $0.start <= range.upperBound }
+            .map { WALSegment($0.start, owner(ofSegmentEndingAt: $0.end), size: size) }
+    }
+
+    /// The history of the timeline that some data has reached. It has no ancestors if the file is missing.
+    package static func read(dataDirectory: String, of control: ControlData) throws(PostgresError) -> TimelineAncestry {
+        let timeline = max(control.timeline, control.minimumRecoveryTimeline)
+        return try read(dataDirectory: dataDirectory, timeline: timeline)?.ancestry
+            ?? TimelineAncestry(timeline: timeline)
     }
 
     /// Writes the history file into a data directory that does not have it, so that recovery follows this timeline.

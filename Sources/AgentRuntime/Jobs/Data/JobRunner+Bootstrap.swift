@@ -96,9 +96,15 @@ extension JobRunner {
                 ? "the new server did not start\(LogTail.errors(in: lines))"
                 : "the restored data did not recover\(LogTail.recoveryFailure(in: lines))"
         }
+        let operations = PostgresOperations(layout: layout, scope: scope, logger: logger)
+        if recovery != .none, let command = try await operations.restoreCommand(within: .seconds(60)),
+            let why = try await ArchiveEnd.shortfall(layout, restoreCommand: command, run: runReading)
+        {
+            return why
+        }
         progress(["step": "roles"])
         // If there is a script, create only the superuser: the script may create the other roles.
-        try await PostgresOperations(layout: layout, scope: scope, logger: logger).createRoles(
+        try await operations.createRoles(
             onlySuperuser: setup.settings.bootstrap?.postBootstrap != nil, within: .seconds(60))
         progress(["step": "stopping"])
         _ = try await server.stopFast(process, within: .seconds(120))

@@ -139,10 +139,8 @@ extension JobRunner {
         do throws(PostgresError) {
             return try await CommittedTransactions.read(
                 wal: directory + "/pg_wal", history: wal.history, fork: wal.fork, last: wal.end,
-                program: layout.program("pg_waldump"), limit: 0, within: .seconds(60)
-            ) { [logger] command, onLine in
-                await ChildProcess.run(command, onLine: { _, line in onLine(line) }, logger: logger)
-            }.count
+                program: layout.program("pg_waldump"), limit: 0, within: .seconds(60), run: runReading
+            ).count
         } catch {
             logger.warning("cannot count the transactions that the leader does not have: \(error)")
             return nil

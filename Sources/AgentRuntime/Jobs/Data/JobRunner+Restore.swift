@@ -49,6 +49,23 @@ extension JobRunner {
         return .made(control)
     }
 
+    /// Makes a standby that has not replayed up to a restore's target continue on the restored history. PostgreSQL is down.
+    func discardAbandonedWAL(following primary: UpstreamTarget) async throws(PostgresError) {
+        let directory = layout.dataDirectory
+        let history = try await inspect(primary, within: .seconds(5)).facts.ancestry
+        guard await isAbandonedByRestore(directory, leader: history),
+            let control = try await ControlFile.load(dataDirectory: directory)?.data
+        else { return }
+        try await TimelineNumbers.leaveOut(
+            dataDirectory: directory, from: max(control.timeline, control.minimumRecoveryTimeline), to: history.timeline
+        )
+        let fork = try await blocking { () throws(PostgresError) in
+            try history.write(dataDirectory: directory)
+            return try DivergedWAL.discardUnreplayed(dataDirectory: directory, leader: history)
+        }
+        if let fork { logger.info("discarded the WAL after \(fork), which the in-place restore has abandoned") }
+    }
+
     /// Archives the WAL that former data had not archived when a restore replaced it, so that the archive has all of the old
     /// history. What fails is tried again at the next call.
     func archiveFormerWAL() async {

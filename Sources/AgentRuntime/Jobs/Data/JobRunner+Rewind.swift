@@ -30,6 +30,9 @@ extension JobRunner {
         }) {
             return .needsClone(obstacle)
         }
+        if let obstacle = try await StaleHints.obstacle(layout, source: facts.ancestry, run: runReading) {
+            return .needsClone(obstacle)
+        }
         await keepUnarchivedWAL(upTo: facts.ancestry)
         await keepDivergedWAL(past: facts.ancestry)
         // All this may have taken a while.

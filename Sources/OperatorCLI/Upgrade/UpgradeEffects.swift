@@ -1,0 +1,74 @@
+import ClusterModel
+
+/// What pg_upgrade does not carry over, at both ends of logical replication. The operator reads this before the question.
+struct UpgradeEffects: Sendable {
+    struct Slot: Sendable {
+        var name: String
+        var database: String
+        var plugin: String
+        var isInvalid: Bool
+        /// Whether it has no client, and has not confirmed all WAL.
+        var isBehind: Bool
+    }
+
+    var subscriptions: [(name: String, database: String)]
+    var slots: [Slot]
+
+    /// Its result is the argument of ``init(_:)``. It works with all versions.
+    static let query = """
+        SELECT jsonb_build_object(
+          'subscriptions', (SELECT jsonb_agg(jsonb_build_object('name', subname, 'database', datname) ORDER BY subname)
+            FROM pg_subscription JOIN pg_database b ON b.oid = subdbid),
+          'slots', (SELECT jsonb_agg(to_jsonb(s) || jsonb_build_object('behind', NOT active AND NOT pg_is_in_recovery()
+              AND confirmed_flush_lsn < CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() END) ORDER BY slot_name)
+            FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary))
+        """
+
+    init(_ json: JSONValue?) {
+        subscriptions = (json?["subscriptions"]?.array ?? []).map {
+            ($0["name"]?.string ?? "", $0["database"]?.string ?? "")
+        }
+        slots = (json?["slots"]?.array ?? []).map {
+            Slot(
+                name: $0["slot_name"]?.string ?? "", database: $0["database"]?.string ?? "",
+                plugin: $0["plugin"]?.string ?? "",
+                isInvalid: $0["wal_status"]?.string == "lost" || $0["invalidation_reason"]?.string != nil,
+                isBehind: $0["behind"]?.bool ?? false)
+        }
+    }
+
+    /// Why pg_upgrade would refuse the slots of a running primary if it were stopped now.
+    func obstacles(from version: Int) -> [String] {
+        slots.compactMap { slot in
+            guard version >= 17, slot.isInvalid || slot.isBehind else { return nil }
+            return slot.isInvalid
+                ? "the logical slot \(slot.name) is invalid, which pg_upgrade refuses: drop it"
+                : "the logical slot \(slot.name) has no client and is behind, and pg_upgrade refuses a slot with unconsumed changes: start its client, or drop it"
+        }
+    }
+
+    /// - Parameter version: the old major version.
+    func losses(from version: Int) -> [String] {
+        var lines: [String] = []
+        if version < 17 {
+            lines += subscriptions.map {
+                "The subscription \($0.name) in the database \($0.database) is disabled, and loses its tables and its position. DO NOT "
+                    + "ENABLE IT: it would discard the publisher's changes. After the upgrade, keep its slot on the publisher with ALTER "
+                    + "SUBSCRIPTION ... SET (slot_name = NONE), drop the subscription, and create it again WITH (create_slot = false, "
+                    + "copy_data = false, slot_name = the same slot)."
+            }
+            lines += slots.map {
+                "The logical slot \($0.name) in the database \($0.database) is lost. Let its client consume all changes before the "
+                    + "upgrade, and create the slot again before any client writes to the new cluster. Otherwise resynchronize its client."
+            }
+        }
+        return lines + [
+            "Existing backups cannot be recovered beyond the upgrade. Standby clusters and other physical replicas that are not "
+                + "members must be created again."
+        ]
+    }
+
+    func show(from version: Int) {
+        CommandEnvironment.current.show("What is lost in the upgrade:", losses(from: version))
+    }
+}

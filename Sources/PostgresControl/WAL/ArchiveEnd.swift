@@ -1,0 +1,57 @@
+import ClusterModel
+import PluginInterfaces
+
+/// Checks that a recovery without a target has replayed all of the archive.
+///
+/// PostgreSQL takes an invalid record or a missing file for the end of the WAL, and promotes the server without an error.
+package enum ArchiveEnd {
+    /// What pg_waldump says where the WAL ends in a segment that was copied before it was full.
+    private static let naturalEnds = ["got 0", "invalid magic number 0000", "unexpected pageaddr"]
+
+    /// What the promoted data of a layout lacks; nil if it lacks nothing, or if its recovery had a target.
+    package static func shortfall(
+        _ layout: PostgresLayout, restoreCommand: String, run: @escaping WALSearch.Run
+    ) async throws(PostgresError) -> String? {
+        let data = layout.dataDirectory
+        guard let (control, geometry) = try await ControlFile.load(dataDirectory: data) else { return nil }
+        var steps = try TimelineAncestry.read(dataDirectory: data, of: control).steps
+        guard let end = steps.popLast(), end.reason.hasPrefix("no recovery target") else { return nil }
+        let (size, position) = (UInt64(geometry.walSegmentSize), end.switchpoint)
+        let nearby = TimelineAncestry(timeline: end.timeline, steps: steps)
+            .segments(LSN(position.bytes(aheadOf: LSN(1)))...LSN(position.bytes + 3 * size), size: size)
+        let scratch = try Files.temporaryDirectory("matriarch-end")
+        defer { try? Files.removeTree(scratch) }
+        // From the last one: a running cluster archives in the other order, which must not look like a gap.
+        var archived: Set<WALSegment> = []
+        for segment in nearby.reversed() {
+            let line = ArchiveCommandLine.expand(restoreCommand, path: "\(scratch)/\(segment.name)", file: segment.name)
+            let script = "cd \(ArchiveCommandLine.quoted(data)) && \(line)"
+            if await run(PluginCommand("/bin/sh", ["-c", script], deadline: .seconds(600)), { _ in }).isSuccess {
+                archived.insert(segment)
+            }
+        }
+        let problem = "the recovery has ended at \(position), before the end of the archive"
+        let remedy = "Later commits cannot be recovered from this backup. To accept that, specify a recovery target"
+        let unbroken = Array(
+            nearby.drop { $0.end <= position && !archived.contains($0) }.prefix(while: archived.contains))
+        if let gap = nearby.first(where: { $0.end > position && !archived.contains($0) }),
+            archived.contains(where: { $0.start > gap.start })
+        {
+            return "\(problem): \(gap.name) is missing. \(remedy)"
+        }
+        do {
+            let damage = try await WALSearch.with(
+                unbroken, layout, run: run,
+                fetch: {
+                    try Files.link($1, to: "\(scratch)/\($0.name)")
+                    return true
+                }, { try await $0.damage() })
+            guard let damage,
+                archived.contains(where: { $0.start > position }) || !naturalEnds.contains(where: damage.contains)
+            else { return nil }
+            return "\(problem): \(damage). \(remedy)"
+        } catch {
+            throw PostgresError(.program, "cannot check where the archive ends: \(error)")
+        }
+    }
+}

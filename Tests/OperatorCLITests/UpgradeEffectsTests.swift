@@ -1,0 +1,26 @@
+import ClusterModel
+import Testing
+
+@testable import OperatorCLI
+
+struct UpgradeEffectsTests {
+    private let effects = UpgradeEffects([
+        "subscriptions": [["name": "feed", "database": "shop"]],
+        "slots": [
+            ["slot_name": "busy", "behind": false], ["slot_name": "idle", "behind": true],
+            ["slot_name": "gone", "wal_status": "lost"],
+        ],
+    ])
+
+    @Test func `before 17, both ends of logical replication are lost`() {
+        let text = effects.losses(from: 16).joined()
+        #expect(
+            text.contains("subscription feed in the database shop") && text.ranges(of: "The logical slot").count == 3)
+        #expect(effects.obstacles(from: 16) == [])
+    }
+
+    @Test func `from 17 on they are kept, and some slots prevent the upgrade`() {
+        #expect(!effects.losses(from: 17).joined().contains("feed"))
+        #expect(effects.obstacles(from: 17).map { $0.split(separator: " ")[3] } == ["idle", "gone"])
+    }
+}
