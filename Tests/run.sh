@@ -3,6 +3,7 @@
 #
 #   Tests/run.sh [pure|stores|system|faults|simulate|all] [options of swift test] [--allow-skip]
 #   Tests/run.sh upgrade [REF] [options of swift test]
+#   Tests/run.sh audit [--seed N] [--rounds N] [--upgrade-to DIR] ...   (Tests/run.sh audit --help)
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/Sanitizers/run.sh --help)
 #   Tests/run.sh versions [13 14 ...]                                  (Tests/Versions/run.sh --help)
 #   Tests/run.sh extras [manual|recipes|kerberos|page|hosts|packages]  (Tests/Extras/run.sh --help)
@@ -21,7 +22,7 @@
 #            MATRIARCH_PREVIOUS_BIN names a directory with its programs instead.
 #   all      all of them but upgrade (the default), side by side, with fewer seeds, and with the system tests whose course
 #            does not depend on the store on ZooKeeper alone; examples/custom-plugins/check.sh; Tests/Lint/run.sh;
-#            and Tests/Mutations/run.sh --ci
+#            Tests/Audit/self_test.py; and Tests/Mutations/run.sh --ci
 #
 #   --allow-skip   a skipped test is no failure
 #   --filter RE    narrows the selection further, as swift test knows it (so does every other option of swift test)
@@ -73,6 +74,7 @@ case ${1:-} in
 sanitize) exec bash "$ROOT/Tests/Sanitizers/run.sh" "${@:2}" ;;
 versions) exec bash "$ROOT/Tests/Versions/run.sh" "${@:2}" ;;
 extras) exec bash "$ROOT/Tests/Extras/run.sh" "${@:2}" ;;
+audit) exec bash "$ROOT/Tests/Audit/run.sh" "${@:2}" ;;
 fuzz) exec bash "$ROOT/Tests/Fuzzing/run.sh" "${@:2}" ;;
 pure | stores | system | faults | simulate | upgrade | all)
     selection=$1
@@ -83,7 +85,7 @@ pure | stores | system | faults | simulate | upgrade | all)
     exit 0
     ;;
 '' | -*) ;;
-*) fail_setup "no such selection: $1" 'One of: pure, stores, system, faults, simulate, upgrade, all, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
+*) fail_setup "no such selection: $1" 'One of: pure, stores, system, faults, simulate, upgrade, all, audit, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
 esac
 previous=''
 if [[ $selection == upgrade && ${1:--} != -* ]]; then
@@ -405,7 +407,7 @@ follow_lanes() {
             cat "$log"
             case $name in
             faults) account_faults "$status" ;;
-            simulation | lasting | planted | format | lint | building-plugins) account_command "$status" "$name" ;;
+            simulation | lasting | planted | format | lint | audit | building-plugins) account_command "$status" "$name" ;;
             *) account "$status" "$name" ;;
             esac
             parts+=("$(printf '%5d s  %s' "$seconds" "$name")")
@@ -450,6 +452,8 @@ lint() {
     idle
     part lint bash "$ROOT/Tests/Lint/run.sh"
 }
+# Does the audit of the data still find faults?
+audit() { part audit python3 -B "$ROOT/Tests/Audit/self_test.py"; }
 clocks() { part clocks tests --no-parallel --filter "$(suites_filter "${PURE[@]}")"; }
 # A part's suites are looked for ahead, because --filter may name them too.
 zookeeper() { part zookeeper tests --no-parallel --filter "^StoreTests\\.(?=ZooKeeper).*($narrowed)"; }
@@ -520,7 +524,7 @@ if [[ $selection == all ]] && ((!${#options[@]})) && [[ -x $program ]]; then
     lane zookeeper etcd servers
     lane otherstores agents
     lane operators data
-    if [[ -n $narrowed ]]; then lane computing; else lane plugins format lint computing simulation; fi
+    if [[ -n $narrowed ]]; then lane computing; else lane audit plugins format lint computing simulation; fi
     if [[ -z $narrowed ]]; then lane planted; fi
     follow_lanes
     selection=done

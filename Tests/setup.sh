@@ -143,7 +143,9 @@ NEEDS_ZOOKEEPER=(
 )
 NEEDS_ETCD=('etcd-server|[[ -x /usr/bin/etcd ]]')
 NEEDS_CONSUL=('consul|command -v consul')
+NEEDS_TO_AUDIT=('python3|[[ -x /usr/bin/python3 ]]')
 NEEDS_TO_TEST=(
+    "${NEEDS_TO_AUDIT[@]}"
     "${NEEDS_ETCD[@]}"
     "${NEEDS_CONSUL[@]}"
     'openssl|command -v openssl'

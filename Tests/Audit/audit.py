@@ -232,7 +232,8 @@ class Audit:
 
     def check_archive(self, expected):
         commands = (member.query("show restore_command") for member in [*self.standbys, self.primary])
-        self.restore_command = self.restore_command or next(filter(None, commands), None)
+        if self.restore_command is None:
+            self.restore_command = next(filter(None, commands), None)
         if self.archive_mode == "off" or not self.restore_command:
             if self.backups or self.backup_command:
                 raise Failure("backups were specified, but archive_mode is off or there is no restore_command")
@@ -291,7 +292,7 @@ class Audit:
     def read_wal(self, start):
         """Reads the WAL from `start` on, and the segments that precede it without a gap.
 
-        Returns the locations of the tablespaces that are created in it.
+        Returns the locations of the tablespaces that are created after `start`.
         """
         last = (self.end - 1) // self.segment_size
         first = last if start is None else start // self.segment_size
@@ -311,7 +312,8 @@ class Audit:
             near = f" near {self.segment(position(places[-1]) // self.segment_size)}" if places else ""
             raise Failure(f"the archive is damaged{near}: {result.stderr.strip()}")
         self.notes.append(f"pg_waldump read the archive from {self.segment(first)} to {self.segment(last)}")
-        return re.findall(r'desc: CREATE \d+ "(/.*)"$', result.stdout, re.M)
+        created = re.findall(r'lsn: (\w+/\w+),.* desc: CREATE \d+ "(/.*)"$', result.stdout, re.M)
+        return [location for place, location in created if position(place) >= (start or 0)]
 
     # The oldest backup
 
@@ -405,7 +407,8 @@ def main():
     add = parser.add_argument
     add("members", nargs="+", metavar="NAME=CONNINFO", help="for example 'pg1=host=10.0.0.1 user=postgres'")
     add("--pg-bin", required=True, metavar="DIR", help="the directory with PostgreSQL's programs")
-    add("--restore-command", metavar="COMMAND", help="fetches the WAL file %%f to %%p (default: the members' setting)")
+    add("--restore-command", metavar="COMMAND",
+        help="fetches the WAL file %%f to %%p (default: the members' setting; empty: there is no archive)")
     add("--backups", metavar="DIR", help="a directory with base backups in plain format, at any depth")
     add("--backup-command", metavar="COMMAND", help="instead: restores the oldest backup into the directory %%d")
     add("--dir", help="where the WAL and the recovered data are kept meanwhile (default: TMPDIR)")
