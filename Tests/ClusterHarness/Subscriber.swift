@@ -170,6 +170,14 @@ package final class Subscriber {
 
     // MARK: Comparing
 
+    /// Ends the writer of `keepWriting`, and audits the cluster.
+    package func audit() throws {
+        let leader = try cluster.leader()
+        let ending = "select count(pg_terminate_backend(pid)) from pg_stat_activity where application_name = 'loop'"
+        try waitUntil("the writer has ended", within: 30) { try cluster.query(leader, ending) == "0" }
+        try cluster.audit()
+    }
+
     /// Commits a row on the leader, and waits until every subscription has applied it or a later one of that leader.
     /// Returns how many seconds that took.
     @discardableResult

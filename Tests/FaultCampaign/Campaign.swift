@@ -163,10 +163,16 @@ final class Campaign {
         return cluster
     }
 
-    /// Ends the cluster as an operator would; that nothing is left behind is part of the judgement.
+    /// Audits the cluster, and ends it as an operator would; that nothing is left behind is part of the judgement.
     private func end() {
         guard let cluster else { return }
         self.cluster = nil
+        do {
+            try cluster.audit()
+        } catch {
+            report.complain("the data of the \(store.rawValue) cluster: \(error)")
+            tell("FAILED at the end: \(error)")
+        }
         do {
             try cluster.stopAll()
         } catch {

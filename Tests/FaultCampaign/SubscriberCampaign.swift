@@ -98,6 +98,7 @@ final class SubscriberCampaign {
             while done < changes { leader = try change(leader, subscriber) }
             let all = try subscriber.compare(with: leader, within: 60)
             note(all, "the final comparison of all rows", subscriber)
+            try subscriber.audit()
         } catch {
             abandonedClusters += 1
             tell("FAILED after \(done) changes: \(error)")

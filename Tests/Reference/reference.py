@@ -2,12 +2,13 @@
 
 import json
 import re
+import shlex
 
 import application
 import manual
 from cluster import FILE, Cluster, Variant
 from database import sql, value
-from hosts import APPLICATION, MEMBERS, wait
+from hosts import APPLICATION, MEMBERS, ROOT, Failure, wait
 
 
 def build():
@@ -54,14 +55,31 @@ def rows_from_archive(leader):
     return int(re.search(r"rows=(\d+)", answer)[1])
 
 
+def audit(leader):
+    """Runs the audit on the leader's host, and returns whether it passes. No client may write meanwhile."""
+    command = ["env", f"PGPASSWORD={manual.PASSWORD}", "python3", "-", "--pg-bin", manual.BIN, "--dir", "/var/tmp",
+               "--timeout", "900", "--backups", manual.ARCHIVE,
+               *(f"{host.name}=host={host.address} user=postgres" for host in MEMBERS)]
+    try:
+        output = leader.as_postgres(shlex.join(command), text=(ROOT / "Tests/Audit/audit.py").read_text(), seconds=3600)
+    except Failure as failure:
+        print(f"FAILED: the audit: {failure}")
+        return False
+    print("ok: the audit: " + "; ".join(output.splitlines()[:-1]))
+    return True
+
+
 def judge(cluster, ledger):
     """Ends the application, prints what it was told beside what the servers have, and returns whether they agree."""
     application.stop_reports()
     application.stop_writers()
     leader = cluster.wait_until_whole()
     print(f"{len(ledger.acknowledged())} commits were acknowledged")
+    # First, because reading the primary can repair the standbys.
+    is_sound = audit(leader)
     rows = sql(leader, "select count(*) from writes")[0][0]
     return all([
+        is_sound,
         verdict(application.missing(leader, ledger), "lost commits"),
         verdict(ledger.doubles(), "double acknowledgements"),
         verdict(application.missing_at_subscriber(ledger), "commits that the subscriber lacks"),

@@ -96,7 +96,9 @@ def run(options):
     print(host.as_postgres(commands("Afterwards", "backup create")), end="")
     application.stop_reports()
     application.stop_writers()
-    rows = sql(cluster.wait_until_whole(), "select count(*) from writes")[0][0]
+    leader = cluster.wait_until_whole()
+    results.append(reference.audit(leader))
+    rows = sql(leader, "select count(*) from writes")[0][0]
     return all([
         *results, reference.verdict(ledger.doubles(), "double acknowledgements"),
         reference.verdict(rows - reference.rows_from_archive(host), "rows that a recovery from the archive lacks"),

@@ -155,6 +155,7 @@ import Testing
             try check(try cluster.matriarch(["resume", "--wait"]).status == 0, "resume")
             try cluster.start(leader)
             try cluster.waitUntilHealthy()
+            try cluster.auditIfRewound()
         }
     }
 }

@@ -100,6 +100,7 @@ struct InstalledPrograms {
             try writers.stop()
             try Writers.requireOneWriter(writers.acknowledgements)
             try check(try writers.lost(writers.acknowledgements, on: standby) == 0, "acknowledged writes are lost")
+            try cluster.audit()
             // A guard without an agent would wait for one for half a minute.
             try cluster.send(SIGTERM, to: leader, .guardProcess)
         }

@@ -6,6 +6,8 @@ import TestServers
 protocol BackupRepository {
     /// Settings of the server that is backed up first.
     var settings: String { get }
+    /// Tells the audit how to get the WAL and the oldest backup.
+    var auditOptions: [String] { get }
     /// What tells the tool its configuration file, so that its commands are those of an administrator.
     func environment(_ member: TestCluster.Member) -> [String: String]
     func backUp(_ old: OldServer) throws
@@ -46,6 +48,14 @@ struct PgBackRestRepository: BackupRepository {
         archive_mode = on
         archive_command = 'PGBACKREST_PG1_PATH=$PWD pgbackrest --config=\(configuration) --stanza=demo archive-push %p'
         """
+    }
+
+    var auditOptions: [String] {
+        let oldest = "$(ls \(directory)/repo/backup/demo | head -n 1)"
+        return [
+            "--restore-command", "pgbackrest --stanza=demo archive-get %f %p", "--backup-command",
+            "pgbackrest --stanza=demo --pg1-path=%d --set=\(oldest) restore",
+        ]
     }
 
     func environment(_ member: TestCluster.Member) -> [String: String] {
@@ -111,6 +121,8 @@ final class BarmanRepository: BackupRepository {
     }
 
     let settings = ""
+    /// The members do not archive, and Barman's receiver has ended before the audit.
+    let auditOptions = ["--restore-command="]
 
     func environment(_ member: TestCluster.Member) -> [String: String] { ["HOME": home] }
 

@@ -65,6 +65,7 @@ import Testing
             }
             try checkRows(second, "good,later")
             try check(readText(second.log)?.contains("clone.withoutLeader") == true, "it had a leader")
+            try cluster.audit(repository.auditOptions, variables: repository.environment(second))
         }
     }
 

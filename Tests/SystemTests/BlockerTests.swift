@@ -204,6 +204,7 @@ import Testing
             try waitUntil("restore_command applies again", within: 20) {
                 try cluster.query(next, "show restore_command") == command
             }
+            try cluster.auditWithArchive(backups: archive)
         }
     }
 }

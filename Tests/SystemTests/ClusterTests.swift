@@ -296,6 +296,7 @@ enum Faults {
             tell("\(cluster.store): \(name), round \(round): \(all.count) acknowledged, \(lost) lost")
             if durability == .mustKeep { try check(lost == 0, "\(name): \(lost) acknowledged writes are lost") }
         }
+        try cluster.auditIfRewound()
     }
 
     /// Stops processes of the primary for longer than the lease, with a five-second statement running on it.

@@ -48,6 +48,7 @@ import Testing
             let removed = try Self.run(cluster, old, ["remove", name, "--force"])
             try check(removed.status == 0, removed.output)
             try check(try Self.diverged(cluster, old, []).isEmpty, "it is still there")
+            try cluster.audit()
         }
     }
 

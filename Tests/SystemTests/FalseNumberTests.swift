@@ -54,6 +54,7 @@ import Testing
                     try check(text.contains(address), "\(member.name) does not name \(address)")
                 }
             }
+            try cluster.auditIfRewound()
         }
     }
 

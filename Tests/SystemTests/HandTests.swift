@@ -114,6 +114,7 @@ import Testing
             else { throw SystemFailure("matriarch diverged: \(result.status) \(result.output)") }
             let kept = rows.compactMap { $0["transactions"]?.integer }.reduce(0, +)
             try check(kept == count, "\(count) rows were acknowledged: \(result.output)")
+            try cluster.auditIfRewound()
         }
     }
 

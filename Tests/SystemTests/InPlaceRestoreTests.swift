@@ -48,6 +48,7 @@ import Testing
             let undone = try host.undoWithKilledAgent()
             try host.requireOrders(nil, writers)
             try writers.stop()
+            try cluster.auditWithArchive(backups: archive)
             let abandoned = restored..<undone
             try host.requireWrites(
                 writers, kept: { !abandoned.contains($0.timeline) }, abandoned: { abandoned.contains($0.timeline) })

@@ -36,6 +36,7 @@ import Testing
             }
             let changes = try Self.finish(cluster, writers, client, output)
             tell("\(max(2, cluster.environment.rounds)) failovers: the consumer has all \(changes) changes")
+            try cluster.auditIfRewound()
         }
     }
 

@@ -48,6 +48,7 @@ import Testing
             }
             try startAll(cluster, leader, replicas)
             try check(try version(cluster, leader) == old, "the old version does not run again")
+            try cluster.audit()
             _ = try cluster.query(leader, "insert into kept values (0)")
             _ = try cluster.query(leader, "delete from kept where number = 0")
 
@@ -55,6 +56,8 @@ import Testing
             for member in cluster.members { try removeUndone(member) }
             try stopAll(cluster, leader)
             try run(cluster, leader, replicas, new, "--link")
+            // The audit writes, so it cannot follow the upgrades whose undo depends on the number of writes.
+            try cluster.audit(postgres: new)
             _ = try cluster.query(leader, "insert into kept values (10001)")
             try stopAll(cluster, leader)
             let refused = try upgrade(cluster, ["undo", leader.configuration, "--force"])
@@ -67,6 +70,7 @@ import Testing
                 try setPrograms(cluster, member, cluster.environment.postgres)
             }
             try startAll(cluster, replicas[0], [replicas[1], leader])
+            try cluster.audit()
 
             // A write is noticed, although the old data is there.
             _ = try cluster.query(replicas[0], "alter system set work_mem = '5MB'")

@@ -76,6 +76,7 @@ import Testing
             _ = try cluster.waitForLeader(otherThan: heir, within: 60)
             try cluster.start(heir)
             try cluster.waitUntilHealthy(within: 90)
+            try cluster.auditIfRewound()
         }
     }
 

@@ -60,6 +60,7 @@ import Testing
             try check(new === standby, "\(new.name) leads")
             try cluster.start(lost)
             try cluster.waitUntilHealthy(within: 90)
+            try cluster.auditIfRewound()
         }
     }
 }

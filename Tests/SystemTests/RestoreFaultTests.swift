@@ -88,6 +88,7 @@ import Testing
             try cluster.start(member)
             try cluster.waitUntilHealthy()
             try check(try cluster.query(member, "select count(*) from kept") == "1", "the backup's data")
+            try cluster.audit()
 
             // The store knows this cluster, so the backup does not become another one.
             let runs = Self.runs(member)
@@ -169,6 +170,7 @@ import Testing
             }
             try cluster.start(leader)
             try cluster.waitUntilHealthy()
+            try cluster.audit()
         }
     }
 
@@ -213,6 +215,7 @@ import Testing
             try fetch("cp \(old.directory)/archive/$1 \"$2\"")
             try cluster.start(member)
             try cluster.waitUntilHealthy()
+            try cluster.audit()
         }
     }
 }

@@ -43,6 +43,7 @@ import Testing
             let copies = (readText(second.log) ?? "").split(separator: "\n").count { $0.contains("done: clone") }
             // The archive leads it past the chosen moment. The second copy is the leader's.
             try check(copies <= 2, "the data was copied \(copies) times")
+            try cluster.audit(["--restore-command", "cp \(member.directory)/archive/%f %p"])
         }
     }
 
@@ -81,6 +82,7 @@ import Testing
                 readText(replica.log)?.contains("delta: there is old data") == true
             }
             try cluster.waitUntilHealthy()
+            try cluster.audit()
         }
     }
 }

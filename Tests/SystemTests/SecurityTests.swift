@@ -77,6 +77,7 @@ import Testing
         _ = try cluster.waitForLeader(otherThan: leader, within: 60)
         try cluster.start(leader)
         try cluster.waitUntilHealthy()
+        try cluster.auditIfRewound()
         // Refusals.
         let answer = try LocalHTTP.call("POST", port: first.restPort, "/restart", body: [:])
         try check(answer.status == 401, "without a password: \(answer.status)")

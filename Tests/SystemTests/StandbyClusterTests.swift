@@ -109,6 +109,7 @@ import Testing
             try Self.move(from: west, to: east)
             try Self.write(east, "5")
             try Self.waitForAll(west, 5)
+            try east.auditIfRewound()
             for cluster in [east, west] {
                 let rules = try cluster.explain().map(\.rule)
                 try check(!rules.contains("standbyLeader.diverged"), "a site was rewound")

@@ -44,6 +44,7 @@ import Testing
             try check(difference.isEmpty, "the subscriber has \(difference.summary)")
             try subscriber.repair(cut.old)
             try cluster.waitUntilHealthy()
+            try subscriber.audit()
         }
     }
 

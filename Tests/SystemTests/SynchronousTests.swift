@@ -47,6 +47,7 @@ import Testing
             tell(
                 "synchronous_mode \(mode): \(rounds) failovers, nothing lost; without writes for "
                     + "\(milliseconds(gaps[gaps.count / 2])) ms (median), \(milliseconds(gaps.last ?? 0)) ms (longest)")
+            try cluster.auditIfRewound()
         }
     }
 

@@ -26,6 +26,7 @@ import Testing
             if !hasSlots { try dropSlots(cluster) }
             try change.replaceAll("the previous release", slots: hasSlots) { try cluster.start($0, of: previous) }
             try change.finish()
+            try cluster.audit()
         }
     }
 
@@ -64,6 +65,7 @@ import Testing
             try writers.stop()
             try check(cluster.members.map(\.postmasterPid) == postmasters, "PostgreSQL has restarted")
             try check(try writers.lost(writers.acknowledgements, on: leader) == 0, "acknowledged writes are lost")
+            try cluster.audit()
         }
     }
 

@@ -76,6 +76,7 @@ struct VirtualAddressTests {
                 try !Self.addresses(old.host).contains(Self.address)
             }
             try check(try reaches(new), "the address does not lead to \(new.name)")
+            try cluster.auditIfRewound()
         }
     }
 

@@ -92,6 +92,7 @@ import Testing
             _ = try shell("rm demo/*/*/\(last).zst")
             _ = try cluster.query(new, "create table more(); select pg_switch_wal()")
             try waitUntil("\(last) is in the archive again", within: 60) { try shell("ls demo/*/*").contains(last) }
+            try cluster.auditWithArchive(backups: archive)
         }
         var restored = ClusterPlan(.embedded)
         restored.members = 1
@@ -102,6 +103,7 @@ import Testing
         try await TestCluster.with(restored) { cluster in
             let count = try cluster.query(try cluster.leader(), "select count(*) from orders")
             try check(count == "1006", "the new cluster has \(count) orders")
+            try cluster.auditWithArchive(backups: archive)
         }
     }
 
@@ -174,6 +176,7 @@ import Testing
             let rehearsed = try backup(
                 "rehearse", "--sql", "select (select count(*) from one) + (select count(*) from two)")
             try check(rehearsed.contains(" 3000"), rehearsed)
+            try cluster.auditWithArchive(backups: archive)
         }
     }
 
@@ -210,6 +213,7 @@ import Testing
             try check(rehearsed.output.contains("Ada Lovelace, Grace Hopper"), rehearsed.output)
             let found = try CommandResult.run(["grep", "-rlE", "Lovelace|Hopper", "."], directory: archive, within: 30)
             try check(found.status == 1, "plain text in the archive: \(found.output)")
+            try cluster.auditWithArchive(backups: nil)
 
             _ = try Self.succeed(try backup("verify"))
             let damaging = "f=$(ls demo/*/backups/*/data.tar.enc) && truncate -s -100 $f"
@@ -275,6 +279,7 @@ import Testing
                 ]))
             try check(tried.contains("found 1000"), tried)
             try check(try sql("select count(*) from orders") == "0", "the live table has changed")
+            try cluster.auditWithArchive(backups: archive)
         }
     }
 
@@ -311,6 +316,7 @@ import Testing
             try check(try cluster.query(leader, "select count(*) from orders") == "1000", "the orders are not there")
             let found = try cluster.query(leader, place)
             try check(found == new, found)
+            try cluster.auditWithArchive(backups: archive)
         }
     }
 }

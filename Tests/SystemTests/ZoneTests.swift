@@ -49,6 +49,7 @@ import Testing
             let lost = try writers.lost(all, on: try cluster.leader())
             try check(lost == 0, "\(lost) of \(all.count) acknowledged writes are lost")
             tell("three zones lost in turn: 0 of \(all.count) commits lost")
+            try cluster.auditIfRewound()
         }
     }
 }
