@@ -185,7 +185,7 @@ class Audit:
         databases, added = self.install_amcheck([name for name in catalogs if catalogs[name]])
         try:
             for standby in self.standbys:
-                self.amcheck(standby, databases)
+                self.amcheck(standby, [name for name in databases if found[standby.name].get(name)])
             tables = self.checksums(self.primary, TABLES)
             self.amcheck(self.primary, databases)
         finally:
@@ -375,7 +375,7 @@ class Audit:
             "fsync": "off", "autovacuum": "off", "hot_standby": "off", "max_logical_replication_workers": 0,
             "wal_init_zero": "off", "wal_recycle": "off", "restore_command": f'ln "{self.wal}/%f" %p',
             "recovery_target_name": self.point, "recovery_target_timeline": self.timeline,
-            "recovery_target_action": "promote"}
+            "recovery_target_action": "promote", "max_wal_size": "1TB", "checkpoint_timeout": "1d"}
         (data / "postgresql.conf").write_text("".join(f"{name} = '{value}'\n" for name, value in settings.items()))
         (data / "pg_hba.conf").write_text("local all all trust\n")
         (data / "recovery.signal").touch()

@@ -61,7 +61,6 @@ def read(host):
     facts = set(host.sql(
         """select 'tablespace ' || spcname || case when pg_tablespace_size(oid) >= 0 then '' else ' without files' end
            from pg_tablespace where oid >= 16384""",
-        "select 'prepared transaction ' || gid from pg_prepared_xacts",
         *(f"""select format('table {name} with %s rows and the sum %s', count(*), coalesce(sum(id::int8 * amount), 0))
               from {name}""" for name in tables)).splitlines())
     for name in host.sql("select datname from pg_database where datname !~ '^(postgres|template.)$'").split():
@@ -71,11 +70,28 @@ def read(host):
     return facts, frozenset(map(int, host.sql("select number from ledger").split()))
 
 
-def identify(host, states):
-    """Returns the index of the state that the server has, and that state with the ledger as it is."""
+def commit_prepared(host):
+    """Commits all prepared transactions without reading a table, and returns their names."""
+    names = host.sql("select gid from pg_prepared_xacts").split()
+    if names:
+        # A standby keeps the locks of a transaction that the target has cut short, until it learns from a checkpoint
+        # that no older transaction is left.
+        host.sql(*(f"commit prepared '{name}'" for name in names), "checkpoint")
+    return names
+
+
+def identify(host, states, committed=()):
+    """Returns the index of the state that the server has, and that state with the ledger as it is.
+
+    `committed` names the prepared transactions that the server had before `commit_prepared`.
+    """
     facts, ledger = read(host)
+    facts.update(f"prepared transaction {name}" for name in committed)
+    states = [state.copy() for state in states]
+    for state in states:
+        state.tables["events"].update(dict.fromkeys(state.prepared.values(), 1))
     differences = [state.differences(facts, ledger) for state in states]
     if all(differences):
         raise Failure(f"the data is not that of the target: {host.name} " + "; ".join(min(differences, key=len)))
     index = differences.index([])
-    return index, dataclasses.replace(states[index].copy(), required=ledger, allowed=ledger)
+    return index, dataclasses.replace(states[index], prepared={}, required=ledger, allowed=ledger)

@@ -106,9 +106,10 @@ class Restores:
             outcomes, self.undo = [(present, self.history)], None
         elif status and not is_lost:
             raise Failure(f"the command has ended with status {status}: {output.strip()[-1200:]}")
+        committed = model.commit_prepared(cluster.settle())
         # The audit comes first, because reading the primary can repair the standbys.
         cluster.audit()
-        index, self.state = model.identify(cluster.settle(), [state for state, _ in outcomes])
+        index, self.state = model.identify(cluster.settle(), [state for state, _ in outcomes], committed)
         if outcomes[index][0] is present and not is_refused:
             self.title += ", back on the former history"
         self.history = outcomes[index][1]

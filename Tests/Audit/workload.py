@@ -44,7 +44,6 @@ class Workload:
 
     def run(self):
         """Returns the steps."""
-        self.finish_prepared()
         self.report()
         parts = [self.change_rows(), self.change_rows(), self.long_transaction(), self.alter_table(),
                  self.replace_database(), self.replace_tablespace(), self.prepare()]
@@ -200,7 +199,7 @@ class Workload:
             self.state.tablespaces.remove(name)
 
     def prepare(self):
-        """The second transaction stays prepared until the next round."""
+        """The second transaction is still prepared when the workload ends."""
         for is_finished in (True, False):
             key = next(names)
             with self.step("PREPARE"):
