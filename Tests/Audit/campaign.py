@@ -39,6 +39,7 @@ def parse():
         help="unusual: 64 MB segments, no data checksums, a linked pg_wal and a delayed standby; both: in turns")
     add("--archive", choices=("wal_archive", "plain"), default="wal_archive",
         help="plain: archive_command and restore_command with cp; no host is lost")
+    add("--new-archive", action="store_true", help="with a plain archive: change its directory in an upgrade")
     add("--losses", type=float, default=0.25, metavar="SHARE", help="of the rounds in which a host is lost (0.25)")
     add("--ttl", type=int, default=12, metavar="SECONDS", help="default: 12")
     add("--account", default=variable("MATRIARCH_ACCOUNT", "matriarch"), help="the user that runs the cluster")

@@ -172,6 +172,7 @@ class Cluster:
         self.account.write(self.work / "stage", f'#!/bin/sh\nexec cp -aT {self.backups}/0/data "$1"\n', 0o700)
         for host in self.hosts:
             self.configure(host)
+        for host in self.hosts:
             host.boot()
         self.hosts[0].start()
         wait("the first member leads", self.leader)
@@ -233,9 +234,9 @@ class Cluster:
     def keep_logs(self, directory):
         shutil.copytree(self.logs, directory, dirs_exist_ok=True)
         for host in self.hosts:
-            for file in [host.file, *host.disk.glob("data.*/*.log")]:
-                if file.exists():
-                    shutil.copy(file, directory / f"{host.name}-{file.name}")
+            shutil.copy(host.file, directory)
+            for file in host.disk.glob("data.*/*.log"):
+                shutil.copy(file, directory / f"{host.name}-{file.name}")
 
     def end(self, keeps=False):
         for host in self.hosts:

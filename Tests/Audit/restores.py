@@ -87,7 +87,7 @@ class Restores:
             present = work.finish()
         former = Act("undo", act.host, ["restore", "undo"], [present], self.history)
         outcomes, self.undo = [(state, act.history) for state in act.states], former
-        if is_lost and "is complete" in output:
+        if is_lost and ("is complete" in output or self.is_refusal(act, status, output)):
             # The command may have ended, in which case repeating it would be a second restore.
             self.bring_back(act.host)
             self.undo = None
@@ -102,7 +102,7 @@ class Restores:
         elif status == 0 and act.answers and not any(answer in output for answer in act.answers):
             raise Failure(f"--sql has not printed {' or '.join(act.answers)}:\n{output}")
         if is_refused := self.is_refusal(act, status, output):
-            act.host.operate("restore", "cancel", "--force")
+            self.cancel(act.host)
             outcomes, self.undo = [(present, self.history)], None
         elif status and not is_lost:
             raise Failure(f"the command has ended with status {status}: {output.strip()[-1200:]}")
@@ -179,6 +179,9 @@ class Restores:
         wait("a member that has usable data leads", has_leader, cluster.plan.ttl + 60, every=1)
         lost.disk.rename(lost.disk.with_name(f"{lost.name}.lost{next(workload.names)}"))
         self.bring_back(lost)
-        leader = cluster.settle()
-        # The store may still have the reservation. Otherwise there is nothing to cancel.
-        leader.call(cluster.plan.programs / "matriarch", "restore", "cancel", "--force", "-c", leader.file)
+        self.cancel(cluster.settle())
+
+    def cancel(self, host):
+        """Its status does not matter, because there may be nothing to cancel."""
+        self.cluster.settle()
+        host.call(self.cluster.plan.programs / "matriarch", "restore", "cancel", "--force", "-c", host.file)

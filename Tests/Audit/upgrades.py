@@ -10,7 +10,7 @@ class Upgrade:
 
     def __init__(self, cluster, options):
         self.cluster, self.new, self.title = cluster, options.upgrade_to, "creating the cluster"
-        self.state = None
+        self.state, self.changes_archive = None, options.new_archive and cluster.plan.is_plain
 
     def begin(self):
         self.state = workload.create_tables(self.cluster.create())
@@ -45,6 +45,8 @@ class Upgrade:
             host.stop()
         self.upgrade(leader, "run", "--to", self.new, transfer, "--force")
         cluster.postgres = self.new
+        if self.changes_archive:
+            cluster.archive = cluster.account.directory(cluster.work / "new-archive")
         for host in cluster.hosts:
             cluster.configure(host)
         leader.start()
