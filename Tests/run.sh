@@ -464,7 +464,7 @@ otherstores() {
 servers() { part servers tests --no-parallel --filter "$(suites_filter "${STORES[@]:1}")"; }
 clusters() { part clusters tests --no-parallel --filter "^SystemTests\\.(?=ClusterTests).*($narrowed)"; }
 synchronous() { part synchronous tests --no-parallel --filter "^SystemTests\\.(?=SynchronousTests).*($narrowed)"; }
-data='BackupToolTests|CallbackScriptTests|CallbackTests|CopyTests|RestoreFaultTests|RestoreTests|VirtualAddressTests'
+data='BackupToolTests|RecoveryProofTests|CallbackScriptTests|CallbackTests|CopyTests|RestoreFaultTests|RestoreTests|VirtualAddressTests'
 data() { part data tests --no-parallel --filter "^SystemTests\\.(?=$data).*($narrowed)"; }
 operators='AgentUpgradeTests|InPlaceRestoreTests|OperatorsDayTests|PatroniTests|PatronictlTests|RollingRestartTests|WALArchiveTests'
 operators() { part operators tests --no-parallel --filter "^SystemTests\\.(?=$operators).*($narrowed)"; }

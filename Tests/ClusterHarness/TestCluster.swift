@@ -34,7 +34,7 @@ package final class TestCluster {
         package var configuration: String { "\(directory)/\(name).yml" }
         package var log: String { "\(directory)/agent.log" }
         /// The agent's log file if `log.dir` is its disk, and then its output.
-        var logText: String { (readText("\(volume)/patroni.log") ?? "") + (readText(log) ?? "") }
+        package var logText: String { (readText("\(volume)/patroni.log") ?? "") + (readText(log) ?? "") }
 
         fileprivate var hasStateApart = false
         var stateDirectory: String { hasStateApart ? "\(directory)/state" : "\(dataDirectory).matriarch" }
