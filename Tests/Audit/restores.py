@@ -85,6 +85,8 @@ class Restores:
             status, output = self.perform(act, chance if is_lost else None)
         finally:
             present = work.finish()
+        # After a change of timeline, a delayed standby streams again only when it has replayed its WAL.
+        cluster.set_delay("0")
         former = Act("undo", act.host, ["restore", "undo"], [present], self.history)
         outcomes, self.undo = [(state, act.history) for state in act.states], former
         if is_lost and ("is complete" in output or self.is_refusal(act, status, output)):
