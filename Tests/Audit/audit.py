@@ -375,7 +375,8 @@ class Audit:
             "fsync": "off", "autovacuum": "off", "hot_standby": "off", "max_logical_replication_workers": 0,
             "wal_init_zero": "off", "wal_recycle": "off", "restore_command": f'ln "{self.wal}/%f" %p',
             "recovery_target_name": self.point, "recovery_target_timeline": self.timeline,
-            "recovery_target_action": "promote", "max_wal_size": "1TB", "checkpoint_timeout": "1d"}
+            "recovery_target_action": "promote", "min_wal_size": "2GB", "max_wal_size": "1TB",
+            "checkpoint_timeout": "1d"}
         (data / "postgresql.conf").write_text("".join(f"{name} = '{value}'\n" for name, value in settings.items()))
         (data / "pg_hba.conf").write_text("local all all trust\n")
         (data / "recovery.signal").touch()
