@@ -12,7 +12,7 @@ package enum Files {
         package var mode: UInt32
         package var device: UInt64
         package var inode: UInt64
-        var size: Int64
+        package var size: Int64
         package var modified: Int64
         package var owner: UInt32
         /// Its size on disk, in bytes.

@@ -1,3 +1,4 @@
+import AgentConfiguration
 import ArgumentParser
 import ClusterModel
 import PluginInterfaces
@@ -49,11 +50,14 @@ struct TrialPlace: Sendable {
     var mounts: TablespaceMounts? { restore.map { _ in TablespaceMounts(place: self) } }
 
     /// A `restore_command` that passes each file of another one through ``screen(file:before:)``.
-    func screening(_ command: String, stop: RecoveryTarget?) -> String {
+    ///
+    /// - Parameter timeline: the one that a hot standby follows.
+    func screening(_ command: String, stop: RecoveryTarget?, timeline: Timeline? = nil) -> String {
         var words = ["wal", "redirect"] + (restore.map { ["--restore", $0.live.path] } ?? ["--rehearsal", directory])
         if case .position(let position)? = stop { words += ["--before", position.description] }
+        if let timeline { words += ["--timeline", timeline.description] }
         // After a status above 125, PostgreSQL stops instead of taking the file for missing.
-        return "(\(command)) && { \(RecoveryHost.ownCommand(words)) %p || exit 200; }"
+        return "(\(command)) && { \(RecoveryHost.ownCommand(words)) --name %f %p || exit 200; }"
     }
 
     /// Keeps the tablespaces that a WAL file creates away from the live ones. Blocks.
@@ -71,6 +75,21 @@ struct TrialPlace: Sendable {
                 try Files.makeDirectory(place, mode: 0o700)
                 try Files.link(link, to: place)
             }
+        }
+    }
+
+    /// Copies a segment in which timelines end to their names. Up to each switchpoint, it is their WAL too. Blocks.
+    ///
+    /// At the beginning of a timeline, a hot standby reads the open prepared transactions from the file of the timeline before.
+    /// It does not fetch that file, and fails if it is missing or incomplete.
+    func provideAncestors(of name: String, at path: String, following timeline: Timeline) throws {
+        guard let size = Files.facts(path)?.size, let segment = WALSegment(named: name, size: UInt64(size)) else {
+            return
+        }
+        for step in try TimelineAncestry.read(dataDirectory: data, timeline: timeline)?.ancestry.steps ?? []
+        where step.timeline < segment.timeline && step.switchpoint > segment.start {
+            let copy = WALSegment(segment.start, step.timeline, size: segment.size).name
+            try Files.copyTree(Files.resolved(path), to: "\(data)/pg_wal/\(copy)")
         }
     }
 
@@ -93,6 +112,8 @@ struct WALRedirectCommand: ParsableCommand {
     @Option(help: "The live data directory of an in-place restore.") var restore: String?
     @Option(help: "The directory of a rehearsal.") var rehearsal: String?
     @Option(help: "The WAL position at which the recovery stops.") var before: String?
+    @Option(help: "The timeline that a hot standby follows.") var timeline: UInt32?
+    @Option(help: "The name of the WAL file.") var name = ""
     @Argument(help: "The WAL file.") var path: String
 
     func run() throws {
@@ -103,5 +124,8 @@ struct WALRedirectCommand: ParsableCommand {
         try place.requireFreeSpace()
         try place.screen(file: path, before: before.flatMap { LSN(text: $0) })
         try place.mounts?.requireMounted()
+        if let timeline {
+            try place.provideAncestors(of: name, at: AbsolutePath.of(path), following: Timeline(timeline))
+        }
     }
 }

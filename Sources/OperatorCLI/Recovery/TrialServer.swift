@@ -55,7 +55,7 @@ struct TrialServer: Sendable {
         (record.target, record.timeline, record.isReached) = (target, timeline, false)
         try save(record)
         var configuration = try await PrivateConfiguration(.inspection, host, data: server.place.data)
-        configuration.restoreCommand = server.place.screening(record.restoreCommand, stop: target)
+        configuration.restoreCommand = server.place.screening(record.restoreCommand, stop: target, timeline: timeline)
         (configuration.target, configuration.timeline) = (target, timeline)
         CommandEnvironment.current.writeLine("replaying the WAL of the archive")
         var point: RecoveryPoint
