@@ -29,11 +29,14 @@ extension HAMachine {
         pending.document = restore.json
         // A new leader chooses its timeline from a view of its own term, and writes the records without comparing them.
         let leader = view.leader.map { ClusterCondition.leaderVersion($0.version) } ?? .leaderAbsent
+        var promotions = view.promotions.with(restore)
+        // Members look only at the newest record, so nobody else would end one that this restore replaces.
+        for other in promotions.restores.values where other.isOpen && other.timeline < restore.timeline {
+            promotions.restores[other.timeline]?.state = .cancelled
+        }
         pending.commit = commit(
-            ClusterChange(
-                if: [leader, .promotionsVersion(view.promotionsVersion)],
-                [.putPromotions(view.promotions.with(restore))]
-            ), .request)
+            ClusterChange(if: [leader, .promotionsVersion(view.promotionsVersion)], [.putPromotions(promotions)]),
+            .request)
         world.requests.add(pending)
         return nil
     }

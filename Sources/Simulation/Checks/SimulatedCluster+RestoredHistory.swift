@@ -68,9 +68,9 @@ extension SimulatedCluster {
     }
 
     /// pg_rewind would leave the hint bits of the abandoned history.
-    func judgeRewindAcrossRestore(_ node: SimulatedMember, to source: SimulatedMember) {
-        // If the store has lost the record, the job itself finds the restore in the history files.
-        guard lacksRestore(node), !lacksRestore(source), node.machine?.world.view?.promotions.restoreInForce != nil
+    func judgeRewindAcrossRestore(_ node: SimulatedMember, _ job: Job) {
+        guard case .rewind = job, lacksRestore(node), let known = node.machine?.world.view?.promotions.restoreInForce,
+            known.timeline == restoredBranch?.timeline
         else { return }
         complain("\(node.name) is rewound across a restore")
     }

@@ -49,7 +49,10 @@ extension SimulatedCluster {
             if source.settings.hasPostBootstrap, !source.postgres.isPrepared {
                 self.complain("\(node.name): copies \(source.name) before its bootstrap has ended")
             }
-            if isRewind { self.judgeRewindAcrossRestore(node, to: source) }
+            // The job finds a restore in the history files, even if the member's view of the store is older.
+            if isRewind, self.lacksRestore(node) != self.lacksRestore(source) {
+                return self.end(node, id, .needsClone("an in-place restore lies between this data and the leader's"))
+            }
             if !isRewind, node.postgres.lacksRoom, node.postgres.identifier != nil {
                 return self.askForRoom(node, id, source, later)
             }

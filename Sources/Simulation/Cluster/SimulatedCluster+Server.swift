@@ -124,6 +124,7 @@ extension SimulatedCluster {
             return
         }
         judgeDestruction(node, job)
+        judgeRewindAcrossRestore(node, job)
         if node.postgres.run?.isKilled == true, job.needsStoppedServer {
             complain("\(node.name): \(job.name) while killed processes may still write")
         }

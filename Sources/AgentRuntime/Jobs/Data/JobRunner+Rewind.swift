@@ -123,6 +123,12 @@ extension JobRunner {
         if rewound.state == .shutDown, before.state != .shutDown {
             return .damaged("crash recovery has written WAL at a position where \(source.name) has other WAL")
         }
+        let history = try await blocking { () throws(PostgresError) in
+            try TimelineAncestry.read(dataDirectory: directory, of: rewound)
+        }
+        if history.hasRestore(after: facts.ancestry.timeline) {
+            return .damaged("\(source.name) was restored in place just before pg_rewind connected")
+        }
         // What another restore_command can fetch is not known.
         let archive = ArchiveSetup(setup).flatMap { $0.restoreCommand == restoreCommand ? try? $0.archive() : nil }
         if restoreCommand?.isEmpty ?? true || archive != nil,
