@@ -46,6 +46,13 @@ import Testing
         }
     }
 
+    @Test func `an undo does not require that the other standbys stream`() throws {
+        var report = try cluster()
+        report.members[2].status?["state"] = "stopped"
+        #expect(RestoreChecks.obstacles(report, member: "pg1", isUndo: true) == [])
+        #expect(RestoreChecks.obstacles(report, member: "pg3", isUndo: true).count == 1)
+    }
+
     @Test func `slots, their clients and subscriptions are listed by name`() throws {
         var report = try cluster()
         let client = WALClient(Backend(pid: 7, user: "cdc", application: "debezium"), logicalSlot: "audit", lag: 0)
@@ -61,10 +68,10 @@ import Testing
 
     @Test func `the plan says what happens to each standby, and to commits`() throws {
         func plan(_ report: ClusterReport, _ bytes: UInt64, _ configuration: JSONObject = [:]) -> String {
-            RestoreEffects.ofStandbys(
-                report, member: "pg1", dataBytes: bytes, stop: .position(LSN(900)), configuration: configuration
-            )
-            .joined(separator: "\n")
+            let outlook = StandbyOutlook(
+                report, member: "pg1", presentBytes: 2 << 30, newBytes: bytes, stop: .position(LSN(900)),
+                configuration: configuration)
+            return (outlook.lines + outlook.obstacles).joined(separator: "\n")
         }
         var report = try cluster()
         #expect(
@@ -75,6 +82,10 @@ import Testing
                 "COMMITS WAIT"))
         #expect(plan(report, 1 << 31).ranges(of: "removes the old data first").count == 2)
         #expect(!plan(report, 1 << 31).contains("NO STANDBY HAS ANY DATA"))
+        #expect(plan(report, 4 << 30).contains("STAYS DOWN") && !plan(report, 4 << 30).contains("no commit would"))
+        #expect(
+            plan(report, 4 << 30, ["synchronous_mode": true, "synchronous_mode_strict": true]).contains(
+                "no commit would"))
         report.members[2].status?["xlog"] = ["replayed_location": 800]
         #expect(
             plan(report, 1 << 20).contains("pg3 is behind") && plan(report, 1 << 20).contains("The standbys (pg2) take")

@@ -1,4 +1,5 @@
 import ClusterHarness
+import ClusterModel
 import Glibc
 import TestServers
 import Testing
@@ -54,6 +55,53 @@ import Testing
                 shows: "database shop is invalid",
                 "use --to-lsn", "data is unchanged")
             try run(["restore", "cancel", "--force"])
+            try cluster.auditWithArchive(backups: archive)
+        }
+    }
+
+    @Test(
+        "A failover returns to the former history although the restored timeline is archived", .timeLimit(.minutes(5)))
+    func restoringHostLost() async throws {
+        let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"
+        try makeDirectory(archive, account: try SystemEnvironment.read().account)
+        defer { removeTree(archive) }
+        var plan = ClusterPlan(.embedded, ttl: 10)
+        plan.members = 2
+        plan.topLines = ["wal_archive: {directory: '\(archive)'}"]
+        try await TestCluster.with(plan) { cluster in
+            let leader = try cluster.leader()
+            let standby = try #require(cluster.members.first { $0 !== leader })
+            let backup = try cluster.matriarchWithoutURL([
+                "backup", "create", "--member", leader.name, "-c", leader.configuration,
+            ])
+            try check(backup.status == 0, backup.output)
+            // The new copy would take minutes.
+            try cluster.set(["postgresql": ["basebackup": ["max-rate": "32k"]]])
+            let target = try cluster.query(leader, "select clock_timestamp()")
+            _ = try cluster.query(leader, "create table later ()")
+            let command = try LocalProcess(
+                "matriarch restore",
+                [
+                    "\(cluster.environment.programs)/matriarch", "restore", "--to", target, "--force", "-c",
+                    leader.configuration,
+                ],
+                account: cluster.environment.account, directory: cluster.directory,
+                log: "\(cluster.directory)/restore.log")
+            defer { command.send(SIGKILL) }
+            try waitUntil("the restored timeline is archived", within: 120) {
+                try cluster.query(leader, "select last_archived_wal like '00000002%' from pg_stat_archiver") == "t"
+            }
+            try cluster.killAll(leader)
+            try waitUntil("the ordered failover works", within: 90, every: 1) {
+                _ = try cluster.matriarch(["failover", "--candidate", standby.name, "--force"])
+                return try cluster.isWritable(standby)
+            }
+            try check(try cluster.query(standby, "select count(*) from later") == "0", "it lacks the former history")
+            let pending = try cluster.query(standby, "select count(*) from pg_settings where pending_restart")
+            try check(pending == "0", "a restart is pending")
+            try cluster.set(["postgresql": ["basebackup": .null]])
+            try cluster.start(leader)
+            try cluster.waitUntilHealthy()
             try cluster.auditWithArchive(backups: archive)
         }
     }

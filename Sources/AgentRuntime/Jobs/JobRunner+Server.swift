@@ -37,6 +37,9 @@ extension JobRunner {
             server.layout.startOverrides = lastStart.overrides(layout, version: catalog?.majorVersion)
             if lastStart.isHBAFaulty { newerHBA = try await files.takeLastHBA() }
         }
+        if isStandby, staysOnTimeline {
+            server.layout.startOverrides.append(ServerSetting("recovery_target_timeline", "current"))
+        }
         let logStart = LogTail.size(logFile)
         let launched: Result<(RunningPostmaster, StartOutcome), PostgresError>
         do throws(PostgresError) {

@@ -41,6 +41,12 @@ extension JobRunner {
         return settings
     }
 
+    /// The command with which a standby gets WAL from the archive.
+    var restoreCommand: String? {
+        inForce.effective.standbyCluster?.restoreCommand
+            ?? (layout.recoveryConf + layout.defaults).first { $0.name == "restore_command" }?.value
+    }
+
     /// Another member's server.
     func endpoint(_ target: UpstreamTarget) throws(PostgresError) -> ServerEndpoint {
         guard let endpoint = ServerEndpoint(url: target.connURL) else {

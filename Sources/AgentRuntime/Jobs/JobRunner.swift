@@ -43,6 +43,8 @@ struct JobRunner: Sendable {
     var bypassesArchive = false
     /// The primary with the restored data, if this member's data is from before an in-place restore.
     var restoredPrimary: UpstreamTarget?
+    /// Whether a standby must not follow the newest timeline, which is that of a restore that an operator revokes.
+    var staysOnTimeline = false
     /// The value of `synchronized_standby_slots` to write; nil: the administrator's own.
     var standbySlots: String?
     /// Whether `before_stop` has run already.

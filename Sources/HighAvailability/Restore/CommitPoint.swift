@@ -55,7 +55,7 @@ extension World {
     /// The records without the restores that this member's data lacks, for a failover that an operator has ordered to it; nil
     /// if it lacks none.
     func revokingRestores(in promotions: PromotionRecords) -> PromotionRecords? {
-        guard isOrderedToLead, missedRestore != nil, let own = dataTimeline else { return nil }
+        guard returnsToFormerHistory, let own = dataTimeline else { return nil }
         var promotions = promotions
         for restore in promotions.restores.values where restore.isCommitted && restore.timeline > own {
             promotions.restores[restore.timeline]?.state = .revoked

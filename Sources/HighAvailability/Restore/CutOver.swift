@@ -97,6 +97,9 @@ extension World {
         return restore.state == .done || peers[leader.name]?.isAccepting == true ? leader : nil
     }
 
+    /// Whether an operator has ordered a failover to this member, whose data is from before the restore.
+    package var returnsToFormerHistory: Bool { isOrderedToLead && missedRestore != nil }
+
     /// The restore whose cut-over the store shows as requested from this member.
     var requestedRestore: RestoreRecord? {
         guard let restore = view?.promotions.restore, restore.state == .requested, restore.member == me else {

@@ -106,7 +106,7 @@ struct BackupRehearseCommand: AsyncParsableCommand {
         if plan.target != nil { (plan.lines + plan.warnings).forEach(terminal.writeLine) }
         let start = SystemClock.now()
         let restoreCommand = try await source.restore(plan, to: server.place)
-        let restored = SystemClock.now()
+        let (restored, began) = (SystemClock.now(), plan.end == nil ? terminal.now() : nil)
         terminal.writeLine("replaying the WAL of the archive")
         var configuration = try await PrivateConfiguration(.rehearsal, source.host, data: server.place.data)
         configuration.restoreCommand = server.place.screening(restoreCommand, stop: plan.stop)
@@ -116,7 +116,9 @@ struct BackupRehearseCommand: AsyncParsableCommand {
         terminal.writeLine("recovered up to \(point.words)")
         // Before the statements: one that fails is no reason to repeat a long recovery.
         if keepsRunning { try keep(server) }
-        if let why = try await ArchiveEnd.shortfall(server.layout, restoreCommand: restoreCommand, run: runReading) {
+        if let why = try await ArchiveEnd.shortfall(
+            server.layout, restoreCommand: restoreCommand, began: began, run: runReading)
+        {
             throw CommandFailure(why)
         }
         for loss in try await server.losses() { terminal.complain("warning: " + loss.text) }

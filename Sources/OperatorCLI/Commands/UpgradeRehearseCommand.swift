@@ -36,7 +36,7 @@ struct UpgradeRehearseCommand: AsyncParsableCommand {
         if Files.exists(work) { await upgrade.remove() }
         try MajorUpgrade.requirePlaces(host, from: old.version, to: new.version)
         try await host.requireSpace(options.transfer, isRehearsal: true)
-        let slots = try await Self.slotsOfPrimary(host, version: old.version)
+        let slots = try await Self.slotsOfPrimary(host)
         do {
             try Files.makeDirectory(work, mode: 0o700)
             let start = SystemClock.now()
@@ -46,13 +46,17 @@ struct UpgradeRehearseCommand: AsyncParsableCommand {
             terminal.writeLine("upgrading the copy from PostgreSQL \(old.version) to \(new.version)")
             let facts = try await upgrade.describe()
             let extensions = try await upgrade.make(facts, slots: slots)
+            var effects = UpgradeEffects(facts["effects"])
+            effects.slots = slots
+            // The subscriptions go on after this copy.
+            for index in effects.subscriptions.indices { effects.subscriptions[index].position = nil }
+            let obstacles = effects.obstacles(from: old.version)
+            guard obstacles.isEmpty else { throw CommandFailure(obstacles.joined(separator: "\n")) }
             func seconds(_ time: Duration) -> String { "\(max(1, time.components.seconds)) s" }
             terminal.writeLine(
                 "the upgrade works. It took \(seconds(SystemClock.now() - copied)), which is about the downtime to expect; "
                     + "the copy took \(seconds(copied - start)), and each replica will need about as long")
             if let extensions { terminal.writeLine("afterwards, extensions need this in psql:\n\(extensions)") }
-            var effects = UpgradeEffects(facts["effects"])
-            effects.slots = slots
             effects.show(from: old.version)
         } catch {
             await upgrade.remove()
@@ -61,9 +65,8 @@ struct UpgradeRehearseCommand: AsyncParsableCommand {
         await upgrade.remove()
     }
 
-    /// The logical slots, which a copy does not have. Throws if pg_upgrade would refuse one.
-    private static func slotsOfPrimary(_ host: UpgradeHost, version: Int) async throws -> [UpgradeEffects.Slot] {
-        let effects: UpgradeEffects
+    /// The logical slots, which a copy does not have.
+    private static func slotsOfPrimary(_ host: UpgradeHost) async throws -> [UpgradeEffects.Slot] {
         do {
             let leader = try await ClusterAccess.with(try ConnectionOptions.parse(["-c", host.file])) {
                 try await $0.report().leader
@@ -72,16 +75,13 @@ struct UpgradeRehearseCommand: AsyncParsableCommand {
             let answer = try await PostgresConnection.with(leader.connection(from: host.layout), within: .seconds(10)) {
                 server throws(PostgresError) in try await server.simpleQuery(UpgradeEffects.query, within: .seconds(30))
             }
-            effects = UpgradeEffects(try JSONValue.parse(answer.value ?? ""))
+            return UpgradeEffects(try JSONValue.parse(answer.value ?? "")).slots
         } catch  where !Task.isCancelled {
             CommandEnvironment.current.complain(
                 "warning: the logical slots are not checked, because the leader cannot be queried: \(error)\n  To check them, rehearse on the leader's host."
             )
             return []
         }
-        let obstacles = effects.obstacles(from: version)
-        guard obstacles.isEmpty else { throw CommandFailure(obstacles.joined(separator: "\n")) }
-        return effects.slots
     }
 
     private static func copy(_ host: UpgradeHost, _ upgrade: MajorUpgrade) async throws {

@@ -122,14 +122,12 @@ struct UpgradeUndoCommand: AsyncParsableCommand {
         }
         do {
             // Not transaction IDs, because autovacuum uses them too, within a minute of the first start.
-            let timeline = control.data.timeline
-            let history = try TimelineAncestry.read(dataDirectory: host.data.path, timeline: timeline)?.ancestry
-            let found = try await CommittedTransactions.read(
-                wal: host.data.path + "/pg_wal", history: history ?? TimelineAncestry(timeline: timeline),
-                fork: record.checkpoint, last: control.end, program: programs.directory + "/pg_waldump", limit: 0,
-                within: .seconds(600), run: runReading)
-            return found.count > 0
-                ? "the upgraded cluster has taken writes (transactions: \(found.count)), which would be lost" : nil
+            let history = try TimelineAncestry.read(dataDirectory: host.data.path, of: control.data)
+            let count = try await WALSearch.withOwnWAL(host.layout, history, through: control.end, run: runReading) {
+                try await CommittedTransactions.count(in: record.checkpoint..<max(record.checkpoint, control.end), $0)
+            }
+            return count > 0
+                ? "the upgraded cluster has taken writes (transactions: \(count)), which would be lost" : nil
         } catch {
             return "cannot tell whether the upgraded cluster has taken writes: \(error)"
         }

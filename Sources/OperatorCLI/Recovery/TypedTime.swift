@@ -156,7 +156,8 @@ struct TypedTime: Sendable {
         if let abbreviation { problem = "\(abbreviation.uppercased()) is not this host's time zone at \(text)" }
         if offsets.count > 1 { problem = "\(text) occurs twice in the time zone" }
         throw CommandFailure(
-            "\(problem): specify the offset from UTC, as in '\(text)\(Self.text(offsets.first ?? 3600))'", status: 2)
+            "\(problem): specify the offset from UTC, as in '\(text)\(offsets.first.map(Self.text) ?? "+HH:MM")'",
+            status: 2)
     }
 }
 

@@ -5,7 +5,7 @@ import PostgresControl
 /// What the cluster must be like for a restore. It is checked before anything changes, and again before the cut-over.
 enum RestoreChecks {
     /// Every reason why the data of this member cannot replace the cluster's now, each with its remedy.
-    static func obstacles(_ report: ClusterReport, member name: String) -> [String] {
+    static func obstacles(_ report: ClusterReport, member name: String, isUndo: Bool = false) -> [String] {
         var found = report.missingMembers.map { "\($0.warning): \($0.remedy)" }
         if report.isPaused { found.append("the cluster is paused: run `matriarch resume`") }
         if report.isFailsafeActive { found.append("the store is unreachable: repair it first") }
@@ -23,14 +23,16 @@ enum RestoreChecks {
         } else if !report.missingMembers.contains(where: { $0.name == name }) {
             found.append("\(name) is not a member of the cluster: start its agent")
         }
-        return found + report.members.compactMap(obstacle)
+        return found + report.members.compactMap { obstacle($0, mayBeDown: isUndo && $0.name != name) }
     }
 
-    private static func obstacle(_ member: ClusterReport.Member) -> String? {
+    /// - Parameter mayBeDown: an undo is also the way out for a standby that cannot take the restored data.
+    private static func obstacle(_ member: ClusterReport.Member, mayBeDown: Bool) -> String? {
         guard let status = member.status else { return "\(member.name) does not respond: start its agent" }
         guard member.entry["x_matriarch"]?["restore_by_copy"]?.bool == true else {
             return "\(member.name) runs Patroni or an older release of Matriarch: upgrade it"
         }
+        if mayBeDown, !member.isLeader { return nil }
         guard member.isReplicating || member.isLeader && status["state"]?.string == MemberState.running.rawValue else {
             let wanted = member.isLeader ? "running" : "streaming"
             return "\(member.name) is not \(wanted) (\(member.state)): see `matriarch explain`"

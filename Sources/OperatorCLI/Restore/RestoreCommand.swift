@@ -86,7 +86,9 @@ struct RestoreStartCommand: AsyncParsableCommand {
                 "specify the recovery target, such as --to '2026-01-31 10:00:00+01': see matriarch restore start --help",
                 status: 2)
         }
-        try await RestoreRun.with(try file.path(), options) { run in try await run.restore(to: target, self) }
+        try await RestoreRun.with(try file.path(), options, isUndo: false) { run in
+            try await run.restore(to: target, self)
+        }
     }
 }
 
@@ -110,6 +112,6 @@ struct RestoreUndoCommand: AsyncParsableCommand {
     @OptionGroup var options: RestoreOptions
 
     func run() async throws {
-        try await RestoreRun.with(try file.path(), options) { run in try await run.undo(name) }
+        try await RestoreRun.with(try file.path(), options, isUndo: true) { run in try await run.undo(name) }
     }
 }

@@ -1,10 +1,8 @@
 import ClusterModel
 import ClusterReports
 import HighAvailability
-import PluginInterfaces
-import PostgresControl
 
-/// What a restore means for the cluster's clients and standbys. The operator reads this before each question.
+/// What a restore means for the cluster's clients. The operator reads this before each question.
 enum RestoreEffects {
     /// What is lost besides the commits: logical slots, subscriptions, other clients of the WAL, and unlogged tables.
     ///
@@ -27,51 +25,6 @@ enum RestoreEffects {
             "The WAL client that is not a member (\($0.backend)) has WAL that the cluster abandons, and cannot continue."
         }
         return lines + ["Unlogged tables become empty, as after a failover."]
-    }
-
-    /// What happens to the other members, and how long the cluster does without them.
-    ///
-    /// - Parameter stop: where the recovery stops; nil for an undo.
-    static func ofStandbys(
-        _ report: ClusterReport, member: String, dataBytes: UInt64, stop: RecoveryTarget?, configuration: JSONObject?
-    ) -> [String] {
-        let others = report.members.filter { $0.name != member }.sorted { $0.name < $1.name }
-        let behind = others.filter { other in
-            guard case .position(let position)? = stop else { return other.isDelayed }
-            return LSN(stored: other.status?["xlog"]?["replayed_location"]).map { $0 < position } ?? false
-        }.map(\.name)
-        var lines = behind.map {
-            "\($0) is behind with its replay. Unless it has passed the target by the cut-over, it keeps its data, discards the "
-                + "abandoned WAL, and is not waited for."
-        }
-        let copying = others.filter { !behind.contains($0.name) }
-        if copying.isEmpty { return lines }
-        let megabytesPerSecond: UInt64 = 50
-        let time = RecoveryPlan.words(.seconds(5 + (dataBytes >> 20) / megabytesPerSecond))
-        lines.append(
-            "The standbys (\(copying.map(\.name).joined(last: "and"))) take a new base backup from \(member), and serve no queries "
-                + "until then. The cluster has no standby that can take over for about \(time), if \(FreeSpace.size(dataBytes)) are "
-                + "copied at \(megabytesPerSecond) MB/s.")
-        if ClusterMode(configuration: configuration).isSynchronous {
-            let isStrict = ["synchronous_mode_strict", "synchronous_zone_strict"].contains {
-                configuration?[$0]?.flag == true
-            }
-            lines.append(
-                isStrict
-                    ? "Synchronous mode is strict, so ALL COMMITS WAIT for that time, about \(time)."
-                    : "For that time, commits do not wait for a synchronous standby.")
-        }
-        let short = copying.filter { $0.freeBytes ?? .max < dataBytes + CopyDisks.walReserve }
-        lines += short.map {
-            "\($0.name) has \(FreeSpace.size($0.freeBytes ?? 0)) of free disk space, so the base backup does not fit beside its old "
-                + "data. It removes the old data first. Only one standby at a time does so."
-        }
-        if others.count == 1, let only = short.first {
-            lines.append(
-                "Until \(only.name) has its base backup, NO STANDBY HAS ANY DATA. If \(member) is lost in that time, only the "
-                    + "archive is left. Free disk space on \(only.name) to avoid that.")
-        }
-        return lines
     }
 }
 

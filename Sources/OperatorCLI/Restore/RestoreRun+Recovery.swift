@@ -15,7 +15,7 @@ extension RestoreRun {
             target = meant
         }
         let goal = RestoreJournal.Goal.target(target, timeline: command.target.timeline)
-        switch try await resume(isUndo: false, isRepeated: { $0 == goal }) {
+        switch try await resume(isRepeated: { $0 == goal }) {
         case .nothing: return
         case .cutOver(let journal):
             terminal.writeLine("An earlier command has recovered the data to \(target.words), and has accepted it.")
@@ -46,7 +46,7 @@ extension RestoreRun {
                 + plan.warnings + [
                     "The recovery runs on \(name). Clients go on working, and you can examine the result."
                 ]
-                + (try await cutOverPlan(report, dataBytes: plan.dataBytes, stop: plan.stop)))
+                + cutOverPlan(report, try await standbyOutlook(report, of: nil, plan)))
         showLosses(target, report)
         if options.isDryRun { return terminal.writeLine("\nDry run: the restore is possible, and was not started.") }
         if !options.force, !command.preparesOnly, !isResumed {
@@ -105,12 +105,15 @@ extension RestoreRun {
         terminal.writeLine("The recovery has reached the target: \(point.words)")
         plan.warnings.forEach(terminal.writeLine)
         let losses = try await trial.examined().losses().filter { !command.acceptedLosses.contains($0.name) }
+        var problems = losses.map {
+            "\($0.text). To go on without it, add --accept-invalid \(PrivateServer.shellWord($0.name))"
+        }
+        let standbys = try await standbyOutlook(try await site.report(), of: try trial.server().place.data, plan)
+        if !standbys.lines.isEmpty { terminal.show("The standbys, by the size of the recovered data:", standbys.lines) }
+        problems += standbys.obstacles
         var obstacle: CommandFailure?
-        if !losses.isEmpty {
-            let text = losses.map {
-                "\($0.text). To go on without it, add --accept-invalid \(PrivateServer.shellWord($0.name))"
-            }
-            let failure = CommandFailure(text.joined(separator: "\n"))
+        if !problems.isEmpty {
+            let failure = CommandFailure(problems.joined(separator: "\n"))
             if options.force || command.preparesOnly { throw failure }
             terminal.complain("error: \(failure)")
             obstacle = failure

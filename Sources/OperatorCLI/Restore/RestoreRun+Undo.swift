@@ -7,7 +7,7 @@ import PostgresControl
 extension RestoreRun {
     /// - Parameter wanted: the name of former data; nil for the newest.
     func undo(_ wanted: String?) async throws {
-        let remainder = try await resume(isUndo: true) { goal in wanted.map { goal == .undo($0) } ?? goal.isUndo }
+        let remainder = try await resume { goal in wanted.map { goal == .undo($0) } ?? goal.isUndo }
         var earlier: RestoreJournal?
         switch remainder {
         case .nothing: return
@@ -19,11 +19,11 @@ extension RestoreRun {
         if case .undo(let name) = earlier?.goal { wanted = name }
         let former = try await formerData(named: wanted, report)
         let time = former.time.utcText
-        let bytes = try await site.files { _ in former.data.size() }
+        let standbys = try await standbyOutlook(report, of: former.data.path, nil)
         terminal.show(
             "Plan: return the cluster \(site.settings.scope) to its data as of the cut-over at \(time)",
             ["That data is in \(former.data.path). No backup is restored."]
-                + (try await cutOverPlan(report, dataBytes: bytes, stop: nil)))
+                + cutOverPlan(report, standbys))
         terminal.show(
             "What is lost at the cut-over:",
             ["EVERY COMMIT SINCE \(time), in all databases."] + RestoreEffects.losses(report, isUndo: true))

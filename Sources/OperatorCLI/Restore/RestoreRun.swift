@@ -13,6 +13,7 @@ import SystemServices
 struct RestoreRun: Sendable {
     let site: RestoreSite
     let options: RestoreOptions
+    let isUndo: Bool
 
     /// The exit status when the cut-over has been requested, but is not known to be complete.
     static let unfinished: Int32 = 3
@@ -22,11 +23,12 @@ struct RestoreRun: Sendable {
 
     /// Runs the body as the only restore command on this host.
     static func with(
-        _ file: String, _ options: RestoreOptions, _ body: @escaping @Sendable (RestoreRun) async throws -> Void
+        _ file: String, _ options: RestoreOptions, isUndo: Bool,
+        _ body: @escaping @Sendable (RestoreRun) async throws -> Void
     ) async throws {
         try await interruptible {
             try await RestoreSite.with(file) { site in
-                let run = RestoreRun(site: site, options: options)
+                let run = RestoreRun(site: site, options: options, isUndo: isUndo)
                 let lock = options.isDryRun ? nil : try await site.files { try $0.lock() }
                 defer { lock?.release() }
                 do {
@@ -54,13 +56,13 @@ struct RestoreRun: Sendable {
     /// Finds out how far an earlier command has come, and refuses to interfere with another restore.
     ///
     /// - Parameter isRepeated: whether this command requests the same as the earlier one.
-    func resume(isUndo: Bool, isRepeated: (RestoreJournal.Goal) -> Bool) async throws -> Remainder {
+    func resume(isRepeated: (RestoreJournal.Goal) -> Bool) async throws -> Remainder {
         let report = try await site.report()
         let record: RestoreRecord?
         do {
             record = try await site.status(report).record
         } catch {
-            try RestoreChecks.require(none: RestoreChecks.obstacles(report, member: name))
+            try RestoreChecks.require(none: RestoreChecks.obstacles(report, member: name, isUndo: isUndo))
             throw error
         }
         let journal = try await site.files(RestoreJournal.read)
@@ -102,7 +104,7 @@ struct RestoreRun: Sendable {
     /// The cluster as it is now. Throws if it cannot be restored.
     func check() async throws -> ClusterReport {
         let report = try await site.report()
-        var obstacles = RestoreChecks.obstacles(report, member: name)
+        var obstacles = RestoreChecks.obstacles(report, member: name, isUndo: isUndo)
         if let leader = report.leader,
             let answer = try? await site.access.first("GET", of: [leader], path: "/store/migration"),
             answer.json?["running"]?.string != nil
@@ -151,16 +153,30 @@ struct RestoreRun: Sendable {
     }
 
     /// How the cut-over goes, for the plan.
-    func cutOverPlan(_ report: ClusterReport, dataBytes: UInt64?, stop: RecoveryTarget?) async throws -> [String] {
-        let configuration = try await site.access.first("GET", of: report.leaderFirst, path: "/config").json?.object
+    func cutOverPlan(_ report: ClusterReport, _ standbys: StandbyOutlook) -> [String] {
         let switchover = report.leader?.name == name ? "" : "\(name) becomes the leader by a switchover. Then "
         return [
             "Cut-over: \(switchover)PostgreSQL on \(name) stops, and starts on that data. "
                 + "All sessions are disconnected, and writes pause for about as long as a restart takes."
+        ] + standbys.lines + [
+            "The present data is kept in \(site.place.root), so that `matriarch restore undo` can return to it."
         ]
-            + RestoreEffects.ofStandbys(
-                report, member: name, dataBytes: dataBytes ?? 0, stop: stop, configuration: configuration) + [
-                "The present data is kept in \(site.place.root), so that `matriarch restore undo` can return to it."
-            ]
+    }
+
+    /// - Parameter data: the directory that replaces the cluster's data; nil if it is not recovered yet.
+    func standbyOutlook(_ report: ClusterReport, of data: String?, _ plan: RecoveryPlan?) async throws -> StandbyOutlook
+    {
+        let configuration = try await site.access.first("GET", of: report.leaderFirst, path: "/config").json?.object
+        let (present, new) = try await site.files { place in
+            func size(_ data: DataDirectory) -> UInt64 {
+                let wal = Files.resolved(data.path + "/pg_wal")
+                return data.usage().filter { Files.resolved($0.path) != wal }.reduce(0) { $0 + $1.bytes }
+            }
+            return (size(place.live), data.map { size(DataDirectory($0)) })
+        }
+        return StandbyOutlook(
+            report, member: name, presentBytes: present, newBytes: new ?? max(present, plan?.dataBytes ?? 0),
+            stop: plan?.stop,
+            configuration: configuration)
     }
 }

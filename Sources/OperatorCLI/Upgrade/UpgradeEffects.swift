@@ -1,4 +1,5 @@
 import ClusterModel
+import PostgresControl
 
 /// What pg_upgrade does not carry over, at both ends of logical replication. The operator reads this before the question.
 struct UpgradeEffects: Sendable {
@@ -11,14 +12,17 @@ struct UpgradeEffects: Sendable {
         var isBehind: Bool
     }
 
-    var subscriptions: [(name: String, database: String)]
+    /// `position`: up to where it has applied the publisher's WAL.
+    var subscriptions: [(name: String, database: String, position: String?)]
     var slots: [Slot]
 
     /// Its result is the argument of ``init(_:)``. It works with all versions.
     static let query = """
         SELECT jsonb_build_object(
-          'subscriptions', (SELECT jsonb_agg(jsonb_build_object('name', subname, 'database', datname) ORDER BY subname)
-            FROM pg_subscription JOIN pg_database b ON b.oid = subdbid),
+          'subscriptions', (SELECT jsonb_agg(
+              jsonb_build_object('name', subname, 'database', datname, 'position', coalesce(remote_lsn, '0/0')) ORDER BY subname)
+            FROM pg_subscription s JOIN pg_database b ON b.oid = subdbid
+              LEFT JOIN pg_replication_origin_status ON external_id = 'pg_' || s.oid),
           'slots', (SELECT jsonb_agg(to_jsonb(s) || jsonb_build_object('behind', NOT active AND NOT pg_is_in_recovery()
               AND confirmed_flush_lsn < CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() END) ORDER BY slot_name)
             FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary))
@@ -26,7 +30,7 @@ struct UpgradeEffects: Sendable {
 
     init(_ json: JSONValue?) {
         subscriptions = (json?["subscriptions"]?.array ?? []).map {
-            ($0["name"]?.string ?? "", $0["database"]?.string ?? "")
+            ($0["name"]?.string ?? "", $0["database"]?.string ?? "", $0["position"]?.string)
         }
         slots = (json?["slots"]?.array ?? []).map {
             Slot(
@@ -53,9 +57,11 @@ struct UpgradeEffects: Sendable {
         if version < 17 {
             lines += subscriptions.map {
                 "The subscription \($0.name) in the database \($0.database) is disabled, and loses its tables and its position. DO NOT "
-                    + "ENABLE IT: it would discard the publisher's changes. After the upgrade, keep its slot on the publisher with ALTER "
-                    + "SUBSCRIPTION ... SET (slot_name = NONE), drop the subscription, and create it again WITH (create_slot = false, "
-                    + "copy_data = false, slot_name = the same slot)."
+                    + "ENABLE IT: it would discard the publisher's changes. After the upgrade, run ALTER SUBSCRIPTION ... SET (slot_name "
+                    + "= NONE) and drop it. Create it again with its options and WITH (enabled = false, create_slot = false, copy_data = "
+                    + "false, slot_name = the same slot). Then run SELECT pg_replication_origin_advance('pg_' || oid, "
+                    + "\($0.position.map(Quoting.literal) ?? "the position that `upgrade run` prints")) FROM pg_subscription WHERE "
+                    + "subname = \(Quoting.literal($0.name)), and enable it."
             }
             lines += slots.map {
                 "The logical slot \($0.name) in the database \($0.database) is lost. Let its client consume all changes before the "

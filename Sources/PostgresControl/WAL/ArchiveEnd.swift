@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 import PluginInterfaces
 
 /// Checks that a recovery without a target has replayed all of the archive.
@@ -9,8 +9,11 @@ package enum ArchiveEnd {
     private static let naturalEnds = ["got 0", "invalid magic number 0000", "unexpected pageaddr"]
 
     /// What the promoted data of a layout lacks; nil if it lacks nothing, or if its recovery had a target.
+    ///
+    /// - Parameter began: when the recovery began. Later commits may have reached the archive only after its end. Nil if
+    ///   `restore_command` never reports a file as missing that the archive has.
     package static func shortfall(
-        _ layout: PostgresLayout, restoreCommand: String, run: @escaping WALSearch.Run
+        _ layout: PostgresLayout, restoreCommand: String, began: WallTime?, run: @escaping WALSearch.Run
     ) async throws(PostgresError) -> String? {
         let data = layout.dataDirectory
         guard let (control, geometry) = try await ControlFile.load(dataDirectory: data) else { return nil }
@@ -40,12 +43,22 @@ package enum ArchiveEnd {
             return "\(problem): \(gap.name) is missing. \(remedy)"
         }
         do {
-            let damage = try await WALSearch.with(
+            let (damage, next) = try await WALSearch.with(
                 unbroken, layout, run: run,
                 fetch: {
                     try Files.link($1, to: "\(scratch)/\($0.name)")
                     return true
-                }, { try await $0.damage() })
+                },
+                { search in
+                    (
+                        try await search.damage(),
+                        try await search.first(DumpedRecord.ofTransactions, from: position) { $0.time != nil }
+                    )
+                })
+            if damage == nil, let began, let next, next.time ?? began < began {
+                return
+                    "\(problem), which has a later transaction at \(next.position). restore_command may have failed for a moment: try again"
+            }
             guard let damage,
                 archived.contains(where: { $0.start > position }) || !naturalEnds.contains(where: damage.contains)
             else { return nil }

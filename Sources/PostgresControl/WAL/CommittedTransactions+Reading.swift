@@ -38,6 +38,13 @@ extension CommittedTransactions {
         return found.withLock { $0 }
     }
 
+    /// How many there are in a range of a server's own history.
+    package static func count(in range: Range<LSN>, _ search: WALSearch) async throws -> Int {
+        let found = Mutex(CommittedTransactions(after: range.lowerBound, limit: 0))
+        try await search.each(in: range) { record in found.withLock { $0.take(record) } }
+        return found.withLock { $0.count }
+    }
+
     /// pg_waldump cannot know where the WAL ends, so it ends with an error there.
     static func isEnd(_ message: String, _ hasRecords: Bool) -> Bool {
         message.contains("error in WAL record at") || message.contains("could not find a valid record after")

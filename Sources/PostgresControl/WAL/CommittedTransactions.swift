@@ -48,7 +48,10 @@ public struct CommittedTransactions: Hashable, Sendable {
 
     /// Takes a line of pg_waldump.
     mutating func take(_ line: String) {
-        guard let record = DumpedRecord(line) else { return }
+        if let record = DumpedRecord(line) { take(record) }
+    }
+
+    mutating func take(_ record: DumpedRecord) {
         hasRecords = true
         let (id, position, verb, rest) = (record.transaction, record.position, record.verb, record.rest)
         switch record.manager {

@@ -45,6 +45,12 @@ package struct WALSearch: Sendable {
         return nil
     }
 
+    /// Passes on all records in a range. An invalid or missing one is an error.
+    package func each(in range: Range<LSN>, _ onRecord: @escaping @Sendable (DumpedRecord) -> Void) async throws {
+        guard let complaint = try await read([], range, onRecord) else { return }
+        throw PostgresError(.malformed, "the WAL is damaged: \(complaint)")
+    }
+
     /// pg_waldump's complaint about the first invalid record in these segments, which must have no gap.
     package func damage() async throws -> String? {
         guard let first = segments.first, let last = segments.last else { return nil }

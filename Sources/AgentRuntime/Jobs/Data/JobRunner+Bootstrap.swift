@@ -84,7 +84,7 @@ extension JobRunner {
                 ServerSetting("hot_standby", "off"), ServerSetting("recovery_target_action", "promote"),
             ]
         }
-        let logStart = LogTail.size(logFile)
+        let (logStart, began) = (LogTail.size(logFile), SystemClock.wallTime())
         let process = try await server.start(scope: scope, asStandby: recovery != .none, logFile: logFile)
         let isReady =
             recovery == .none
@@ -98,7 +98,7 @@ extension JobRunner {
         }
         let operations = PostgresOperations(layout: layout, scope: scope, logger: logger)
         if recovery != .none, let command = try await operations.restoreCommand(within: .seconds(60)),
-            let why = try await ArchiveEnd.shortfall(layout, restoreCommand: command, run: runReading)
+            let why = try await ArchiveEnd.shortfall(layout, restoreCommand: command, began: began, run: runReading)
         {
             return why
         }

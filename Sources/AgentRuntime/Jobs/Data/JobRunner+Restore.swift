@@ -54,16 +54,31 @@ extension JobRunner {
         let directory = layout.dataDirectory
         let history = try await inspect(primary, within: .seconds(5)).facts.ancestry
         guard await isAbandonedByRestore(directory, leader: history),
-            let control = try await ControlFile.load(dataDirectory: directory)?.data
+            let (control, geometry) = try await ControlFile.load(dataDirectory: directory)
         else { return }
-        try await TimelineNumbers.leaveOut(
-            dataDirectory: directory, from: max(control.timeline, control.minimumRecoveryTimeline), to: history.timeline
-        )
+        let own = max(control.timeline, control.minimumRecoveryTimeline)
+        try await TimelineNumbers.leaveOut(dataDirectory: directory, from: own, to: history.timeline)
         let fork = try await blocking { () throws(PostgresError) in
             try history.write(dataDirectory: directory)
             return try DivergedWAL.discardUnreplayed(dataDirectory: directory, leader: history)
         }
         if let fork { logger.info("discarded the WAL after \(fork), which the in-place restore has abandoned") }
+        // Instead of a restored timeline's first segment, PostgreSQL would take the abandoned one from the archive.
+        guard let restoreCommand, !restoreCommand.isEmpty else { return }
+        let until = SystemClock.now() + .seconds(60)
+        for restore in history.restores where restore.timeline > own {
+            for name in history.segments(restore.fork...restore.fork, size: UInt64(geometry.walSegmentSize)).map(\.name)
+            {
+                while !Files.exists("\(directory)/pg_wal/\(name)"), await isArchived(name, by: restoreCommand) != true {
+                    guard SystemClock.now() < until, (try? await Task.sleep(for: .seconds(1))) != nil else {
+                        throw PostgresError(
+                            .timedOut,
+                            "the restored history begins in \(name), which is not archived yet: check the archiving on \(primary.name), or reinitialize this member"
+                        )
+                    }
+                }
+            }
+        }
     }
 
     /// Archives the WAL that former data had not archived when a restore replaced it, so that the archive has all of the old

@@ -53,9 +53,6 @@ extension JobRunner {
                 return end == .cancelled ? .cancelled : .needsClone("crash recovery \(end.explanation)")
             }
         }
-        let restoreCommand =
-            inForce.effective.standbyCluster?.restoreCommand
-            ?? (layout.recoveryConf + layout.defaults).first { $0.name == "restore_command" }?.value
         var command = RewindCommand.build(
             layout, source: endpoint, requiresWritableSource: facts.isInRecovery == false, majorVersion: major,
             restoreCommand: restoreCommand,
@@ -104,7 +101,7 @@ extension JobRunner {
             return isUnreachable ? .failed(why) : .needsClone(why)
         }
         do throws(PostgresError) {
-            return try await finishRewind(source, facts, restoreCommand, before: control)
+            return try await finishRewind(source, facts, before: control)
         } catch {
             return .damaged("the rewound data cannot be examined: \(error)")
         }
@@ -112,7 +109,7 @@ extension JobRunner {
 
     /// Whether everything is there that recovery needs.
     private func finishRewind(
-        _ source: UpstreamTarget, _ facts: RemoteServer.Facts, _ restoreCommand: String?, before: ControlData
+        _ source: UpstreamTarget, _ facts: RemoteServer.Facts, before: ControlData
     ) async throws(PostgresError) -> JobEnd {
         let directory = layout.dataDirectory
         guard let rewound = try await ControlFile.load(dataDirectory: directory)?.data else {
