@@ -97,8 +97,8 @@ import Testing
                 return try cluster.isWritable(standby)
             }
             try check(try cluster.query(standby, "select count(*) from later") == "0", "it lacks the former history")
-            let pending = try cluster.query(standby, "select count(*) from pg_settings where pending_restart")
-            try check(pending == "0", "a restart is pending")
+            let status = try LocalHTTP.call("GET", port: standby.restPort, "/patroni", within: 10).body
+            try check(!"\(status)".contains("pending_restart"), "a restart is pending: \(status)")
             try cluster.set(["postgresql": ["basebackup": .null]])
             try cluster.start(leader)
             try cluster.waitUntilHealthy()
