@@ -24,7 +24,7 @@ extension Files {
     }
 
     /// Copies a directory durably. Each file is read into memory, so this suits WAL but not tables.
-    package static func copyTree(_ source: String, to destination: String) throws(PostgresError) {
+    static func copyTree(_ source: String, to destination: String) throws(PostgresError) {
         guard let facts = facts(source, followingLinks: false) else { return }
         if facts.isDirectory {
             try makeDirectory(destination, mode: facts.mode)

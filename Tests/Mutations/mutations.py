@@ -892,7 +892,7 @@ MUTATIONS = [
      "standbys go on serving the history that a restore has discarded",
      Found("schedules --only 'restore: the restored data starts'", by="stop serving the old history", at=0)),
     ("abandoned-wal-kept", RESTORE,
-     "guard isBeyond || world.restore.startedFor", "guard isBeyond || !@ && world.restore.startedFor",
+     "return isBeyond || world.restore.startedFor", "return isBeyond || !@ && world.restore.startedFor",
      "a standby that has not reached the target goes on with the abandoned WAL",
      Found("schedules --only 'restore: a standby has not reached'", by="is started for the restored history", at=0)),
     ("rewind-across-restore", "HighAvailability/Rejoin/RewindOrCopy.swift",

@@ -186,9 +186,11 @@ extension JobRunner {
     }
 
     /// Whether the archive has a file, by `restore_command`; nil if that cannot tell. Without one, `archive_command` has to.
-    func isArchived(_ file: String, by command: String?, within time: Duration = .seconds(60)) async -> Bool? {
+    func isArchived(
+        _ file: String, by command: String?, within time: Duration = .seconds(60), keepingAt path: String? = nil
+    ) async -> Bool? {
         guard let command else { return false }
-        let copy = state.path + "/history.probe"
+        let copy = path ?? state.path + "/history.probe"
         let line = ArchiveCommandLine.expand(command, path: copy, file: file)
         let end = await ChildProcess.run(
             PluginCommand(

@@ -247,7 +247,7 @@ extension Agent {
         runner.standbySlots = machine.world.standbySlots.text
         runner.bypassesArchive = machine.world.bypass.isOn
         runner.restoredPrimary = machine.world.restoredPrimary
-        runner.staysOnTimeline = machine.world.returnsToFormerHistory
+        runner.formerTimelines = machine.world.formerTimelines
         runner.judge = judge
         runner.lastStart = lastStart
         if machine.world.logicalSlots.isSynchronizing { runner.inForce.layout.copiesLogicalSlots = true }

@@ -37,8 +37,9 @@ extension JobRunner {
             server.layout.startOverrides = lastStart.overrides(layout, version: catalog?.majorVersion)
             if lastStart.isHBAFaulty { newerHBA = try await files.takeLastHBA() }
         }
-        if isStandby, staysOnTimeline {
-            server.layout.startOverrides.append(ServerSetting("recovery_target_timeline", "current"))
+        if isStandby, let formerTimelines {
+            let target = await firstArchived(of: formerTimelines)?.description ?? "current"
+            server.layout.startOverrides.append(ServerSetting("recovery_target_timeline", target))
         }
         let logStart = LogTail.size(logFile)
         let launched: Result<(RunningPostmaster, StartOutcome), PostgresError>

@@ -41,10 +41,10 @@ struct JobRunner: Sendable {
     var isSuccessorReceiving: @Sendable () async -> Bool = { false }
     /// Whether a standby does without `restore_command` for a switchover.
     var bypassesArchive = false
-    /// The primary with the restored data, if this member's data is from before an in-place restore.
+    /// The primary whose history a standby must be given, because of an in-place restore.
     var restoredPrimary: UpstreamTarget?
-    /// Whether a standby must not follow the newest timeline, which is that of a restore that an operator revokes.
-    var staysOnTimeline = false
+    /// The timelines that a standby may follow instead of the newest, which is that of a revoked restore; the best first.
+    var formerTimelines: [Timeline]?
     /// The value of `synchronized_standby_slots` to write; nil: the administrator's own.
     var standbySlots: String?
     /// Whether `before_stop` has run already.

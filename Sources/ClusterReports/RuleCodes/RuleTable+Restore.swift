@@ -19,7 +19,7 @@ extension RuleTable {
         This member's data is from before an in-place restore. It stops PostgreSQL. If it has replayed WAL beyond the target, it is then reinitialized. Otherwise it keeps its data.
 
         restore.waitPrimary
-        This member's data is from before an in-place restore. PostgreSQL stays down until a primary runs on the restored data.
+        This member's data is from before an in-place restore. PostgreSQL stays down until a primary runs on the restored data, or on the former history after a failover.
         If that takes long, check the member that has the restored data. If it is lost for good, `matriarch failover --candidate NAME` returns to the former history.
 
         restore.stepDown

@@ -53,7 +53,7 @@ enum RewindOrCopy {
             return diverged(world, "this member's timeline \(timeline) is not in the leader's history", facts)
         }
         guard let end = world.end(of: timeline) else {
-            if !wasPrimary || isRewound { return start(world, "rejoin.start", facts) }
+            if !wasPrimary && world.missedRestore == nil || isRewound { return start(world, "rejoin.start", facts) }
             // The leader writes the history right after its promotion. Without it only pg_rewind can tell.
             if world.now < world.historyDueAt {
                 return .wait(

@@ -56,7 +56,7 @@ package struct RestoreState: Hashable, Sendable {
     var installed: Timeline?
     /// The timeline of the last committed restore that this instance has read.
     var seen: Timeline?
-    /// The restored timeline that PostgreSQL was last started to follow, with data from before that restore.
+    /// The ``World/timelineAfterRestore`` for which PostgreSQL was last started with the primary's history.
     var startedFor: Timeline?
     /// The change of the key `promotions` that is in flight.
     var write: ClusterChange?
@@ -90,15 +90,38 @@ extension World {
         return timeline < restore.timeline ? restore : nil
     }
 
-    /// The primary with the restored data, if it runs and this member's data is from before the restore.
-    package var restoredPrimary: UpstreamTarget? {
-        guard let restore = missedRestore, let leader = leaderTarget, leaderTimeline ?? Timeline(0) >= restore.timeline
+    /// The restore that a failover has revoked, if this member's data is from before both.
+    var revokedRestore: RestoreRecord? {
+        guard missedRestore == nil, !isStandbyCluster, let own = dataTimeline, let restores = view?.promotions.restores,
+            !restores.isEmpty
         else { return nil }
-        return restore.state == .done || peers[leader.name]?.isAccepting == true ? leader : nil
+        return restores.values.filter { $0.state == .revoked && $0.timeline > own }.max { $0.timeline < $1.timeline }
+    }
+
+    /// The lowest timeline that the cluster's primary can have, if a restore or its revocation lies ahead of this member's data.
+    ///
+    /// PostgreSQL follows the newest timeline that it finds, which is then the wrong one until it is given the primary's history.
+    var timelineAfterRestore: Timeline? { missedRestore?.timeline ?? revokedRestore?.timeline.next }
+
+    /// That primary, once it runs and the store has its history.
+    package var restoredPrimary: UpstreamTarget? {
+        guard let lowest = timelineAfterRestore, let leader = leaderTarget, let theirs = leaderTimeline,
+            theirs >= lowest,
+            view?.currentTimeline == theirs
+        else { return nil }
+        return missedRestore?.state != .committed || peers[leader.name]?.isAccepting == true ? leader : nil
     }
 
     /// Whether an operator has ordered a failover to this member, whose data is from before the restore.
-    package var returnsToFormerHistory: Bool { isOrderedToLead && missedRestore != nil }
+    var returnsToFormerHistory: Bool { isOrderedToLead && missedRestore != nil }
+
+    /// The later timelines of the former history, newest first, if this member starts in order to lead on that history.
+    package var formerTimelines: [Timeline]? {
+        guard returnsToFormerHistory || !isLedByOther, let own = dataTimeline, let records = view?.promotions.records,
+            let restore = returnsToFormerHistory ? missedRestore : revokedRestore
+        else { return nil }
+        return records.filter { $0.value.isMade && $0.key > own && $0.key < restore.timeline }.keys.sorted(by: >)
+    }
 
     /// The restore whose cut-over the store shows as requested from this member.
     var requestedRestore: RestoreRecord? {

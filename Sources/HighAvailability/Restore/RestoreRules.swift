@@ -37,26 +37,33 @@ enum RestoreRules {
     ///
     /// That includes a standby that has not replayed up to the target: PostgreSQL would go on into the abandoned WAL. Only the
     /// control file of the stopped server shows whether the data can be kept, because samples report a new timeline late.
+    ///
+    /// After a revocation, the same keeps the other standbys from following the revoked timeline.
     static func leaveOldHistory(_ world: World) -> Verdict? {
-        guard let restore = world.missedRestore, world.lease.isNone, !world.isPaused, !world.isOrderedToLead else {
+        guard let restore = world.missedRestore ?? world.revokedRestore, world.lease.isNone, !world.isPaused else {
             return nil
         }
         let facts = restore.facts + [Fact("timeline", world.dataTimeline)]
+        let stop =
+            JobRules.backoff(world, facts)
+            ?? Verdict(
+                "restore.leave", .action,
+                "this member's data is from before the in-place restore: stopping PostgreSQL to follow the cluster's history",
+                facts, .startJob(.stop(.fast)))
+        if world.isOrderedToLead || restore.state == .revoked && !world.isLedByOther {
+            // It is about to lead on the former history, so it must not be on its way to the restored one.
+            return world.isServerUp && world.restore.startedFor == restore.timeline ? stop : nil
+        }
         guard world.isServerUp else {
             if world.restoredPrimary != nil { return nil }
             return Verdict(
                 "restore.waitPrimary", world.view?.leader == nil ? .warning : .action,
-                "this member's data is from before the in-place restore: waiting for a primary with the restored data",
+                "this member's data is from before the in-place restore: waiting for a primary with the cluster's history",
                 facts)
         }
         guard let sample = world.sample else { return nil }
         let isBeyond = world.end(of: sample.timeline).map { sample.replayLSN ?? sample.position > $0 } ?? false
-        guard isBeyond || world.restore.startedFor != restore.timeline else { return nil }
-        return JobRules.backoff(world, facts)
-            ?? Verdict(
-                "restore.leave", .action,
-                "this member's data is from before the in-place restore: stopping PostgreSQL to follow the restored history",
-                facts, .startJob(.stop(.fast)))
+        return isBeyond || world.restore.startedFor != world.timelineAfterRestore ? stop : nil
     }
 
     /// Why a standby without room for both must not remove its former data for the new copy yet; nil if it may.

@@ -13,7 +13,7 @@ extension HAMachine {
         case .start(.primary), .promote, .restart(.primary): world.server.allowWrites(true)
         case .start(.standby), .restart(.standby):
             if world.publication.role != .uninitialized { world.publication.become(.replica) }
-            world.restore.startedFor = world.restoredPrimary == nil ? nil : world.missedRestore?.timeline
+            world.restore.startedFor = world.restoredPrimary == nil ? nil : world.timelineAfterRestore
         case .clone: world.publication.become(.uninitialized)
         default: break
         }

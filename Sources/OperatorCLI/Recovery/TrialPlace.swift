@@ -78,21 +78,6 @@ struct TrialPlace: Sendable {
         }
     }
 
-    /// Copies a segment in which timelines end to their names. Up to each switchpoint, it is their WAL too. Blocks.
-    ///
-    /// At the beginning of a timeline, a hot standby reads the open prepared transactions from the file of the timeline before.
-    /// It does not fetch that file, and fails if it is missing or incomplete.
-    func provideAncestors(of name: String, at path: String, following timeline: Timeline) throws {
-        guard let size = Files.facts(path)?.size, let segment = WALSegment(named: name, size: UInt64(size)) else {
-            return
-        }
-        for step in try TimelineAncestry.read(dataDirectory: data, timeline: timeline)?.ancestry.steps ?? []
-        where step.timeline < segment.timeline && step.switchpoint > segment.start {
-            let copy = WALSegment(segment.start, step.timeline, size: segment.size).name
-            try Files.copyTree(Files.resolved(path), to: "\(data)/pg_wal/\(copy)")
-        }
-    }
-
     /// PostgreSQL replays the WAL in the data directory if the archive does not have it. Blocks.
     func screenOwnWAL() throws {
         for name in try Files.list(data + "/pg_wal")?.sorted() ?? [] where name.utf8.count == 24 {
@@ -124,8 +109,10 @@ struct WALRedirectCommand: ParsableCommand {
         try place.requireFreeSpace()
         try place.screen(file: path, before: before.flatMap { LSN(text: $0) })
         try place.mounts?.requireMounted()
-        if let timeline {
-            try place.provideAncestors(of: name, at: AbsolutePath.of(path), following: Timeline(timeline))
-        }
+        guard let timeline, let size = Files.facts(path)?.size,
+            let segment = WALSegment(named: name, size: UInt64(size))
+        else { return }
+        try TimelineAncestry.read(dataDirectory: place.data, timeline: Timeline(timeline))?.ancestry
+            .provideAncestors(of: segment, at: AbsolutePath.of(path), dataDirectory: place.data)
     }
 }

@@ -21,7 +21,8 @@ enum RestoreEffects {
             "The subscription \($0.name) in the database \($0.database) loses the changes that it has applied in "
                 + "those commits. Its publisher does not send them again."
         }
-        lines += clients.filter { $0.logicalSlot == nil }.map {
+        let copies = report.members.map { "\($0.name) copy" }
+        lines += clients.filter { $0.logicalSlot == nil && !copies.contains($0.backend.application) }.map {
             "The WAL client that is not a member (\($0.backend)) has WAL that the cluster abandons, and cannot continue."
         }
         return lines + ["Unlogged tables become empty, as after a failover."]

@@ -58,10 +58,10 @@ extension RestoreRun {
             journal.goal = .target(target, timeline: command.target.timeline)
             try await site.files(journal.write)
             announce(step: 1, "recovering to \(target.words), while the cluster keeps running")
-            let obstacle = try await keepingData { try await recover(plan, command, source) }
+            try await keepingData { try await recover(plan, command, source) }
             if command.preparesOnly { return terminal.writeLine("\n" + dataIsKept) }
             if options.force { break }
-            guard let other = try await examine(target, obstacle, command, source) else { break }
+            guard let other = try await examine(target, plan, command, source) else { break }
             (target, plan) = other
             journal.typedTime = nil
         }
@@ -95,28 +95,29 @@ extension RestoreRun {
         ]
     }
 
-    /// Recovers, checks the result, and runs the statements of `--sql`. Returns what prevents the cut-over, if the operator can
-    /// still choose another target.
-    private func recover(_ plan: RecoveryPlan, _ command: RestoreStartCommand, _ source: RecoverySource) async throws
-        -> CommandFailure?
-    {
+    /// Throws if the recovered data must not become the cluster's.
+    private func checkResult(_ plan: RecoveryPlan, _ command: RestoreStartCommand) async throws {
+        let trial = try site.trial()
+        let standbys = try await standbyOutlook(try await site.report(), of: try trial.server().place.data, plan)
+        if !standbys.lines.isEmpty { terminal.show("The standbys, by the size of the recovered data:", standbys.lines) }
+        let losses = try await trial.examined().losses().filter { !command.acceptedLosses.contains($0.name) }
+        let problems =
+            losses.map { "\($0.text). To go on without it, add --accept-invalid \(PrivateServer.shellWord($0.name))" }
+            + standbys.obstacles
+        guard problems.isEmpty else { throw CommandFailure(problems.joined(separator: "\n")) }
+    }
+
+    /// Recovers, checks the result, and runs the statements of `--sql`.
+    private func recover(_ plan: RecoveryPlan, _ command: RestoreStartCommand, _ source: RecoverySource) async throws {
         let trial = try site.trial()
         let point = try await trial.recover(plan, from: source)
         terminal.writeLine("The recovery has reached the target: \(point.words)")
         plan.warnings.forEach(terminal.writeLine)
-        let losses = try await trial.examined().losses().filter { !command.acceptedLosses.contains($0.name) }
-        var problems = losses.map {
-            "\($0.text). To go on without it, add --accept-invalid \(PrivateServer.shellWord($0.name))"
-        }
-        let standbys = try await standbyOutlook(try await site.report(), of: try trial.server().place.data, plan)
-        if !standbys.lines.isEmpty { terminal.show("The standbys, by the size of the recovered data:", standbys.lines) }
-        problems += standbys.obstacles
-        var obstacle: CommandFailure?
-        if !problems.isEmpty {
-            let failure = CommandFailure(problems.joined(separator: "\n"))
-            if options.force || command.preparesOnly { throw failure }
-            terminal.complain("error: \(failure)")
-            obstacle = failure
+        do {
+            try await checkResult(plan, command)
+        } catch  where !options.force && !command.preparesOnly && !Task.isCancelled {
+            // The last question offers another target.
+            terminal.complain("error: \(error)")
         }
         for statement in command.sql {
             terminal.writeLine("\n" + statement)
@@ -130,12 +131,11 @@ extension RestoreRun {
         if !options.force, let line = try? trial.examined().commandLine("psql", database: command.database) {
             terminal.writeLine("\nTo examine the recovered data in another terminal: \(line)")
         }
-        return obstacle
     }
 
     /// Asks the last question until the operator has decided. Returns another target with its plan; nil to go on.
     private func examine(
-        _ target: RecoveryTarget, _ obstacle: CommandFailure?, _ command: RestoreStartCommand, _ source: RecoverySource
+        _ target: RecoveryTarget, _ plan: RecoveryPlan, _ command: RestoreStartCommand, _ source: RecoverySource
     ) async throws -> (RecoveryTarget, RecoveryPlan)? {
         // The recovery may have taken hours, and clients may have come and gone.
         showLosses(target, try await keepingData { try await site.report() })
@@ -155,7 +155,7 @@ extension RestoreRun {
             do {
                 switch (word.lowercased(), rest.isEmpty) {
                 case ("yes", true):
-                    if let obstacle { throw obstacle }
+                    try await checkResult(plan, command)
                     _ = try await check()
                     return nil
                 case ("sql", false): try await site.trial().query(rest, database: command.database)

@@ -47,12 +47,12 @@ struct StandbyOutlook {
                     : "For that time, commits do not wait for a synchronous standby.")
         }
         let needed = newBytes + CopyDisks.walReserve
-        var hopeless = 0
+        var hopeless: [String] = []
         for standby in copying {
             guard let free = standby.freeBytes, free < needed else { continue }
             let lack = "\(standby.name) has \(FreeSpace.size(free)) of free disk space, so the base backup does not fit"
             if free + presentBytes < needed {
-                hopeless += 1
+                hopeless.append(standby.name)
                 lines.append("\(lack) even without its old data. IT STAYS DOWN until it has more.")
                 continue
             }
@@ -63,7 +63,10 @@ struct StandbyOutlook {
                 "Until \(standby.name) has its base backup, NO STANDBY HAS ANY DATA. If \(member) is lost in that time, only the "
                     + "archive is left. Free disk space on \(standby.name) to avoid that.")
         }
-        if isStrict, hopeless == others.count {
+        let confirming = others.filter {
+            !hopeless.contains($0.name) && !$0.isDelayed && !Tags(describedBy: $0.entry).isNoSync
+        }
+        if isStrict, !hopeless.isEmpty, confirming.isEmpty {
             obstacles = [
                 "no standby has disk space for the data, so no commit would succeed: free disk space, or turn strict mode off"
             ]

@@ -61,7 +61,8 @@ struct UpgradeEffects: Sendable {
                     + "= NONE) and drop it. Create it again with its options and WITH (enabled = false, create_slot = false, copy_data = "
                     + "false, slot_name = the same slot). Then run SELECT pg_replication_origin_advance('pg_' || oid, "
                     + "\($0.position.map(Quoting.literal) ?? "the position that `upgrade run` prints")) FROM pg_subscription WHERE "
-                    + "subname = \(Quoting.literal($0.name)), and enable it."
+                    + "subname = \(Quoting.literal($0.name)) AND subdbid = (SELECT oid FROM pg_database WHERE datname = "
+                    + "current_database()), and enable it."
             }
             lines += slots.map {
                 "The logical slot \($0.name) in the database \($0.database) is lost. Let its client consume all changes before the "

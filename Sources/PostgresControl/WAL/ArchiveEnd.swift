@@ -57,7 +57,7 @@ package enum ArchiveEnd {
                 })
             if damage == nil, let began, let next, next.time ?? began < began {
                 return
-                    "\(problem), which has a later transaction at \(next.position). restore_command may have failed for a moment: try again"
+                    "\(problem), which has a later transaction at \(next.position). restore_command may have failed for a moment, or archiving is behind: try again"
             }
             guard let damage,
                 archived.contains(where: { $0.start > position }) || !naturalEnds.contains(where: damage.contains)

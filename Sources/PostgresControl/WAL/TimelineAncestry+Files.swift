@@ -29,6 +29,19 @@ extension TimelineAncestry {
             .map { WALSegment($0.start, owner(ofSegmentEndingAt: $0.end), size: size) }
     }
 
+    /// Copies a segment in which ancestors end to their names in `pg_wal`. Up to each switchpoint, it is their WAL too. Blocks.
+    ///
+    /// At the beginning of a timeline, a hot standby reads the open prepared transactions from the file of the timeline before.
+    /// It does not fetch that file, and fails if it is missing or incomplete.
+    package func provideAncestors(of segment: WALSegment, at path: String, dataDirectory: String) throws(PostgresError)
+    {
+        for step in steps where step.timeline < segment.timeline && step.switchpoint > segment.start {
+            let name = WALSegment(segment.start, step.timeline, size: segment.size).name
+            try UnarchivedWAL.markArchived(name, dataDirectory: dataDirectory)
+            try Files.copyTree(Files.resolved(path), to: "\(dataDirectory)/pg_wal/\(name)")
+        }
+    }
+
     /// The history of the timeline that some data has reached. It has no ancestors if the file is missing.
     package static func read(dataDirectory: String, of control: ControlData) throws(PostgresError) -> TimelineAncestry {
         let timeline = max(control.timeline, control.minimumRecoveryTimeline)

@@ -49,36 +49,56 @@ extension JobRunner {
         return .made(control)
     }
 
-    /// Makes a standby that has not replayed up to a restore's target continue on the restored history. PostgreSQL is down.
+    /// Makes a standby that has not replayed up to a restore's target continue on the primary's history. PostgreSQL is down.
     func discardAbandonedWAL(following primary: UpstreamTarget) async throws(PostgresError) {
         let directory = layout.dataDirectory
         let history = try await inspect(primary, within: .seconds(5)).facts.ancestry
-        guard await isAbandonedByRestore(directory, leader: history),
-            let (control, geometry) = try await ControlFile.load(dataDirectory: directory)
-        else { return }
+        guard let (control, geometry) = try await ControlFile.load(dataDirectory: directory) else { return }
         let own = max(control.timeline, control.minimumRecoveryTimeline)
+        guard history.switchpoint(of: own) != nil else { return }
         try await TimelineNumbers.leaveOut(dataDirectory: directory, from: own, to: history.timeline)
+        try await blocking { () throws(PostgresError) in try history.write(dataDirectory: directory) }
+        guard await isAbandonedByRestore(directory, leader: history) else { return }
         let fork = try await blocking { () throws(PostgresError) in
-            try history.write(dataDirectory: directory)
-            return try DivergedWAL.discardUnreplayed(dataDirectory: directory, leader: history)
+            try DivergedWAL.discardUnreplayed(dataDirectory: directory, leader: history)
         }
         if let fork { logger.info("discarded the WAL after \(fork), which the in-place restore has abandoned") }
-        // Instead of a restored timeline's first segment, PostgreSQL would take the abandoned one from the archive.
         guard let restoreCommand, !restoreCommand.isEmpty else { return }
-        let until = SystemClock.now() + .seconds(60)
         for restore in history.restores where restore.timeline > own {
-            for name in history.segments(restore.fork...restore.fork, size: UInt64(geometry.walSegmentSize)).map(\.name)
-            {
-                while !Files.exists("\(directory)/pg_wal/\(name)"), await isArchived(name, by: restoreCommand) != true {
-                    guard SystemClock.now() < until, (try? await Task.sleep(for: .seconds(1))) != nil else {
-                        throw PostgresError(
-                            .timedOut,
-                            "the restored history begins in \(name), which is not archived yet: check the archiving on \(primary.name), or reinitialize this member"
-                        )
-                    }
-                }
+            for segment in history.segments(restore.fork...restore.fork, size: UInt64(geometry.walSegmentSize))
+            where !Files.exists("\(directory)/pg_wal/\(segment.name)") {
+                try await fetchBeginning(segment, of: history, by: restoreCommand)
             }
         }
+    }
+
+    /// Gets the first segment of a restored timeline. Without it, PostgreSQL would take the abandoned one from the archive.
+    private func fetchBeginning(_ segment: WALSegment, of history: TimelineAncestry, by command: String)
+        async throws(PostgresError)
+    {
+        let (directory, copy) = (layout.dataDirectory, state.path + "/restored.segment")
+        defer { state.remove("restored.segment") }
+        let until = SystemClock.now() + .seconds(5)
+        while await isArchived(segment.name, by: command, keepingAt: copy) != true {
+            guard SystemClock.now() < until, (try? await Task.sleep(for: .milliseconds(500))) != nil else {
+                throw PostgresError(
+                    .timedOut,
+                    "the restored history begins in \(segment.name), which is not archived yet: check the archiving on the leader, or reinitialize this member"
+                )
+            }
+        }
+        try await blocking { () throws(PostgresError) in
+            try history.provideAncestors(of: segment, at: copy, dataDirectory: directory)
+        }
+    }
+
+    /// The first of these timelines whose history file the archive has.
+    func firstArchived(of timelines: [Timeline]) async -> Timeline? {
+        for timeline in timelines
+        where await isArchived(TimelineAncestry.fileName(timeline), by: restoreCommand) == true {
+            return timeline
+        }
+        return nil
     }
 
     /// Archives the WAL that former data had not archived when a restore replaced it, so that the archive has all of the old
