@@ -28,6 +28,16 @@ struct AcknowledgedStories {
         return try #require(cluster.primary)
     }
 
+    @Test func `a sample that arrives late does not cost a primary`() throws {
+        let (cluster, leader, _) = try cluster(.on)
+        var late = try #require(cluster[leader].machine?.world.sample)
+        commit(cluster)
+        late.takenAt = cluster.now
+        cluster.deliver(cluster[leader], .sample(late))
+        cluster.run(for: .seconds(1))
+        #expect(cluster.primary == leader && !cluster.said(leader, "primary.lacksCommits"), "\(cluster.story())")
+    }
+
     @Test func `a restored standby leads only when an operator orders it`() throws {
         let (cluster, old, others) = try cluster(.on, members: 2)
         let standby = cluster[others[0]]

@@ -134,6 +134,10 @@ extension HAMachine {
             // back, and answers only after it has reached its minimum recovery point.
             sample.timeline = max(sample.timeline, known)
         }
+        if let before, let written = before.writeLSN, before.postmasterStartTime == sample.postmasterStartTime {
+            // The API takes samples too, and one can overtake another. A running primary loses no WAL.
+            sample.writeLSN = sample.writeLSN.map { max($0, written) }
+        }
         world.callbacks.note(sample.position)
         let isStreaming = sample.receiver?.status == "streaming"
         world.server.samples.take(sample, nextAt: world.now + world.settings.loopWait)
