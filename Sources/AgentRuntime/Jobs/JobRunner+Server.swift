@@ -38,7 +38,7 @@ extension JobRunner {
             if lastStart.isHBAFaulty { newerHBA = try await files.takeLastHBA() }
         }
         if isStandby, let formerTimelines {
-            let target = await firstArchived(of: formerTimelines)?.description ?? "current"
+            let target = await firstKnown(of: formerTimelines)?.description ?? "current"
             server.layout.startOverrides.append(ServerSetting("recovery_target_timeline", target))
         }
         let logStart = LogTail.size(logFile)

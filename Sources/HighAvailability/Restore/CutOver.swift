@@ -117,10 +117,13 @@ extension World {
 
     /// The later timelines of the former history, newest first, if this member starts in order to lead on that history.
     package var formerTimelines: [Timeline]? {
-        guard returnsToFormerHistory || !isLedByOther, let own = dataTimeline, let records = view?.promotions.records,
-            let restore = returnsToFormerHistory ? missedRestore : revokedRestore
+        guard returnsToFormerHistory || !isLedByOther && revokedRestore != nil, let own = dataTimeline,
+            let promotions = view?.promotions
         else { return nil }
-        return records.filter { $0.value.isMade && $0.key > own && $0.key < restore.timeline }.keys.sorted(by: >)
+        // The failover revokes all restores that this data lacks. The timelines after an earlier revocation are the cluster's.
+        let restored = promotions.restores.values.filter { $0.isCommitted && $0.timeline > own }.map(\.timeline).min()
+        return promotions.records.filter { $0.value.isMade && $0.key > own && $0.key < restored ?? Timeline(.max) }.keys
+            .sorted(by: >)
     }
 
     /// The restore whose cut-over the store shows as requested from this member.

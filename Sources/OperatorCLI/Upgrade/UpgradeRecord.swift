@@ -80,6 +80,8 @@ struct UpgradeRecord: Hashable, Sendable {
         // The new data starts on timeline 1. The old numbers stay taken, because the archive may have their files.
         var promotions = view.promotions
         for timeline in promotions.records.keys { promotions.records[timeline]?.isMade = false }
+        // No member of the new cluster has data from before a restore.
+        promotions.restores = [:]
         var values: [StoreKey: JSONValue] = [ClusterKey.history: TimelineHistory().storedValue()]
         if !promotions.records.isEmpty { values[ClusterKey.promotions] = promotions.storedValue() }
         // No standby has the new data yet.

@@ -71,6 +71,11 @@ public enum TimelineNumbers {
         return found.sorted()
     }
 
+    /// Whether the data has a timeline's history file, and not a placeholder. Blocks.
+    package static func hasHistory(of timeline: Timeline, dataDirectory: String) -> Bool {
+        (try? Files.readText(path(dataDirectory, timeline)))?.contains(reason) == false
+    }
+
     /// Replaces placeholders with the real history files that other data has, so that no placeholder reaches the archive
     /// before the real file. The other data remains responsible for archiving them.
     static func replacePlaceholders(in dataDirectory: String, withHistoriesOf other: String) throws(PostgresError) {

@@ -92,11 +92,15 @@ extension JobRunner {
         }
     }
 
-    /// The first of these timelines whose history file the archive has.
-    func firstArchived(of timelines: [Timeline]) async -> Timeline? {
-        for timeline in timelines
-        where await isArchived(TimelineAncestry.fileName(timeline), by: restoreCommand) == true {
-            return timeline
+    /// The first of these timelines whose history file this member or the archive has.
+    func firstKnown(of timelines: [Timeline]) async -> Timeline? {
+        let directory = layout.dataDirectory
+        for timeline in timelines {
+            if await blocking({ TimelineNumbers.hasHistory(of: timeline, dataDirectory: directory) }) {
+                return timeline
+            }
+            if await isArchived(TimelineAncestry.fileName(timeline), by: restoreCommand) == true { return timeline }
+            logger.warning("cannot follow timeline \(timeline), because its history file is not in the archive")
         }
         return nil
     }
