@@ -248,6 +248,7 @@ extension Agent {
         runner.bypassesArchive = machine.world.bypass.isOn
         runner.restoredPrimary = machine.world.restoredPrimary
         runner.formerTimelines = machine.world.formerTimelines
+        runner.unwantedTimeline = machine.world.unwantedTimeline
         runner.judge = judge
         runner.lastStart = lastStart
         if machine.world.logicalSlots.isSynchronizing { runner.inForce.layout.copiesLogicalSlots = true }

@@ -37,9 +37,13 @@ extension JobRunner {
             server.layout.startOverrides = lastStart.overrides(layout, version: catalog?.majorVersion)
             if lastStart.isHBAFaulty { newerHBA = try await files.takeLastHBA() }
         }
-        if isStandby, let formerTimelines {
-            let target = await firstKnown(of: formerTimelines)?.description ?? "current"
-            server.layout.startOverrides.append(ServerSetting("recovery_target_timeline", target))
+        if isStandby, let formerTimelines, let unwantedTimeline {
+            let target = await firstKnown(of: formerTimelines)
+            // Above that timeline, `latest` is right again, and no rule would restart the standby for the next leader.
+            if target ?? Timeline(0) < unwantedTimeline {
+                server.layout.startOverrides.append(
+                    ServerSetting("recovery_target_timeline", target?.description ?? "current"))
+            }
         }
         let logStart = LogTail.size(logFile)
         let launched: Result<(RunningPostmaster, StartOutcome), PostgresError>

@@ -45,6 +45,7 @@ struct JobRunner: Sendable {
     var restoredPrimary: UpstreamTarget?
     /// The timelines that a standby may follow instead of the newest, which is that of a revoked restore; the best first.
     var formerTimelines: [Timeline]?
+    var unwantedTimeline: Timeline?
     /// The value of `synchronized_standby_slots` to write; nil: the administrator's own.
     var standbySlots: String?
     /// Whether `before_stop` has run already.

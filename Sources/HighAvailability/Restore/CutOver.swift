@@ -126,6 +126,9 @@ extension World {
             .sorted(by: >)
     }
 
+    /// The newest timeline that such a member must not follow.
+    package var unwantedTimeline: Timeline? { (missedRestore ?? revokedRestore)?.timeline }
+
     /// The restore whose cut-over the store shows as requested from this member.
     var requestedRestore: RestoreRecord? {
         guard let restore = view?.promotions.restore, restore.state == .requested, restore.member == me else {
