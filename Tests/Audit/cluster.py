@@ -203,7 +203,9 @@ class Cluster:
             return
         self.configure(host, delay)
         host.signal_agent(signal.SIGHUP)
-        wait(f"{host.name} has the delay {delay}", lambda: host.sql("show recovery_min_apply_delay") == delay)
+        # When the delay is lifted, the standby may be down until a lost host returns. The audit waits for its replay.
+        if delay != "0":
+            wait(f"{host.name} has the delay {delay}", lambda: host.sql("show recovery_min_apply_delay") == delay)
 
     def new_location(self):
         """Creates a directory for a tablespace on all hosts."""
