@@ -285,9 +285,12 @@ class Audit:
 
     def segment(self, number, timeline=None):
         """A segment's name. That in which a timeline begins is taken from the new timeline, as in a recovery."""
-        ending_later = (own for own, end in self.ancestors if end // self.segment_size > number)
+        # A recovery can stop before its timeline begins, so the positions in a history need not ascend.
+        timelines = [own for own, _ in self.ancestors] + [self.timeline]
+        beginnings = [0] + [end for _, end in self.ancestors]
+        newest = max(own for own, start in zip(timelines, beginnings) if start // self.segment_size <= number)
         high, low = divmod(number, 2 ** 32 // self.segment_size)
-        return f"{timeline or next(ending_later, self.timeline):08X}{high:08X}{low:08X}"
+        return f"{timeline or newest:08X}{high:08X}{low:08X}"
 
     def read_wal(self, start):
         """Reads the WAL from `start` on, and the segments that precede it without a gap.

@@ -58,7 +58,8 @@ class Writer(threading.Thread):
                 try:
                     self.xids.append(int(self.session(f"insert into ledger values ({number}) returning txid_current()")
                                          .splitlines()[-1]))
-                except Failure:
+                except (Failure, ValueError):
+                    # The message that ends the session can arrive together with an answer.
                     return
                 self.acknowledged.append(number)
 
