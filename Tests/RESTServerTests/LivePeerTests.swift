@@ -75,13 +75,16 @@ import Testing
             return (port, heard)
         }
         defer { heard.stop() }
-        try await waitUntil("the end", within: .seconds(2)) { heard.ends.count == 1 }
+        // The client reconnects at once, and may reach the server once more while that stops. So the last word counts.
+        @Sendable func hasEnded() -> Bool { if case .ended? = heard.words.last { true } else { false } }
+        try await waitUntil("the end", within: .seconds(2), hasEnded)
+        let before = heard.statuses.count
         try await withServer(agent) {
             $0.listenPort = port
         } body: { _, _ in
-            try await waitUntil("the return") { heard.statuses.count == 2 }
+            try await waitUntil("the return") { heard.statuses.count > before }
         }
-        try await waitUntil("the second end") { heard.ends.count == 2 }
+        try await waitUntil("the second end", hasEnded)
         await client.shutdown()
     }
 
