@@ -105,10 +105,12 @@ final class GuardLink: Sendable {
                 let now = try await client.status()
                 if let term = now.term { events(.guardKnows(term)) }
                 if let ended = now.endedTerm { events(.guardEnded(ended)) }
+                // A term stays armed while the server is down, but no primary can start in a frozen one.
+                let isUsable = !now.isStopping && (now.postmaster != nil || !now.isFrozen)
                 events(
                     .guardReady(
                         isAdopting: now.isAdopted, isPaused: now.mode == .paused,
-                        armed: now.postmaster != nil && !now.isStopping && now.quit != nil ? now.term : nil,
+                        armed: isUsable ? now.term : nil,
                         isPromoting: now.postmaster != nil && now.mode == .promoting))
                 state.withLock { $0.isReplacing = false }
                 await withTaskCancellationHandler {

@@ -62,7 +62,7 @@ extension SimulatedCluster {
         reportHost(of: node)
         let guardian = node.guardian
         guard guardian.isUp else { return }
-        let armed = node.postgres.run != nil && guardian.deadlines != nil ? guardian.term : nil
+        let armed = guardian.deadlines != nil && (node.postgres.run != nil || !guardian.isFrozen) ? guardian.term : nil
         if let term = guardian.term { deliverInOrder(node, .guardKnows(term), after: .milliseconds(2)) }
         if let ended = guardian.endedTerm { deliverInOrder(node, .guardEnded(ended), after: .milliseconds(2)) }
         deliverInOrder(

@@ -26,6 +26,9 @@ package struct ModelGuard {
     /// The last term that is over for it.
     var endedTerm: Fence? { mg_term_is_none(rules.lease.over) ? nil : Fence(rules.lease.over) }
 
+    /// Whether the term's deadlines cannot change any more.
+    var isFrozen: Bool { rules.lease.frozen }
+
     /// The deadlines in effect.
     package var deadlines: LeaseDeadlines? {
         guard rules.lease.armed else { return nil }
