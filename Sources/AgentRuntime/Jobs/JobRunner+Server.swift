@@ -39,8 +39,16 @@ extension JobRunner {
         }
         if isStandby, let formerTimelines, let unwantedTimeline {
             let target = await firstKnown(of: formerTimelines)
-            // Above that timeline, `latest` is right again, and no rule would restart the standby for the next leader.
-            if target ?? Timeline(0) < unwantedTimeline {
+            if let target, target > unwantedTimeline,
+                let (control, _) = try await ControlFile.load(dataDirectory: layout.dataDirectory)
+            {
+                // No rule would lift a fixed target for the next leader. `latest` passes the unwanted timeline if no
+                // number on the way lacks a file.
+                let own = max(control.timeline, control.minimumRecoveryTimeline)
+                if own < target {
+                    try await TimelineNumbers.leaveOut(dataDirectory: layout.dataDirectory, from: own, to: target)
+                }
+            } else {
                 server.layout.startOverrides.append(
                     ServerSetting("recovery_target_timeline", target?.description ?? "current"))
             }
