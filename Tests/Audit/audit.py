@@ -288,7 +288,8 @@ class Audit:
         # A recovery can stop before its timeline begins, so the positions in a history need not ascend.
         timelines = [own for own, _ in self.ancestors] + [self.timeline]
         beginnings = [0] + [end for _, end in self.ancestors]
-        newest = max(own for own, start in zip(timelines, beginnings) if start // self.segment_size <= number)
+        newest = max(own for own, start in zip(timelines, beginnings, strict=True)
+                     if start // self.segment_size <= number)
         high, low = divmod(number, 2 ** 32 // self.segment_size)
         return f"{timeline or newest:08X}{high:08X}{low:08X}"
 
