@@ -156,7 +156,7 @@ import Testing
             try waitUntil("\(ahead.name) has the commit", within: 30) {
                 try cluster.query(ahead, "select count(*) from orders where to_regclass('scratch') is null") == "9000"
             }
-            // It is away during the election.
+            // It is shut down during the election, so that the standby with less WAL is promoted.
             try cluster.stop(ahead)
             try cluster.killAll(old)
             try waitUntil("\(heir.name) is the primary", within: Double(cluster.ttl) * 3 + 15) {

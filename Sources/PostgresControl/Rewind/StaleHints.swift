@@ -32,7 +32,7 @@ package enum StaleHints {
     /// - Parameter wasPromoted: whether the data's own history has a promotion at the fork or later.
     static func obstacle(in search: WALSearch, fork: LSN, wasPromoted: Bool) async throws -> String? {
         guard search.segments.first?.start ?? LSN(.max) <= fork else {
-            return "the WAL at \(fork) is gone, which would show whether pg_rewind leaves wrong hint bits"
+            return "the WAL at \(fork) has been removed, so pg_rewind cannot be checked for wrong hint bits"
         }
         let checkpoint = try await search.last(["--rmgr=XLOG"], before: fork) {
             $0.verb == "CHECKPOINT_ONLINE" || $0.verb == "CHECKPOINT_SHUTDOWN"
