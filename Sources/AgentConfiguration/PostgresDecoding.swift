@@ -151,7 +151,7 @@ struct PostgresDecoding {
             settings.recoveryConf.removeAll { setting in
                 let name = setting.name.lowercased()
                 let isOwned =
-                    name.hasPrefix("recovery_target") && name != "recovery_target_timeline"
+                    name.hasPrefix("recovery_target") && (name, setting.value) != ("recovery_target_timeline", "latest")
                     || ["primary_conninfo", "primary_slot_name"].contains(name)
                 if isOwned { reader.warn("recovery_conf", "'\(setting.name)' is set by the agent; ignored here") }
                 return isOwned

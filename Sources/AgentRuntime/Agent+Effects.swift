@@ -65,6 +65,7 @@ extension Agent {
         case .useLastSettings(let areUsed): lastStart.isUsed = areUsed
         case .callback(let call): tell(call)
         case .makeBackup(let plan): makeBackup(plan)
+        case .archive(let id, let work): perform(id, work)
         case .answer(let id, let answer):
             shared.answer(id, answer)
         case .probeDuplicate(let url):
@@ -217,7 +218,7 @@ extension Agent {
                 }
             }
         // The store has the names too, unless a member leaves it while this agent is not running.
-        case .persistSlotNames(let names): persist(names, as: .memberSlots)
+        case .persistSlotNames(let names): persist(names + [ArchiveProgress.slot], as: .memberSlots)
         case .persistCompleteSlots(let slots):
             persist(slots.names.isEmpty ? [] : [slots.leader?.description ?? ""] + slots.names, as: .completeSlots)
         case .persistTwin(let timeline): persist(timeline.map { [$0.description] } ?? [], as: .twin)
@@ -284,10 +285,11 @@ extension Agent {
         runner.monitor = monitor
         hasAskedHooks = false
         let judged = machine.world.control
-        let isExit = job == .stop(.fast) && machine.world.handover?.isLeaving == true
+        // No other member archives the backlog then, and one of the standbys may lead a remote cluster.
+        if job == .demote || machine.world.handover?.candidates.isEmpty == true { runner.lingering = .seconds(30) }
+        surveys.changes += 1
         let upstream = machine.world.sample?.upstream
         jobTasks[id] = Task { [runner] in
-            if isExit { await self.noteArchiveCommand() }
             if case .start(.primary) = job, let judged, await self.reportsOtherData(than: judged) {
                 yield(.jobEnded(id, .failed("the data directory has changed since PostgreSQL stopped")))
                 return self.forget(id)
@@ -302,8 +304,10 @@ extension Agent {
             yield(.jobEnded(id, end))
             self.forget(id)
             switch job {
-            case .start: await self.archiveKeptWAL()
-            case .promote: await self.archiveKeptWAL(isPromoted: true)
+            case .stop:
+                // The machine takes the end of the job first.
+                try? await Task.sleep(for: .milliseconds(20))
+                await self.surveyWAL()
             case .follow(let target) where end == .done:
                 let next = target.flatMap { ServerEndpoint(url: $0.connURL) }
                 if let upstream, (upstream.host, upstream.port) != (next?.host ?? "", next?.port ?? 0) {

@@ -39,35 +39,7 @@ extension Agent {
             if machine.world.view != nil { await runner.renewPassfile(for: machine.world.leaderTarget) }
             await listKeptData()
             if lockout != nil { await checkAccess() }
-            await archiveKeptWAL()
-        }
-    }
-
-    /// One call at a time.
-    func archiveKeptWAL(isPromoted: Bool = false) async {
-        if isPromoted { histories.isChecked = false }
-        if isArchiving { return }
-        isArchiving = true
-        await archiveHistories()
-        await runner.archiveKeptWAL()
-        await runner.archiveFormerWAL()
-        isArchiving = false
-    }
-
-    /// Until the histories are in the archive, a restore to the latest moment may end before the last failover.
-    private func archiveHistories() async {
-        for _ in 0..<60 {
-            let wasChecked = histories.isChecked
-            histories.isChecked = true
-            let outcome = await runner.archiveLeftOutNumbers(includesDone: !wasChecked)
-            if outcome != .settled { histories.isChecked = wasChecked }
-            if case .byHand(let names, let library) = outcome, names != histories.told {
-                logger.warning(
-                    "\(names.joined(separator: ", ")) must be in the archive, or point-in-time recovery may stop before the last failover: archive_library is \(library), so copy it there from pg_wal"
-                )
-                histories.told = names
-            }
-            guard outcome == .waiting, (try? await Task.sleep(for: .seconds(1))) != nil else { return }
+            await seekStrayTimeline()
         }
     }
 

@@ -8,7 +8,7 @@ extension Agent {
         if let why = machine.obstacleToAgentUpgrade { return why }
         let report = callbacks.report
         if !report.running.isEmpty || !report.waiting.isEmpty { return "a callback is running" }
-        if isArchiving { return "WAL is being archived" }
+        if surveys.work != nil { return "WAL is being archived" }
         if isRemovingKeptData { return "diverged data is being removed" }
         return nil
     }

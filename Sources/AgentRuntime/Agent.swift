@@ -74,10 +74,7 @@ public actor Agent {
     /// The value of `synchronous_standby_names` that jobs write; nil: the administrator's own.
     var standbyNames: String?
     var jobTasks: [EffectID: Task<Void, Never>] = [:]
-    /// Whether WAL that this member left as a primary is being archived.
-    var isArchiving = false
-    /// The placeholder histories: whether those that count as archived were looked for, and for which an operator was asked.
-    var histories: (isChecked: Bool, told: [String]) = (false, [])
+    var surveys = WALSurveys()
     var archiveLook = ArchiveLook()
     nonisolated let health = Mutex(HealthChecks())
     /// Runs the operator's own check, if there is one.
@@ -95,8 +92,6 @@ public actor Agent {
     var hasAskedHooks = false
     /// The command of a recovery that the machine was last told of.
     var recoveryCall: RecoveryCall?
-    /// `archive_command` of the primary that this agent has stopped in order to exit.
-    var lastArchiveCommand: String?
     var lock: StateLock?
     /// Closes the sessions that are no longer needed, one after another.
     var closing: Task<Void, Never>?
@@ -238,6 +233,7 @@ public actor Agent {
                 group.addTask(executorPreference: machineTasks) { await self.watchDisks() }
                 group.addTask(executorPreference: machineTasks) { await self.watchHealth() }
                 group.addTask(executorPreference: machineTasks) { await self.watchArchive() }
+                group.addTask(executorPreference: machineTasks) { await self.watchWAL() }
                 group.addTask(executorPreference: machineTasks) { await self.watchRecovery() }
                 group.addTask(executorPreference: machineTasks) { await self.logEachLoop() }
                 // Not before the machine runs: the disk may not answer.
@@ -277,7 +273,9 @@ public actor Agent {
             connection.listening?.cancel()
             await finish("the store", within: .seconds(5)) { await connection.store.close() }
         }
-        await archiveBeforeExit()
+        if let work = surveys.work {
+            await finish("archive_command", within: ArchiveRules.commandLimit) { await work.value }
+        }
         return exit ?? (0, "ended")
     }
 
@@ -384,7 +382,7 @@ public actor Agent {
     private func isStatusEvent(_ event: Event, before: PostgresSample?) -> Bool {
         switch event {
         case .wake, .peer, .peerLate, .peerPunctual, .peerAnswers, .peerSilent, .peerEnded, .store(_, .renewed),
-            .store(_, .changed), .store(_, .glimpse), .health, .ownCheckEnded:
+            .store(_, .changed), .store(_, .glimpse), .health, .ownCheckEnded, .walSurveyed:
             return false
         case .sample:
             guard var same = before, let sample = machine.world.sample else { return true }

@@ -309,7 +309,8 @@ static const char *mode_objection(const struct mg_rules *rules, const struct mg_
     if (to == MG_MODE_NONE) return rules->life == MG_SILENT ? NULL : "PostgreSQL processes are still running";
     if (rules->life != MG_RUNNING) return "no postmaster is running";
     if (to == from) return NULL;
-    if (from == MG_MODE_STOPPING) return "PostgreSQL is being stopped";
+    // After its shutdown checkpoint, a server is watched like a standby, so that its last archive_command can finish.
+    if (from == MG_MODE_STOPPING && to != MG_MODE_REPLICA) return "PostgreSQL is being stopped";
     switch (to) {
     case MG_MODE_REPLICA:
         if (from == MG_MODE_PROMOTING) return "the promote signal has already been sent";

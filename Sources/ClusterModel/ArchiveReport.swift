@@ -1,3 +1,8 @@
+/// The values of `archive_mode`.
+public enum ArchiveMode: String, Hashable, Sendable {
+    case off, on, always
+}
+
 /// What a member sees of the cluster's WAL archive.
 public struct ArchiveReport: Hashable, Sendable {
     /// The files of this member that wait for `archive_command`.
@@ -14,6 +19,8 @@ public struct ArchiveReport: Hashable, Sendable {
     public var missing: [String] = []
     /// When the last complete backup was begun.
     public var lastBackupAt: WallTime?
+    /// Where its WAL begins.
+    public var backupStart: LSN?
     public var isBackupRunning = false
 
     public init() {}

@@ -87,6 +87,8 @@ public struct ClusterStatus: Hashable, Sendable {
     public var roster: Roster?
     /// Matriarch only, in failsafe mode: the term whose leader released the leader key in the transaction that wrote this.
     public var releasedTerm: Fence?
+    /// Matriarch only, with `archive_mode = on`.
+    public var archive: ArchiveProgress?
 
     public init(optime: LSN? = nil, slots: [String: LSN] = [:], retainSlots: [String] = []) {
         self.optime = optime
@@ -112,6 +114,7 @@ public struct ClusterStatus: Hashable, Sendable {
         if !slotWarnings.isEmpty { own["slot_warnings"] = .array(slotWarnings.map(\.json)) }
         if !failoverSlots.isEmpty { own["failover_slots"] = .array(failoverSlots.map(JSONValue.string)) }
         own["roster"] = roster?.json
+        own["archive"] = archive?.json
         own["released_term"] = releasedTerm.map { .string($0.description) }
         if !own.isEmpty { object[Member.ownField] = .object(own) }
         return .object(object)
@@ -141,6 +144,7 @@ public struct ClusterStatus: Hashable, Sendable {
         status.slotWarnings = SlotWarning.all(in: own?["slot_warnings"])
         status.failoverSlots = ReplicationSlot.names(in: own?["failover_slots"]) ?? []
         status.roster = own?["roster"].flatMap(Roster.init(json:))
+        status.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
         status.releasedTerm = own?["released_term"]?.string.flatMap { Fence($0) }
         if own?["acknowledged"] != nil && status.acknowledged == nil
             || own?["unfenced"] != nil && status.unfenced == nil

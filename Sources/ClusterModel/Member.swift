@@ -115,6 +115,8 @@ public struct Member: Hashable, Sendable {
     public var usesLastSettings = false
     /// Matriarch only.
     public var outdatedPrograms: [OutdatedProgram] = []
+    /// Matriarch only: the WAL that the member has archived, or keeps for the archive.
+    public var archive: ArchiveProgress?
     /// The session that owns the key.
     public var session: SessionID?
 
@@ -165,6 +167,7 @@ public struct Member: Hashable, Sendable {
         if let serverStart { own["server_start"] = .string(serverStart) }
         if usesLastSettings { own["last_settings"] = true }
         if !outdatedPrograms.isEmpty { own["outdated"] = .array(outdatedPrograms.map { .string($0.rawValue) }) }
+        own["archive"] = archive?.json
         return own
     }
 
@@ -277,6 +280,7 @@ public struct Member: Hashable, Sendable {
         member.serverStart = own?["server_start"]?.string
         member.usesLastSettings = own?["last_settings"]?.bool ?? false
         member.outdatedPrograms = OutdatedProgram.all(in: own?["outdated"])
+        member.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []
         return (member, problems)
     }

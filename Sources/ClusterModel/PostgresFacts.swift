@@ -146,6 +146,7 @@ public struct PostgresSample: Hashable, Sendable {
     /// `max_slot_wal_keep_size` in bytes: PostgreSQL removes the WAL of a slot that keeps more. nil: no limit.
     public var slotLimit: UInt64?
     public var hasRestoreCommand: Bool
+    public var archiveMode = ArchiveMode.off
     /// Whether an agent has suspended `restore_command` for a switchover.
     public var bypassesArchive = false
     /// Whether the position of a standby counts all WAL that it has. After a start it first reads its own.

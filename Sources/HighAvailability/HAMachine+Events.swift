@@ -65,6 +65,9 @@ extension HAMachine {
         case .diskMeasured(let spaces): diskMeasured(spaces)
         case .stateDirectoryIsFull: probeStateDirectory()
         case .archiveSeen(let report): archiveSeen(report)
+        case .walSurveyed(let survey): walSurveyed(survey)
+        case .archiveWorkEnded(let id, let outcome): archiveWorkEnded(id, outcome)
+        case .strayTimelineSought(let timeline, let isFound): strayTimelineSought(timeline, isFound: isFound)
         case .backupEnded(let failure): backupEnded(failure)
         case .keptDataListed(let kept): keptDataListed(kept)
         case .programsCompared(let outdated): world.outdatedPrograms = outdated

@@ -1,3 +1,4 @@
+public import ClusterModel
 public import Logging
 
 /// A command for ``JobContext/run`` or a callback. Its environment is the agent's, without settings and secrets.
@@ -79,6 +80,8 @@ public struct JobContext: Sendable {
     public var memberName: String
     /// The cluster's system identifier; nil if it has none yet.
     public var systemIdentifier: String?
+    /// The timeline after the cluster's latest, which an archive must not be followed to; nil if it is not known.
+    public var foreignTimeline: Timeline?
     /// Where to put the data. Nothing is there, or an empty directory that cannot be removed, unless the plugin keeps data.
     public var dataDirectory: String
     /// Where to put what does not lie in the data directory, if the method has named such places

@@ -58,6 +58,17 @@ public struct BackupOrder: Hashable, Sendable {
 }
 
 extension WALArchive {
+    /// What the archive has of the cluster's own history, although it may have a later timeline from a copy of the data.
+    ///
+    /// - Parameter foreign: see ``JobContext/foreignTimeline``.
+    public func content(of systemIdentifier: String?, before foreign: Timeline?) async throws(PluginFailure)
+        -> ArchiveContent
+    {
+        let all = try await content(of: systemIdentifier)
+        guard let foreign, foreign.number > 1, all.timeline.map({ $0 >= foreign }) == true else { return all }
+        return try await content(of: systemIdentifier, on: Timeline(foreign.number - 1))
+    }
+
     public func content(
         of systemIdentifier: String?, on timeline: Timeline?
     ) async throws(PluginFailure) -> ArchiveContent {

@@ -154,12 +154,15 @@ public enum MetricsDocument {
         let archive = status.archive.report
         page.gauge(
             "matriarch_wal_waiting_files", "WAL files that wait for archive_command.", String(archive.waiting))
+        page.gauge(
+            "matriarch_archive_missing_files",
+            "WAL files that are missing from the archive and would stop recovery from the newest backup early.",
+            String(status.archive.missing))
+        page.gauge(
+            "matriarch_archive_unconfirmed_files", "WAL files that the archive refuses, and may have in a torn copy.",
+            String(status.archive.unconfirmed.count))
         if archive.isKnown {
             page.flag("matriarch_archive_readable", "1 if the WAL archive can be read.", archive.failure == nil)
-            page.gauge(
-                "matriarch_archive_missing_files",
-                "WAL files that are missing from the archive and would stop recovery from the newest backup early.",
-                String(archive.missing.count))
             page.gauge(
                 "matriarch_last_backup_seconds",
                 "Epoch seconds when the newest complete base backup started, 0 if none.",

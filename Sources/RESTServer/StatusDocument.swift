@@ -114,6 +114,13 @@ public enum StatusDocument {
             + [status.lackOfRoom, status.recoveryWarning, status.unfencedWarning].compactMap(\.self)
             + status.archive.warnings
         if !warnings.isEmpty { own["storage_warnings"] = .array(warnings.map(JSONValue.string)) }
+        if !status.archive.warnings.isEmpty {
+            own["archive"] = [
+                "warnings": .array(status.archive.warnings.map(JSONValue.string)),
+                "missing": .integer(Int64(status.archive.missing)),
+                "unconfirmed": .array(status.archive.unconfirmed.map(JSONValue.string)),
+            ]
+        }
         if !status.configurationRemarks.isEmpty {
             own["configuration_warnings"] = .array(status.configurationRemarks.map(JSONValue.string))
         }
@@ -164,7 +171,7 @@ public enum StatusDocument {
                 }),
             "archive": [
                 "known": .bool(archive.isKnown), "waiting": .integer(Int64(archive.waiting)),
-                "missing": .integer(Int64(archive.missing.count)), "backup_running": .bool(archive.isBackupRunning),
+                "missing": .integer(Int64(status.archive.missing)), "backup_running": .bool(archive.isBackupRunning),
                 "last_backup_ms": archive.lastBackupAt.map { .integer($0.microseconds / 1000) } ?? .null,
             ],
         ]

@@ -9,7 +9,10 @@ extension TestCluster {
             let rows = try list()
             let leaders = rows.filter { $0["role"]?.string == "leader" }
             let streaming = rows.count { $0["state"]?.string == "streaming" }
-            guard leaders.count == 1, streaming == members.count - 1, let leader = try? leader() else {
+            // Commands go by the leader's key, which follows its server after a moment.
+            guard leaders.map({ $0["state"]?.string }) == ["running"], streaming == members.count - 1,
+                let leader = try? leader()
+            else {
                 throw SystemFailure(rows.map { $0.summary }.joined(separator: ", "))
             }
             // The list may be older than the start of an agent, so each one is asked whether it has seen its server run.

@@ -1,4 +1,5 @@
 import ClusterModel
+import Simulation
 import Testing
 
 @testable import HighAvailability
@@ -22,9 +23,20 @@ struct ArchiveWatchTests {
         for look in 1...2 {
             report.look = look
             change(&report)
-            _ = watch.note(report, offBecause: offBecause, at: Self.noon)
+            watch.note(report)
+            _ = watch.review(leader(archives: offBecause == nil))
         }
         return watch.warnings
+    }
+
+    private func leader(archives: Bool) -> World {
+        let cluster = SimulatedCluster(1) { settings, _ in settings.archives = archives }
+        defer { cluster.end() }
+        cluster.startAll()
+        cluster.run(until: { $0.isHealthy }, within: .seconds(60))
+        guard var world = cluster["pg1"].machine?.world else { preconditionFailure("the member does not run") }
+        world.advance(to: Moment(now: world.now, wall: Self.noon))
+        return world
     }
 
     @Test func `without a section there are no backups, but only if somebody wants them`() {

@@ -25,6 +25,8 @@ ACKNOWLEDGED = "HighAvailability/Election/AcknowledgedRules.swift"
 STANDBYPACE = "HighAvailability/Slots/StandbyPace.swift"
 STANDBYSLOTS = "HighAvailability/Slots/HAMachine+StandbySlots.swift"
 TERMSTART = "HighAvailability/Lease/HAMachine+TermStart.swift"
+ARCHIVE = "HighAvailability/Archive/ArchiveRules.swift"
+LEDGER = "HighAvailability/Archive/ArchiveLedger.swift"
 BOOTSTRAP = "HighAvailability/Bootstrap/BootstrapRules.swift"
 COMMITPOINT = "HighAvailability/Restore/CommitPoint.swift"
 CUTOVER = "HighAvailability/Restore/CutOverRules.swift"
@@ -911,4 +913,28 @@ MUTATIONS = [
      "if isNamed, world.isCuttingOver(peer.name) {", "if !@, isNamed, world.isCuttingOver(peer.name) {",
      "a restore is impossible on a standby that is not synchronous",
      Found("schedules --only 'restore: and undo'", by="the restore is committed", at=1)),
+    ("archive-not-retained", ARCHIVE,
+     "let wanted = uncopied", "let wanted = @ ? sample.position : uncopied",
+     "standbys recycle WAL that the leader has not archived",
+     Found("schedules --only 'archive: switchovers'", by="which is not archived", at=0, ci=True)),
+    ("received-counts-as-archived", LEDGER,
+     "RangeSet(start..<end).union", "RangeSet((@ ? .zero : start)..<end).union",
+     "a new leader believes the status files that it has written as a standby",
+     Found("schedules --only 'archive: hosts'", by="which is not archived", at=0)),
+    ("archiver-stays-blocked", ARCHIVE,
+     "guard let name = data.failing,", "guard !@, let name = data.failing,",
+     "a torn segment holds up all later ones",
+     Found("schedules --only 'archive: hosts'", by="the archive lacks", at=0)),
+    ("different-counts-as-archived", LEDGER,
+     "if tried.isRefused, survey.placeholders", "if tried.isRefused, @ || survey.placeholders",
+     "a segment that the archive refuses is given up",
+     Found("schedules --only 'archive: hosts'", by="which is not archived", at=0)),
+    ("former-primary-keeps-nothing", ARCHIVE,
+     "return data.isPrimary ? data.names", "return !@ && data.isPrimary ? data.names",
+     "a former primary recycles its queue as a standby",
+     Found("schedules --only 'archive: switchovers'", by="which is not archived", at=0)),
+    ("guard-kills-archive-command", "HighAvailability/Guard/HAMachine+Guard.swift",
+     "if world.guardian.owesEnd, world.guardian.posture", "if !@, world.guardian.owesEnd, world.guardian.posture",
+     "the last deadline of a term that was handed over kills archive_command",
+     Found("schedules --only 'archive: the last command'", by="a planned stop has torn", at=0, ci=True)),
 ]

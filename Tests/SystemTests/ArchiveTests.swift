@@ -6,74 +6,166 @@ import Testing
 
 /// The archive has all WAL of the cluster, whoever wrote it.
 @Suite(.serialized) struct ArchiveTests {
-    @Test("Switchovers with a slow archive_command leave no hole in the archive", .timeLimit(.minutes(60)))
-    func switchovers() async throws {
-        let archive = "\(SystemEnvironment.workPlace)/archive.\(UInt32.random(in: 0 ... .max))"
-        try makeDirectory(archive, account: try SystemEnvironment.read().account)
-        var plan = ClusterPlan(.embedded)
-        plan.members = 2
-        plan.parameters = [
-            "archive_mode": "'on'",
-            "archive_command":
-                "'sleep 0.3; cp %p \(archive)/%f.new && mv \(archive)/%f.new \(archive)/%f'",
-        ]
-        try await TestCluster.with(plan) { cluster in
+    /// A cluster of two that archives as PostgreSQL's manual does. While the file `slow` exists, a segment is written in two
+    /// steps with a pause between them, and while `down` exists, archiving fails.
+    private struct Site {
+        let cluster: TestCluster
+        let archive: String
+
+        static func with(readsBack: Bool, _ body: @escaping @Sendable (Site) throws -> Void) async throws {
+            let archive = "\(SystemEnvironment.workPlace)/archive.\(UInt32.random(in: 0 ... .max))"
+            try makeDirectory(archive, account: try SystemEnvironment.read().account)
             defer { removeTree(archive) }
-            let rounds = max(3, cluster.environment.rounds)
-            _ = try cluster.query(try cluster.leader(), "create table load (number int)")
-            for round in 1...rounds {
-                let old = try cluster.leader()
-                for _ in 0..<8 {
-                    _ = try cluster.query(old, "insert into load values (1)")
-                    _ = try cluster.query(old, "select pg_switch_wal()")
-                }
-                let result = try cluster.matriarch(["switchover", "--force"])
-                try check(result.status == 0, "switchover: \(result.output)")
-                _ = try cluster.waitForLeader(otherThan: old, within: 30)
-                try cluster.waitUntilHealthy()
-                if round % 10 == 0 { tell("\(round) switchovers with a slow archive_command") }
+            var plan = ClusterPlan(.embedded)
+            plan.members = 2
+            plan.initdbLines = ["    - wal-segsize: '1'"]
+            let command =
+                "test ! -e \(archive)/down -a ! -f \(archive)/%f && head -c 9000 %p >\(archive)/%f && "
+                + "while test -e \(archive)/slow; do sleep 0.1; done && cp %p \(archive)/%f"
+            plan.parameters = ["archive_mode": "'on'", "archive_command": "'\(command)'"]
+            plan.dynamicLines = ["      parameters: {wal_keep_size: 16MB}"]
+            if readsBack { plan.postgresqlLines = ["  recovery_conf: {restore_command: 'cp \(archive)/%f %p'}"] }
+            try await TestCluster.with(plan) { cluster in
+                defer { unlink("\(archive)/slow") }
+                let site = Site(cluster: cluster, archive: archive)
+                try site.waitForWhole(try site.segments(1, on: try cluster.leader()))
+                try body(site)
             }
-            let leader = try cluster.leader()
-            let last = try cluster.query(leader, "select pg_walfile_name(pg_switch_wal())")
-            try waitUntil("the archive has \(last)", within: 120) { access("\(archive)/\(last)", F_OK) == 0 }
-            let timeline = String(last.prefix(8))
-            let history = readText("\(archive)/\(timeline).history") ?? ""
-            // The last former primary may still be at it.
-            try waitUntil("the archive has all segments", within: 60) {
-                let missing = try Self.segments(upTo: last, history).filter { access("\(archive)/\($0)", F_OK) != 0 }
-                if !missing.isEmpty { throw SystemFailure("the archive lacks \(missing.joined(separator: ", "))") }
-                return true
+        }
+
+        func put(_ name: String, _ text: String = "") throws {
+            try writePrivate(text, to: "\(archive)/\(name)", account: cluster.environment.account)
+        }
+
+        /// Writes and completes segments, and returns their names.
+        func segments(_ count: Int, on member: TestCluster.Member) throws -> [String] {
+            try (0..<count).map { _ in
+                try cluster.query(member, "select txid_current(); select pg_walfile_name(pg_switch_wal())")
             }
-            tell("\(rounds) switchovers: the archive has all \(try Self.segments(upTo: last, history).count) segments")
+        }
+
+        func size(_ name: String) -> Int {
+            var facts = stat()
+            return stat("\(archive)/\(name)", &facts) == 0 ? facts.st_size : 0
+        }
+
+        func waitForWhole(_ names: [String]) throws {
+            try waitUntil("the archive has \(names)", within: 60) { names.allSatisfy { size($0) == 1 << 20 } }
+        }
+
+        func waitForList(toSay text: String, _ isSaid: Bool = true) throws {
+            try waitUntil("list \(isSaid ? "says" : "no longer says") '\(text)'", within: 60, every: 0.5) {
+                try cluster.matriarch(["list"]).output.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+                    .contains(text) == isSaid
+            }
+        }
+
+        func waitUntilReceived(from leader: TestCluster.Member, by standby: TestCluster.Member) throws {
+            let position = try cluster.query(leader, "select pg_current_wal_lsn()")
+            try waitUntil("\(standby.name) has replayed \(position)", within: 30) {
+                try cluster.query(standby, "select pg_last_wal_replay_lsn() >= '\(position)'") == "t"
+            }
         }
     }
 
-    /// The names of all segments that a restore reads, on the timeline that each one ends on.
-    private static func segments(upTo last: String, _ history: String) throws -> [String] {
-        guard let end = number(last) else { throw SystemFailure("\(last) is no segment") }
-        // `3<tab>0/5000148<tab>no recovery target specified`
-        let steps = history.split(separator: "\n").compactMap { line -> (timeline: UInt32, segment: UInt64)? in
-            let words = line.split(separator: "\t")
-            guard words.count >= 2, let timeline = UInt32(words[0]), let position = LSN(text: String(words[1])) else {
-                return nil
+    @Test("A switchover does not wait for archive_command, and does not kill it", .timeLimit(.minutes(5)))
+    func switchover() async throws {
+        try await Site.with(readsBack: false) { site in
+            let (cluster, old) = (site.cluster, try site.cluster.leader())
+            try site.put("slow")
+            let backlog = try site.segments(3, on: old)
+            try waitUntil("the first segment is being written", within: 30) { site.size(backlog[0]) > 0 }
+            let result = try cluster.matriarch(["switchover", "--force"])
+            try check(result.status == 0, "switchover: \(result.output)")
+            let new = try cluster.waitForLeader(otherThan: old, within: 30)
+            // The old leader's last deadline has passed by then.
+            let expiry = clockNow() + Double(cluster.ttl) + 1
+            try waitUntil("the old lease has expired", within: 30) { clockNow() > expiry }
+            unlink("\(site.archive)/slow")
+            try site.waitForWhole(backlog + (try site.segments(1, on: new)))
+            try cluster.waitUntilHealthy()
+            let failures = try cluster.query(new, "select failed_count from pg_stat_archiver")
+            try check(failures == "0", "the new leader has tried a segment that was archived")
+        }
+    }
+
+    @Test(
+        "A lost leader's backlog is archived, and its torn segment is reported", .timeLimit(.minutes(5)),
+        arguments: [true, false])
+    func lostHost(readsBack: Bool) async throws {
+        try await Site.with(readsBack: readsBack) { site in
+            let (cluster, old) = (site.cluster, try site.cluster.leader())
+            let standby = try #require(cluster.members.first { $0 !== old })
+            try waitUntil("the standby has the archive's slot", within: 30) {
+                try cluster.query(standby, "select count(*) from pg_replication_slots where slot_name ~ 'archive'")
+                    == "1"
             }
-            return (timeline, position.bytes >> 24)
-        }
-        return (1...end).map { segment in
-            let timeline = steps.first { segment < $0.segment }?.timeline ?? UInt32(last.prefix(8), radix: 16) ?? 0
-            return hexadecimal(UInt64(timeline)) + hexadecimal(segment >> 8) + hexadecimal(segment & 0xff)
+            try site.put("slow")
+            var backlog = try site.segments(24, on: old)
+            try waitUntil("the first segment is being written", within: 30) { site.size(backlog[0]) > 0 }
+            // A restartpoint would recycle what wal_keep_size does not cover.
+            _ = try cluster.query(old, "checkpoint")
+            try site.waitUntilReceived(from: old, by: standby)
+            _ = try cluster.query(standby, "checkpoint")
+            try cluster.killAll(old)
+            unlink("\(site.archive)/slow")
+            _ = try cluster.waitForLeader(otherThan: old, within: 30)
+            let torn = backlog.removeFirst()
+            try site.waitForWhole(backlog + (try site.segments(1, on: standby)))
+            try site.waitForList(toSay: readsBack ? "has a different \(torn)" : "\(torn) is unconfirmed")
+            try check(site.size(torn) == 9000, "the torn file was overwritten")
+            unlink("\(site.archive)/\(torn)")
+            try site.waitForWhole([torn])
+            try site.waitForList(toSay: torn, false)
         }
     }
 
-    private static func number(_ name: String) -> UInt64? {
-        guard name.utf8.count == 24, let high = UInt64(name.dropFirst(8).prefix(8), radix: 16),
-            let low = UInt64(name.suffix(8), radix: 16)
-        else { return nil }
-        return high << 8 | low
+    @Test("WAL that no member has is reported until there is a newer backup", .timeLimit(.minutes(5)))
+    func loss() async throws {
+        try await Site.with(readsBack: false) { site in
+            let (cluster, old) = (site.cluster, try site.cluster.leader())
+            let standby = try #require(cluster.members.first { $0 !== old })
+            try site.put("down")
+            let backlog = try site.segments(2, on: old)
+            _ = try site.segments(1, on: old)
+            _ = try cluster.query(old, "checkpoint")
+            try site.waitUntilReceived(from: old, by: standby)
+            try cluster.killAll(old)
+            for name in backlog { unlink("\(standby.dataDirectory)/pg_wal/\(name)") }
+            unlink("\(site.archive)/down")
+            _ = try cluster.waitForLeader(otherThan: old, within: 30)
+            try site.waitForList(toSay: "2 files, from \(backlog[0]) on, are missing")
+            let metrics = try LocalHTTP.call("GET", port: standby.restPort, "/metrics", within: 10).body
+            try check(metrics.contains(/matriarch_archive_missing_files\S* 2/), "the metric does not show it")
+            let doctor = try cluster.matriarchWithoutURL(["doctor", "-c", standby.configuration])
+            try check(doctor.status == 1 && doctor.output.contains(backlog[0]), doctor.output)
+            let stop = PostgresServer.majorVersion >= 15 ? "pg_backup_stop(false)" : "pg_stop_backup(false, false)"
+            let start =
+                PostgresServer.majorVersion >= 15 ? "pg_backup_start('b', true)" : "pg_start_backup('b', true, false)"
+            _ = try cluster.query(standby, "select \(start); select \(stop)")
+            try site.waitForList(toSay: "are missing", false)
+            try cluster.start(old)
+            try site.waitForWhole(backlog)
+        }
     }
 
-    private static func hexadecimal(_ number: UInt64) -> String {
-        let digits = String(number, radix: 16, uppercase: true)
-        return String(repeating: "0", count: 8 - digits.count) + digits
+    @Test("A timeline that the cluster never had is neither followed nor used", .timeLimit(.minutes(5)))
+    func strayTimeline() async throws {
+        try await Site.with(readsBack: true) { site in
+            let (cluster, old) = (site.cluster, try site.cluster.leader())
+            let standby = try #require(cluster.members.first { $0 !== old })
+            try cluster.stop(standby)
+            try site.put("00000002.history", "1\t0/100000\tno recovery target specified\n")
+            try cluster.start(standby)
+            try cluster.waitUntilHealthy()
+            try check(standby.logText.contains("not following timeline 2"), "the timeline is not reported")
+            let result = try cluster.matriarch(["switchover", "--force"])
+            try check(result.status == 0, "switchover: \(result.output)")
+            try cluster.waitUntilHealthy()
+            let next = try site.segments(1, on: standby)
+            try check(next[0].hasPrefix("00000003"), "the new leader writes \(next)")
+            try site.waitForWhole(next)
+            try site.waitUntilReceived(from: standby, by: old)
+        }
     }
 }

@@ -53,6 +53,8 @@ struct BaseBackupReplica: ReplicaCreationMethod {
         ]
         // With a spread checkpoint, the copy would start only after minutes.
         if options["checkpoint"] == nil { arguments.append("--checkpoint=fast") }
+        // By its label, the leader tells this copy from a backup.
+        if options["label"] == nil { arguments.append("--label=matriarch standby") }
         let outside = context.outside
         arguments += options.options.filter { option in
             switch option.name {

@@ -117,3 +117,8 @@ extension Archive {
         }
     }
 }
+
+extension JobContext {
+    /// The cluster's latest timeline; nil if it is the archive's newest.
+    var clusterTimeline: Timeline? { foreignTimeline.map { Timeline(max(2, $0.number) - 1) } }
+}

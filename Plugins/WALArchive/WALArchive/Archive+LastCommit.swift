@@ -14,7 +14,9 @@ extension Archive {
         guard let identifier = UInt64(backup.systemIdentifier),
             let wal = try await onDisk({ _ throws(PluginFailure) in try cluster.archivedWAL() })
         else { return nil }
-        for segment in wal.owned(from: .zero, on: wal.newestTimeline).suffix(Self.searchedSegments).reversed() {
+        for segment in wal.owned(from: .zero, on: context.clusterTimeline ?? wal.newestTimeline).suffix(
+            Self.searchedSegments
+        ).reversed() {
             let path = "\(context.dataDirectory)/\(segment.name)"
             defer { unlink(path) }
             guard let name = ArchivedName(segment.name), try await place.fetch(name, to: path, of: identifier) else {

@@ -30,7 +30,9 @@ struct BackupMaker: Sendable {
         new.startedAt = SystemClock.wallTime()
         new.tablespaces = order.tablespaces
         new.isEncrypted = isEncrypted
-        let known = try await onDisk { () throws(PluginFailure) in try cluster.content().backups }
+        let known = try await onDisk { () throws(PluginFailure) in
+            try cluster.content(on: context.clusterTimeline).backups
+        }
         if order.isIncremental {
             guard let base = known.newest else {
                 throw PluginFailure(

@@ -160,7 +160,7 @@ struct RestoredReplica: ReplicaCreationMethod {
         guard let identifier = context.systemIdentifier else {
             throw PluginFailure("this cluster has no system identifier yet")
         }
-        let content = try await archive.content(of: identifier)
+        let content = try await archive.content(of: identifier, before: context.foreignTimeline)
         guard let backup = content.backups.newest else {
             throw PluginFailure("the archive has no complete backup: make one with matriarch backup create")
         }

@@ -45,21 +45,6 @@ struct ArchiveLook {
 
 /// The cluster's WAL archive.
 extension Agent {
-    /// Learns how the primary archives, before it is stopped for the exit of this agent.
-    func noteArchiveCommand() async {
-        let operations = PostgresOperations(layout: inForce.layout, logger: logger)
-        lastArchiveCommand = try? await operations.archiving(within: .seconds(1)).command
-    }
-
-    /// Archives the segments that the shutdown did not wait for. No other member does, and this host may not come back.
-    func archiveBeforeExit() async {
-        guard let command = lastArchiveCommand, machine.world.control?.state == .shutDown else { return }
-        let (runner, limit) = (self.runner, Duration.seconds(30))
-        await finish("the archive", within: limit) {
-            await runner.archiveRest(by: command, includesLast: false, within: limit)
-        }
-    }
-
     /// Tells the machine what is in the archive, and what waits for it.
     func watchArchive() async {
         while !Task.isCancelled {
@@ -77,24 +62,10 @@ extension Agent {
                 }
             }
             var report = archiveLook.report(at: now)
-            await skipAbandonedWAL()
             await count(&report)
             yield(.archiveSeen(report))
             await machineThread.sleep(until: SystemClock.now() + .seconds(15))
         }
-    }
-
-    /// On standbys too: the checkpoint after a promotion may hand such a segment to the archiver at once.
-    private func skipAbandonedWAL() async {
-        guard machine.world.isServerUp, machine.world.job == nil, let timeline = machine.world.sample?.timeline,
-            timeline.number > 1
-        else { return }
-        let directory = inForce.layout.dataDirectory
-        let names = await blocking {
-            (try? UnarchivedWAL.skipAbandoned(dataDirectory: directory, timeline: timeline)) ?? []
-        }
-        if names.isEmpty { return }
-        logger.debug("not archiving \(names.joined(separator: ", ")), in which an earlier timeline ended")
     }
 
     /// Counts the WAL that waits for `archive_command`.
@@ -111,20 +82,14 @@ extension Agent {
     /// Nil if the archive cannot be looked at yet.
     private func look(into setup: ArchiveSetup) async -> ArchiveReport? {
         var report = ArchiveReport()
-        let directory = inForce.layout.dataDirectory
         // The archive is sorted by it, and PostgreSQL may not have told it since the agent started.
         guard let identifier = machine.world.systemIdentifier else { return nil }
         report.isKnown = true
         do {
-            let archive = try setup.archive()
-            var content = try await archive.content(of: identifier)
-            if machine.world.isRunningPrimary, !content.missing.isEmpty,
-                await fill(content.missing, of: archive, from: directory)
-            {
-                content = try await archive.content(of: identifier)
-            }
+            let content = try await setup.archive().content(of: identifier, before: machine.world.foreignTimeline)
             report.missing = content.missing
             report.lastBackupAt = content.backups.filter(\.isComplete).map(\.startedAt).max()
+            report.backupStart = content.backups.newest?.start
             report.isBackupRunning = content.backups.contains(where: \.isRunning)
         } catch {
             report.failure = "\(error)"
@@ -137,22 +102,6 @@ extension Agent {
         var setup = self.setup
         setup.settings = local
         return ArchiveSetup(setup)
-    }
-
-    /// Archives WAL that a former primary did not archive before it died, if this one still has it. Returns whether it has
-    /// some.
-    private func fill(_ missing: [String], of archive: any WALArchive, from directory: String) async -> Bool {
-        let found = await blocking { missing.filter { Files.exists("\(directory)/pg_wal/\($0)") } }
-        for name in found {
-            do throws(PluginFailure) {
-                try await archive.push("\(directory)/pg_wal/\(name)", name: name, dataDirectory: directory)
-                logger.info("archived \(name), which the former primary had not archived")
-            } catch {
-                logger.warning("\(name) is missing from the archive: \(error)")
-                return false
-            }
-        }
-        return !found.isEmpty
     }
 
     /// Makes a backup in a process of its own, which ends with the agent.

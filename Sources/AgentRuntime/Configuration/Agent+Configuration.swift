@@ -249,6 +249,11 @@ extension Agent {
         runner.restoredPrimary = machine.world.restoredPrimary
         runner.formerTimelines = machine.world.formerTimelines
         runner.unwantedTimeline = machine.world.unwantedTimeline
+        runner.archiveProgress = machine.world.view?.status?.archive
+        runner.surveyed = { [yield] in yield(.walSurveyed($0)) }
+        runner.foreignTimeline = machine.world.foreignTimeline
+        runner.strayTimeline = machine.world.strayTimeline
+        runner.foundStray = { [yield] in yield(.strayTimelineSought($0, isFound: true)) }
         runner.judge = judge
         runner.lastStart = lastStart
         if machine.world.logicalSlots.isSynchronizing { runner.inForce.layout.copiesLogicalSlots = true }

@@ -8,8 +8,6 @@ import SystemServices
 
 /// A primary becomes the standby of a remote cluster.
 extension JobRunner {
-    /// How long a primary that stops waits for its standbys and its archiver. One of the standbys leads the remote cluster.
-    private static let lingering: Duration = .seconds(30)
     private static let longestArchiving: Duration = .seconds(60)
     /// No server runs meanwhile.
     private static let longestBacklog: Duration = .seconds(300)
@@ -34,12 +32,12 @@ extension JobRunner {
         }
         // The next instance of this agent goes on from here.
         try state.mark(demoting: command)
-        let end = try await stop(.fast, lingering: Self.lingering)
+        let end = try await stop(.fast)
         guard end == .done else {
             state.unmarkDemoting()
             return end
         }
-        if let command { await archiveRest(by: command, includesLast: true, within: Self.longestBacklog) }
+        if let command { await archiveRest(by: command) }
         return .done
     }
 
@@ -48,35 +46,34 @@ extension JobRunner {
         guard let command = state.demoting(), !command.isEmpty,
             try await ControlFile.load(dataDirectory: layout.dataDirectory)?.data.state == .shutDown
         else { return }
-        await archiveRest(by: command, includesLast: true, within: Self.longestBacklog)
+        await archiveRest(by: command)
     }
 
-    /// Archives what the archiver of a primary that has shut down has left.
-    ///
-    /// - Parameter includesLast: also the segment with the shutdown checkpoint.
-    func archiveRest(by command: String, includesLast: Bool, within time: Duration) async {
+    /// Archives what the archiver of a primary that has shut down has left, and the segment with the shutdown checkpoint.
+    private func archiveRest(by command: String) async {
         let directory = layout.dataDirectory
         let files: [String]
         do throws(PostgresError) {
             files = try await blocking { () throws(PostgresError) in
-                try UnarchivedWAL.files(dataDirectory: directory, includesLast: includesLast)
+                try UnarchivedWAL.files(dataDirectory: directory, includesLast: true)
             }
         } catch {
             return logger.warning("cannot archive the last WAL: \(error)")
         }
         if files.isEmpty { return }
         logger.info("archiving the last WAL of this former primary: \(files.count) files")
-        let until = SystemClock.now() + time
+        let until = SystemClock.now() + Self.longestBacklog
         for file in files {
             guard SystemClock.now() < until else {
                 return logger.warning("the archive is too slow: \(file) and later WAL of this primary is not archived")
             }
             progress(["step": .string("archiving \(file)")])
-            let end = await archive(file, by: command, within: min(time, Self.longestArchiving))
+            let end = await run(archiving: command, file: file, path: "pg_wal/\(file)", within: Self.longestArchiving)
             guard end.isSuccess else {
                 return logger.warning(
                     "the last WAL of this primary is not archived: archive_command \(end.explanation)")
             }
+            _ = await perform(.mark([file], .done))
         }
         logger.info("archived the last WAL of this primary: \(files.joined(separator: ", "))")
     }

@@ -15,6 +15,17 @@ extension JobRunner {
         default: break
         }
         var runner = self
+        switch job {
+        case .start(.standby), .restart(.standby):
+            guard strayTimeline == nil, let foreignTimeline, !leftOut.contains("restore_command"),
+                await hasArchived(foreignTimeline, within: .seconds(3)) == true
+            else { break }
+            logger.warning(
+                "not following timeline \(foreignTimeline) in the archive, which the cluster has not reached")
+            runner.strayTimeline = foreignTimeline
+            foundStray(foreignTimeline)
+        default: break
+        }
         if let judge, catalog != nil {
             let (judged, failure) = await judge.judge(layout.configuredParameters)
             if let failure { logger.warning("PostgreSQL's parameters are checked only in part: \(failure)") }

@@ -103,10 +103,7 @@ extension JobRunner {
         }
     }
 
-    /// - Parameter lingering: how long a primary waits for its standbys and its archiver after its last checkpoint.
-    func stop(
-        _ mode: HighAvailability.StopMode, lingering: Duration = .seconds(1)
-    ) async throws(PostgresError) -> JobEnd {
+    func stop(_ mode: HighAvailability.StopMode) async throws(PostgresError) -> JobEnd {
         let server = postmaster(.none)
         guard let process = server.running() else { return .done }
         if !hasAskedHooks { _ = await ask(inForce.effective.postgresql.beforeStop, "before_stop") }
@@ -121,7 +118,8 @@ extension JobRunner {
             let senders = await announceShutdown()
             async let _: Void = watch(senders, of: process)
             outcome = try await server.stopFast(
-                process, within: limit, lingering: lingering, isAwaited: isSuccessorReceiving
+                process, within: limit, lingering: lingering, archiving: ArchiveRules.commandLimit,
+                isAwaited: isSuccessorReceiving
             ) {
                 let control = await blocking { try? ControlFile.readAsData(dataDirectory: directory) }
                 if wasPrimary, let control, control.state == .shutDown { shutDown(control) }
@@ -177,7 +175,6 @@ extension JobRunner {
     ) async throws(PostgresError) -> JobEnd {
         guard let client = link.client else { return .failed("the guard is not connected") }
         try await TimelineNumbers.leaveOut(dataDirectory: layout.dataDirectory, from: from, to: target)
-        await skipAbandonedWAL(before: from)
         if !doomedSlots.isEmpty {
             do throws(PostgresError) {
                 try await PostgresOperations(layout: layout, logger: logger).change(

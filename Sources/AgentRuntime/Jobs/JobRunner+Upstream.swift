@@ -10,6 +10,7 @@ extension JobRunner {
         var settings = try settings(of: upstream)
         settings.leftOut = leftOut
         settings.bypassesArchive = bypassesArchive
+        settings.strayTimeline = strayTimeline
         return settings
     }
 
@@ -43,8 +44,7 @@ extension JobRunner {
 
     /// The command with which a standby gets WAL from the archive.
     var restoreCommand: String? {
-        inForce.effective.standbyCluster?.restoreCommand
-            ?? (layout.recoveryConf + layout.defaults).first { $0.name == "restore_command" }?.value
+        inForce.effective.standbyCluster?.restoreCommand ?? layout.restoreCommand?.value
     }
 
     /// Another member's server.

@@ -39,6 +39,15 @@ struct JobRunner: Sendable {
     var shutdownWaits: @Sendable (ShutdownWait) -> Void = { _ in }
     /// Whether the member that is to lead still receives the last WAL of that primary.
     var isSuccessorReceiving: @Sendable () async -> Bool = { false }
+    /// How long a primary waits for its standbys and its archiver after its shutdown checkpoint.
+    var lingering = Duration.seconds(1)
+    var surveyed: @Sendable (WALSurvey) -> Void = { _ in }
+    /// What the leader has published.
+    var archiveProgress: ArchiveProgress?
+    /// The timeline that the archive must not have, and the same if it does.
+    var foreignTimeline: Timeline?
+    var strayTimeline: Timeline?
+    var foundStray: @Sendable (Timeline) -> Void = { _ in }
     /// Whether a standby does without `restore_command` for a switchover.
     var bypassesArchive = false
     /// The primary whose history a standby must be given, because of an in-place restore.
@@ -198,6 +207,7 @@ struct JobRunner: Sendable {
             },
             progress: { reporter.take($0) }, logger: logger)
         context.systemIdentifier = systemIdentifier
+        context.foreignTimeline = foreignTimeline
         return context
     }
 }

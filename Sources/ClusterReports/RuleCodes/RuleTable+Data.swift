@@ -2,8 +2,11 @@ extension RuleTable {
     /// The rules about PostgreSQL and its data.
     static let data = """
         archive.incomplete
-        WAL files are missing from the archive, the archive cannot be read, archiving is off or too slow, or a scheduled backup was not made. The message says which.
-        Repair the archive. If WAL is permanently lost, run `matriarch backup create`.
+        WAL files are missing from the archive or unconfirmed, the archive cannot be read or has a foreign timeline, archiving is off or too slow, or a scheduled backup was not made. The message says which.
+        Repair the archive as the message says. If WAL is permanently lost, take a new backup.
+
+        archive.inherited archive.late
+        This member archives WAL that a former primary, or its own archiver, has not archived.
 
         backup.begun backup.made
         This member has started or completed a scheduled base backup.

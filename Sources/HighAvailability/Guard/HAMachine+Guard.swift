@@ -4,6 +4,14 @@ extension HAMachine {
     /// Tells the guard what it has to enforce. That follows from the lease and the pause.
     mutating func keepPosture() -> Instant? {
         if world.guardian.owesEnd, world.server.shutDown == nil { endTermOfGuard() }
+        // The leader key is released, and only `archive_command` still runs. The last deadline would kill it.
+        if world.guardian.owesEnd, world.guardian.posture == .stopping, world.lease.isNone,
+            let at = world.server.shutDownAt
+        {
+            if world.now < at + .milliseconds(1500) { return at + .milliseconds(1500) }
+            world.guardian.tell(.replica)
+            emit(.posture(.replica))
+        }
         guard world.guardian.isReady, world.isServerUp, world.job?.job != .bootstrap, let wanted = wantedPosture,
             world.guardian.posture != wanted
         else { return nil }

@@ -252,6 +252,8 @@ public enum Effect: Hashable, Sendable {
     case callback(CallbackCall)
     /// Makes a base backup of the cluster, then removes those that need not stay; answered with `backupEnded`.
     case makeBackup(BackupPlan)
+    /// Answered by ``Event/archiveWorkEnded(_:_:)``.
+    case archive(EffectID, ArchiveWork)
     case answer(RequestID, OperatorAnswer)
     case probeDuplicate(apiURL: String)
     /// Exits the agent with this status.

@@ -294,6 +294,10 @@ public enum Event: Hashable, Sendable {
     /// The disk of `state_dir` has no free space.
     case stateDirectoryIsFull
     case archiveSeen(ArchiveReport)
+    case walSurveyed(WALSurvey)
+    case archiveWorkEnded(EffectID, ArchiveWork.Outcome)
+    /// Whether the archive has the history file of a timeline that the cluster has not reached.
+    case strayTimelineSought(Timeline, isFound: Bool)
     /// The backup of ``Effect/makeBackup(_:)`` has ended; nil: it is complete.
     case backupEnded(failure: String?)
     /// The diverged data that is kept on this host.

@@ -9,7 +9,8 @@ extension PromotionRules {
     static func nextTimeline(_ world: World, _ view: ClusterView, after timeline: Timeline, era: UInt32) -> Timeline {
         // If the store has lost its records, members may be on timelines that it does not know.
         let heard = world.peers.all.compactMap(world.timeline(of:)).max() ?? timeline
-        let next = view.promotions.next(after: max(timeline, view.currentTimeline ?? timeline, heard))
+        let next = view.promotions.next(
+            after: max(timeline, view.currentTimeline ?? timeline, heard, world.strayTimeline ?? timeline))
         let isKnown = view.promotions.records.values.contains { $0.isMade && $0.fence.era == era }
         guard world.rollback.triedEra > 0, era == world.rollback.triedEra, !isKnown else { return next }
         // The records are new with this term. Timelines that no member remembers may exist, so their numbers are skipped.

@@ -31,8 +31,9 @@ extension HAMachine {
                 next = world.publication.nextPositionAt
             } else if published.connURL != member.connURL || published.knowsLogins != member.knowsLogins
                 || published.checkpointAfterPromote != member.checkpointAfterPromote
+                || published.archive != member.archive && member.archive?.isActive != true
             {
-                // Others wait for these, to copy a new cluster, to be told apart from a namesake, and to rewind.
+                // Others wait for these, to copy a new cluster, to be told apart from a namesake, to rewind and to archive.
                 next = since
             }
             if world.now < next { return next }
@@ -127,6 +128,7 @@ extension World {
         member.serverStart = isServerUp ? sample?.postmasterStartTime : nil
         member.usesLastSettings = server.startSettings.usesLast
         member.outdatedPrograms = outdatedPrograms
+        member.archive = describedArchive
         return member
     }
 

@@ -177,6 +177,7 @@ package enum LeaderRecord: Hashable, Sendable {
         status.stallFailovers = world.recentStallFailovers > 0 ? now.view.status?.stallFailovers : nil
         (status.logicalClients, status.slotWarnings) = world.logicalStatus(now.view, now.sample)
         status.failoverSlots = world.readySlots.filter(now.sample.failoverSlots.map(\.name).contains)
+        status.archive = world.publishedArchive
         status.roster = world.describedRoster(now.view)
         status.retainSlots.removeAll(where: status.releasedSlots(besides: now.view.members).contains)
         // The standbys' copies, the next election and its winner's warnings depend on these, so they are written without delay.
@@ -186,6 +187,7 @@ package enum LeaderRecord: Hashable, Sendable {
             || status.leaderZone != now.view.status?.leaderZone
             || status.slotWarnings != now.view.status?.slotWarnings ?? []
             || status.failoverSlots != now.view.status?.failoverSlots ?? []
+            || status.archive?.json != now.view.status?.archive?.json
             || !world.pendingRemovals.isEmpty
         let logical = world.settings.slots.permanentLogical.map(\.name)
         if let known = now.view.status, !status.isNews(after: known, logical: logical), !isUrgent { return .upToDate }

@@ -17,6 +17,7 @@ package struct LocalServer: Hashable, Sendable {
         var isJustStarted = false
         var isPromoteSignalled = false
         var shutDown: ControlData?
+        var shutDownAt = Instant.distantPast
         var kill = Kill.none
     }
 
@@ -85,6 +86,7 @@ package struct LocalServer: Hashable, Sendable {
     var isPromoteSignalled: Bool { run.isPromoteSignalled }
     /// What pg_control says of a primary that has written its shutdown checkpoint and has not ended yet.
     var shutDown: ControlData? { run.shutDown }
+    var shutDownAt: Instant? { run.shutDown == nil ? nil : run.shutDownAt }
     /// Whether the guard has killed all processes. They answer no client, but their writes may still reach the disk.
     package var isKilled: Bool { run.kill != .none }
     /// Whether the callback scripts were told of the stop before the last process had exited.
@@ -214,7 +216,7 @@ package struct LocalServer: Hashable, Sendable {
 
     /// PostgreSQL writes its shutdown checkpoint after the last session has ended, and no WAL after it.
     mutating func noteShutDown(_ control: ControlData, at now: Instant) {
-        run.shutDown = control
+        (run.shutDown, run.shutDownAt) = (control, now)
         mayAcknowledge = false
         samples.forget(before: now)
     }

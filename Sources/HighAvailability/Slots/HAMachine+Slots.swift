@@ -22,6 +22,9 @@ extension HAMachine {
         let plan = SlotPlan(situation(view, sample))
         warn(plan, sample)
         if plan.changes.isEmpty { return }
+        if plan.changes.contains(.create(ArchiveProgress.slot)) {
+            emit(.persistSlotNames(world.memberSlots.lastSeen.keys.sorted()))
+        }
         report(plan.changes)
         let id = newID()
         world.memberSlots.work.begin(id)
@@ -50,7 +53,7 @@ extension HAMachine {
             members: members, slots: sample.slots, position: sample.writeLSN ?? sample.replayLSN ?? .zero,
             lastSeen: world.memberSlots.lastSeen, permanent: world.memberSlots.permanent,
             published: world.publishedSlots, retained: Set(view.status?.retainSlots ?? []),
-            settings: world.settings.slots, now: world.now)
+            archive: world.archiveRetention?.position, settings: world.settings.slots, now: world.now)
     }
 
     /// Records what people may look for. Slots move forward all the time, so that is not recorded.

@@ -21,9 +21,14 @@ package struct MemberSlots: Hashable, Sendable {
     /// More names than any server has slots for.
     static let mostNames = 1000
 
+    /// Earlier releases are told that the archive's slot is a member's, so that they drop it after a downgrade.
+    private static func mayBeOfMember(_ name: String) -> Bool {
+        ReplicationSlot.isValid(name) && name != ArchiveProgress.slot
+    }
+
     /// Takes up the names that an earlier instance knew. Their members get the whole time to return.
     mutating func remember(_ names: [String], at now: Instant) {
-        for name in names.prefix(Self.mostNames) where ReplicationSlot.isValid(name) { lastSeen[name] = now }
+        for name in names.prefix(Self.mostNames) where Self.mayBeOfMember(name) { lastSeen[name] = now }
     }
 
     /// Whether the store or PostgreSQL was looked at again since this was last asked.
@@ -42,7 +47,7 @@ package struct MemberSlots: Hashable, Sendable {
         for name in present.union(here) { lastSeen[name] = now }
         present = here
         let retained = view.status?.retainSlots ?? []
-        for name in retained where lastSeen[name] == nil && ReplicationSlot.isValid(name) {
+        for name in retained where lastSeen[name] == nil && Self.mayBeOfMember(name) {
             if lastSeen.count < Self.mostNames { lastSeen[name] = now }
         }
         // The time for a removed member to return has expired.

@@ -35,6 +35,8 @@ struct SlotPlan: Hashable, Sendable {
         var published: [String: LSN] = [:]
         /// The absent members' slots that the leader keeps.
         var retained: Set<String> = []
+        /// From where WAL is retained for the archive; nil if none is.
+        var archive: LSN?
         var settings = SlotSettings()
         var now: Instant
     }
@@ -48,6 +50,7 @@ struct SlotPlan: Hashable, Sendable {
     /// A slot is moved when that frees a WAL segment of the usual size, and stays so far behind its member: what a
     /// standby has received may not be on its disk yet.
     static let segment: UInt64 = 16 << 20
+    private static let smallestSegment: UInt64 = 1 << 20
     /// The most changes at a time.
     static let mostChanges = 64
 
@@ -84,6 +87,14 @@ struct SlotPlan: Hashable, Sendable {
                 } else if situation.isPrimary {
                     idle.append(slot)
                 }
+            } else if slot.name == ArchiveProgress.slot {
+                if situation.archive == nil || slot.isLost || slot.restartLSN == nil {
+                    drops.append(slot.name)
+                } else if let target = situation.archive.map({ min($0, situation.position) }),
+                    target.bytes(aheadOf: slot.restartLSN ?? target) >= Self.smallestSegment
+                {
+                    advances.append(.advance(slot.name, to: target))
+                }
             } else if situation.isRemoved(slot) {
                 if mayDrop { drops.append(slot.name) }
             } else if situation.isOfMember(slot.name) {
@@ -101,8 +112,11 @@ struct SlotPlan: Hashable, Sendable {
                 !existing.contains(name) && byName[name] == nil && situation.isRetained(name)
             }
         }
-        // What is dropped makes room, where the server has no slot to spare.
-        let changes = drops.sorted().map(SlotChange.drop) + creations.sorted().map(SlotChange.create) + advances
+        // What is dropped makes room, where the server has no slot to spare. The members' slots go before the archive's.
+        var changes = drops.sorted().map(SlotChange.drop) + creations.sorted().map(SlotChange.create) + advances
+        if situation.archive != nil, !existing.contains(ArchiveProgress.slot) {
+            changes.append(.create(ArchiveProgress.slot))
+        }
         self.changes = Array(changes.prefix(Self.mostChanges))
     }
 }

@@ -104,7 +104,7 @@ extension World {
         guard let sample, let free = budget.free else { return [] }
         return sample.slots.compactMap { slot in
             let kept = sample.walKept(by: slot)
-            guard kept >= 4 * SlotPlan.segment, !slot.isLost else { return nil }
+            guard kept >= 4 * SlotPlan.segment, !slot.isLost, slot.name != ArchiveProgress.slot else { return nil }
             let room = sample.slotLimit.map { min(free, $0 - min($0, kept)) } ?? free
             guard let left = budget.time(for: room), left < WALBudget.horizon, budget.isTrend(left) else {
                 return nil

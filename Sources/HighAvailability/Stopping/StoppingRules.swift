@@ -69,6 +69,7 @@ enum StoppingRules {
                 if world.isLeaderKeyOurs, world.view?.leader.map({ world.isOver($0.fence) }) == true {
                     return settle(world, "releasing the leader key")
                 }
+                if world.owesArchiveProof { return settle(world, "telling the leader which WAL is archived") }
                 return Verdict("stop.leave", .action, "PostgreSQL is down: exiting", [], .leave)
             }
         }

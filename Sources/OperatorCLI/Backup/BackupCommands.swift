@@ -114,9 +114,10 @@ struct BackupCreateCommand: AsyncParsableCommand {
             .checkpoint(replayedBy: server, within: .seconds(3600))
         }
         let began = SystemClock.now()
-        let context = site.context(
+        var context = site.context(
             upstream: target.backupSource(
                 name: member.name, passfile: passfile, isLeader: member.isLeader, majorVersion: facts.majorVersion))
+        if incremental { context.foreignTimeline = try await site.ownContent().foreign }
         let backup = try await site.archive.makeBackup(order, context)
         let time = max(1, (SystemClock.now() - began).components.seconds)
         terminal.writeLine(

@@ -74,7 +74,13 @@ struct BackupRehearseCommand: AsyncParsableCommand {
             throw CommandFailure("\(work) is not empty: specify another directory with --in")
         }
         try await interruptible {
-            let plan = try await source.plan(target, timeline: recovery.timeline, backup: name)
+            var timeline = recovery.timeline
+            if timeline == nil {
+                let control = try await host.liveControl()
+                let newest = try? await host.highestTimeline(from: control?.timeline ?? Timeline(1))
+                timeline = await BackupSite.clusterTimeline(host.file, control, below: newest)
+            }
+            let plan = try await source.plan(target, timeline: timeline, backup: name)
             do {
                 try Files.makeParents(of: work)
                 if !Files.exists(work) { try Files.makeDirectory(work, mode: 0o700) }

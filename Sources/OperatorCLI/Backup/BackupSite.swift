@@ -2,6 +2,7 @@ import AgentConfiguration
 import ArgumentParser
 import ChildProcesses
 import ClusterModel
+import ClusterReports
 import ConfigurationTree
 import Glibc
 import HighAvailability
@@ -16,6 +17,8 @@ struct BackupSite: Sendable {
     let settings: Settings
     let layout: PostgresLayout
     let archive: any WALArchive
+    /// The agent's configuration file, with which the cluster is asked for its timeline.
+    let file: String
 
     /// - Parameters:
     ///   - file: of an agent.
@@ -30,12 +33,12 @@ struct BackupSite: Sendable {
         guard let factory = environment.archive else {
             throw CommandFailure("this program was built without an archive plugin")
         }
-        try self.init(settings, section, factory)
+        try self.init(file, settings, section, factory)
     }
 
     /// - Parameter section: `wal_archive`.
-    init(_ settings: Settings, _ section: ConfigurationNode, _ factory: any WALArchiveFactory) throws {
-        self.settings = settings
+    init(_ file: String, _ settings: Settings, _ section: ConfigurationNode, _ factory: any WALArchiveFactory) throws {
+        (self.file, self.settings) = (file, settings)
         layout = Self.layout(settings)
         archive = try factory.makeArchive(section, scope: settings.scope) { command, onLine in
             await ChildProcess.run(command, onLine: { _, line in onLine?(line) })
@@ -65,12 +68,30 @@ struct BackupSite: Sendable {
     }
 
     /// The backups of this cluster, or, if its data is not on this host, of all clusters with its name.
-    func content() async throws -> ArchiveContent {
-        let directory = layout.dataDirectory
-        let control = try await blocking { () throws(PostgresError) in
-            try ControlFile.readAsData(dataDirectory: directory)
-        }
-        return try await archive.content(of: control?.systemIdentifier)
+    func content() async throws -> ArchiveContent { try await ownContent().content }
+
+    /// The same, and the timeline after the cluster's latest if the archive has that or a later one.
+    func ownContent() async throws -> (content: ArchiveContent, foreign: Timeline?) {
+        let control = try await ControlFile.load(dataDirectory: layout.dataDirectory)?.data
+        let all = try await archive.content(of: control?.systemIdentifier)
+        guard let own = await Self.clusterTimeline(file, control, below: all.timeline) else { return (all, nil) }
+        return (try await archive.content(of: control?.systemIdentifier, on: own), own.next)
+    }
+
+    /// The cluster's timeline, if the archive's newest is a later one, which a copy of the data has left there.
+    ///
+    /// - Parameter control: of this member's data.
+    static func clusterTimeline(_ file: String, _ control: ControlData?, below newest: Timeline?) async -> Timeline? {
+        let local = control.map { max($0.timeline, $0.minimumRecoveryTimeline) } ?? Timeline(1)
+        guard let newest, newest > local,
+            let report = try? await ClusterAccess.with(
+                ConnectionOptions.parse(["-c", file]), { try await $0.report() }),
+            let number = report.leader?.timeline ?? report.members.compactMap(\.timeline).max(),
+            case let own = Timeline(UInt32(clamping: number)), own < newest
+        else { return nil }
+        CommandEnvironment.current.complain(
+            "warning: ignoring timeline \(newest) in the archive, because the cluster is on timeline \(own)")
+        return own
     }
 
     /// The complete backup with this name; nil: the newest.

@@ -127,7 +127,7 @@ package enum ConfigurationReading {
         facts.host = await HostLook.facts(settings, configuration: path)
         facts.host?.deployment += settings.healthCheck.hostComplaints()
         if let section = settings.tree["wal_archive"], !section.isNull, let factory = plugins.archive {
-            facts.host?.archive = await archive(settings, section, factory)
+            facts.host?.archive = await archive(path ?? "", settings, section, factory)
         }
         if facts.complaints.containsError { return facts }
         do {
@@ -141,10 +141,10 @@ package enum ConfigurationReading {
     }
 
     private static func archive(
-        _ settings: Settings, _ section: ConfigurationNode, _ factory: any WALArchiveFactory
+        _ file: String, _ settings: Settings, _ section: ConfigurationNode, _ factory: any WALArchiveFactory
     ) async -> Result<ArchiveFacts, PluginFailure> {
         do {
-            return .success(try await ArchiveLook.facts(BackupSite(settings, section, factory)))
+            return .success(try await ArchiveLook.facts(BackupSite(file, settings, section, factory)))
         } catch {
             return .failure(PluginFailure("\(error)"))
         }

@@ -16,7 +16,8 @@ struct ArchiveFacts: Hashable, Sendable {
 /// Collects the facts about the archive.
 enum ArchiveLook {
     static func facts(_ site: BackupSite) async throws -> ArchiveFacts {
-        var facts = ArchiveFacts(content: try await site.content())
+        let (content, foreign) = try await site.ownContent()
+        var facts = ArchiveFacts(content: content)
         let directories = facts.content.directories
         facts.unmounted = try await blocking { () throws(PostgresError) in
             guard let table = try? Files.readText("/etc/fstab"), let mounts = try Files.readText("/proc/self/mounts")
@@ -25,7 +26,9 @@ enum ArchiveLook {
         }
         if let backup = facts.content.backups.newest, let scratch = try? Files.temporaryDirectory("matriarch-doctor") {
             defer { rmdir(scratch) }
-            facts.lastCommit = try await site.archive.lastCommit(of: backup, site.context(scratch))
+            var context = site.context(scratch)
+            context.foreignTimeline = foreign
+            facts.lastCommit = try await site.archive.lastCommit(of: backup, context)
         }
         return facts
     }

@@ -144,7 +144,7 @@ struct StoreFacts: Hashable, Sendable {
     var leader: String?
     var findings: [StoreFinding] = []
     var missingMembers: [Roster.Entry] = []
-    /// Outdated programs, and a rolling restart that has stopped.
+    /// Outdated programs, a rolling restart that has stopped, and what the agents report about the archive.
     var maintenance: [DoctorFinding] = []
     /// Errors in the cluster's dynamic configuration.
     var configurationComplaints: [ConfigurationComplaint] = []

@@ -1,4 +1,5 @@
 import ClusterModel
+import ClusterReports
 import PluginInterfaces
 
 extension DoctorRules {
@@ -21,6 +22,17 @@ extension DoctorRules {
                     remedy: "mount the archive, or correct wal_archive")
             ]
         case .success(let facts)?: return found + recovery(facts)
+        }
+    }
+
+    /// What the agents report about the archive, whichever tool writes it.
+    static func archive(_ report: ClusterReport) -> [DoctorFinding] {
+        report.members.flatMap { member in
+            let archive = member.status?["x_matriarch"]?["archive"]
+            let isBroken = archive?["missing"]?.integer ?? 0 > 0 || archive?["unconfirmed"]?.array?.isEmpty == false
+            return (archive?["warnings"]?.array?.compactMap(\.string) ?? []).map {
+                DoctorFinding(.archive, isBroken ? .error : .warning, "\(member.name): \($0)")
+            }
         }
     }
 

@@ -179,7 +179,10 @@ enum DoctorRules {
     /// A slot retains WAL while its client is disconnected, which can fill the disk.
     static func slots(_ host: HostFacts) -> [DoctorFinding] {
         guard let free = host.freeForWAL else { return [] }
-        return host.keptWAL.filter { $0.bytes >= 256 << 20 && (!$0.isActive || $0.bytes > free / 4) }.map { kept in
+        // The agent limits the archive's slot, and reports that itself.
+        return host.keptWAL.filter {
+            $0.slot != ArchiveProgress.slot && $0.bytes >= 256 << 20 && (!$0.isActive || $0.bytes > free / 4)
+        }.map { kept in
             DoctorFinding(
                 .files, kept.bytes > free / 2 ? .error : .warning,
                 "the replication slot \(kept.slot) keeps \(kept.bytes >> 20) MB of WAL, with \(free >> 20) MB left on the disk"

@@ -127,7 +127,6 @@ enum HostLook {
             settings.postgresql.removesDataDirectoryIfCopyDoesNotFit
             || dynamic(settings)?["remove_data_directory_if_copy_does_not_fit"]?.bool == true
         facts.freeForWAL = DiskSpace.free(data + "/pg_wal")
-        // On a standby, the agent archives the WAL that is left from its time as the primary.
         if access(data + "/standby.signal", F_OK) != 0,
             let queue = (try? UnarchivedWAL.queue(dataDirectory: data)) ?? nil
         {

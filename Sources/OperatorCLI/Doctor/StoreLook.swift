@@ -46,6 +46,7 @@ enum StoreLook {
             losses: ZoneLoss.all(in: view), unplaced: members.filter { $0.tags.zone == nil }.map(\.name),
             preferred: dynamic.settings.preferredZone, isStrict: dynamic.settings.synchronousZoneStrict)
         let answers = await report(view, settings)
+        facts.maintenance += (try? answers.get()).map(DoctorRules.archive) ?? []
         facts.stalls = StallLook.facts(view, dynamic.settings, answers)
         facts.risks = (try? answers.get())?.failoverRisks(configuration: view.configuration ?? JSONObject()) ?? []
         facts.wantsMajority = dynamic.settings.failsafeMajority

@@ -83,7 +83,7 @@ struct RecoveryHost: Sendable {
 
     /// The highest timeline that the archive has, and at least the given one.
     func highestTimeline(from known: Timeline) async throws -> Timeline {
-        var highest = max(known, try await site?.content().timeline ?? known)
+        var highest = max(known, try await site?.archive.content(of: liveControl()?.systemIdentifier).timeline ?? known)
         // Not every archive can be listed, so also search upwards as PostgreSQL does.
         while highest.next.isPossible(after: known), try await archivedHistory(highest.next) != nil {
             highest = highest.next

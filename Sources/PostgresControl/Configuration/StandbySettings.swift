@@ -1,3 +1,5 @@
+public import ClusterModel
+
 /// The replication settings of a standby.
 public struct StandbySettings: Hashable, Sendable {
     /// The upstream; nil if the standby does not stream (`nostream`, or detached).
@@ -18,6 +20,8 @@ public struct StandbySettings: Hashable, Sendable {
     public var bypassesArchive = false
     /// The setting that says so, to an operator and to an agent that restarts meanwhile.
     static let bypassSetting = "matriarch.restore_command_suspended"
+    /// A timeline in the archive that the cluster never had. `restore_command` does not find it, so `latest` is the cluster's.
+    public var strayTimeline: Timeline?
     /// The name under which the standby logs in to its upstream; nil: the member's own.
     public var applicationName: String?
 
@@ -68,7 +72,7 @@ public struct StandbySettings: Hashable, Sendable {
         for name in ["", "_name", "_time", "_xid", "_lsn"] { put("recovery_target" + name, "") }
         for setting in layout.recoveryConf {
             let name = setting.name.lowercased()
-            if name == "recovery_target_timeline" || name.hasPrefix("recovery_target") { continue }
+            if name.hasPrefix("recovery_target") { continue }
             if ["primary_conninfo", "primary_slot_name", "standby_mode"].contains(name) { continue }
             put(name == "trigger_file" ? "promote_trigger_file" : name, setting.value)
         }
@@ -79,6 +83,11 @@ public struct StandbySettings: Hashable, Sendable {
         if let recoveryMinApplyDelay, !recoveryMinApplyDelay.isEmpty {
             put("recovery_min_apply_delay", recoveryMinApplyDelay)
         }
+        if let stray = strayTimeline.map(TimelineAncestry.fileName),
+            let command = (settings["restore_command"] ?? layout.restoreCommand)?.value, !command.isEmpty
+        {
+            put("restore_command", "test %f != \(stray) || exit 1; \(command)")
+        }
         for name in leftOut { put(name, "") }
         if bypassesArchive {
             put("restore_command", "")
@@ -88,5 +97,14 @@ public struct StandbySettings: Hashable, Sendable {
         put("primary_conninfo", primaryConnInfo(layout) ?? "")
         put("primary_slot_name", upstream == nil ? "" : slotName ?? "")
         return settings.values.sorted { $0.name < $1.name }
+    }
+}
+
+extension PostgresLayout {
+    /// The configured `restore_command`, wherever that is set.
+    package var restoreCommand: ServerSetting? {
+        (recoveryConf + (asReplica?.parameters ?? []) + parameters + defaults).first {
+            $0.name.lowercased() == "restore_command"
+        }
     }
 }

@@ -273,6 +273,7 @@ public actor PostgresMonitor {
             l.confirmed_flush_lsn, 'catalog_xmin', l.catalog_xmin, 'failover', to_jsonb(l)->'failover', 'synced',
             to_jsonb(l)->'synced')) FROM pg_replication_slots l WHERE NOT l.temporary) AS slots,
           pg_size_bytes(current_setting('max_slot_wal_keep_size')) AS slot_limit,
+          current_setting('archive_mode') AS archive_mode,
           CASE WHEN recovering THEN current_setting('restore_command', true) END AS restore_command,
           CASE WHEN recovering THEN current_setting('primary_conninfo', true) END AS conninfo,
           CASE WHEN recovering AND NOT EXISTS (SELECT 1 FROM pg_stat_wal_receiver) THEN (SELECT a.wait_event IN ('RecoveryWalStream',
@@ -324,6 +325,7 @@ public actor PostgresMonitor {
         sample.isReplayPaused = result["paused"] == "t"
         sample.replayWait = ReplayWait(json: json("replay_wait"))
         sample.bypassesArchive = result["bypass"] == "on"
+        sample.archiveMode = result["archive_mode"].flatMap(ArchiveMode.init) ?? .off
         sample.hasRestoreCommand = !(result["restore_command"] ?? "").isEmpty
         sample.isWaitingForWAL = sample.isInRecovery && result["all_read"] == "t"
         sample.hasReadOwnWAL = !sample.isInRecovery || result["received"] != nil || sample.isWaitingForWAL

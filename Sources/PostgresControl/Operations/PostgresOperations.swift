@@ -189,11 +189,11 @@ public struct PostgresOperations: Sendable {
         }
     }
 
-    /// Whether the last attempt of PostgreSQL's archiver succeeded.
-    public func isArchiverSuccessful(within time: Duration) async throws(PostgresError) -> Bool {
+    /// The file of the last attempt of PostgreSQL's archiver; nil unless that has failed.
+    package func fileThatFailsToArchive(within time: Duration) async throws(PostgresError) -> String? {
         try await query(
-            "SELECT coalesce(last_archived_time > coalesce(last_failed_time, '-infinity'), false) AS works "
-                + "FROM pg_stat_archiver", within: time)["works"] == "t"
+            "SELECT CASE WHEN last_failed_time > greatest(last_archived_time, pg_postmaster_start_time()) "
+                + "THEN last_failed_wal END AS file FROM pg_stat_archiver", within: time)["file"]
     }
 
     /// The command with which the running server would get WAL from the archive; nil if there is none.

@@ -34,6 +34,16 @@ public struct RunningPostmaster: Hashable, Sendable {
         guard let facts = ProcessFacts.read(processID) else { return false }
         return !facts.isDead && facts.startTicks == startTicks
     }
+
+    /// Sends a signal to its archiver, and not to the archiver's command. Returns that process. Blocks.
+    package func signalArchiver(_ number: Int32) -> RunningPostmaster? {
+        let archiver = ProcessFacts.children(of: processID).first {
+            ServerChildren.Role(title: (try? Files.readText("/proc/\($0)/cmdline")) ?? "") == .archiver
+        }
+        guard let archiver, let process = RunningPostmaster(processID: archiver) else { return nil }
+        ServerChildren.signal(number, to: archiver, childOf: processID)
+        return process
+    }
 }
 
 /// The result of a start.
@@ -188,11 +198,11 @@ public struct Postmaster: Sendable {
     /// The usual stop: fast shutdown, and immediate shutdown after the given time.
     ///
     /// After its last checkpoint, a primary waits for its standbys and its archiver, up to `wal_sender_timeout` for a
-    /// standby that is disconnected. `lingering` limits this part only: the data directory is already shut down
-    /// cleanly, so an immediate shutdown then loses nothing. `checkpointed` is called when that part begins, and it goes
-    /// on beyond `lingering` for as long as `isAwaited` says so.
+    /// standby that is disconnected. `lingering` limits this part only. `checkpointed` is called when that part begins,
+    /// and it goes on beyond `lingering` for as long as `isAwaited` says so. A running `archive_command` then has the time
+    /// `archiving` to finish, because one that is killed may leave a torn file in the archive.
     public func stopFast(
-        _ process: RunningPostmaster, within time: Duration, lingering: Duration? = nil,
+        _ process: RunningPostmaster, within time: Duration, lingering: Duration? = nil, archiving: Duration = .zero,
         thenImmediate last: Duration = Postmaster.immediateLimit, isAwaited: () async -> Bool = { false },
         checkpointed: () async -> Void = {}
     ) async throws(PostgresError) -> StopOutcome {
@@ -212,6 +222,21 @@ public struct Postmaster: Sendable {
         if try await Self.waitForExit(of: process, within: left) { return .stopped(by: .fast) }
         while done != nil, SystemClock.now() < until, await isAwaited() {
             if try await Self.waitForExit(of: process, within: .milliseconds(20)) { return .stopped(by: .fast) }
+        }
+        // After SIGTERM, the archiver finishes its file and begins no other.
+        if done != nil, let archiver = await blocking({ process.signalArchiver(SIGTERM) }) {
+            let limit = min(archiving, until - SystemClock.now())
+            if try await !Self.waitForExit(of: archiver, within: limit) {
+                let directory = layout.dataDirectory
+                let file = await blocking {
+                    try? UnarchivedWAL.files(dataDirectory: directory, includesLast: false).first
+                }
+                logger.warning(
+                    "archive_command has not finished \(file ?? "its file") within \(max(0, limit.components.seconds)) s: killing it. The archive may have a torn copy"
+                )
+            } else if try await Self.waitForExit(of: process, within: .milliseconds(100)) {
+                return .stopped(by: .fast)
+            }
         }
         return try await stop(process, plan: [(.immediate, last)])
     }

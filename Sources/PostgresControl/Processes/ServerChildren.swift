@@ -8,7 +8,7 @@ public struct ServerChildren: Sendable {
         /// It writes the server's log, and exits last.
         case logger
         /// It goes on until the shutdown checkpoint is written, or longer.
-        case service
+        case service, archiver
         case other
 
         /// `postgres: demo: walsender replicator 10.0.0.2(40112) streaming 0/3000148`. The cluster's name is optional, and
@@ -22,7 +22,9 @@ public struct ServerChildren: Sendable {
             }
             if has("walsender") {
                 self = .sender
-            } else if has("checkpointer", "archiver", "stats collector", "io worker") {
+            } else if has("archiver") {
+                self = .archiver
+            } else if has("checkpointer", "stats collector", "io worker") {
                 self = .service
             } else {
                 // The second title is that of PostgreSQL 19.
@@ -51,7 +53,7 @@ public struct ServerChildren: Sendable {
             switch Role(title: title) {
             case .sender: senders.append(pid)
             case .service: if title.contains("performing shutdown") { return nil }
-            case .logger: break
+            case .logger, .archiver: break
             case .other: return nil
             }
         }

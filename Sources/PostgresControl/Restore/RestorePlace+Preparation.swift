@@ -19,7 +19,7 @@ extension RestorePlace {
         }
         // Without archive_mode, PostgreSQL has not noted that the history file is to be archived.
         let history = TimelineAncestry.fileName(seal.timeline)
-        if UnarchivedWAL.status(history, dataDirectory: staged) == nil {
+        if !UnarchivedWAL.hasStatus(history, dataDirectory: staged) {
             try Files.replace("\(staged)/pg_wal/archive_status/\(history).ready", with: [], mode: 0o600)
         }
         try TimelineNumbers.replacePlaceholders(in: staged, withHistoriesOf: live.path)

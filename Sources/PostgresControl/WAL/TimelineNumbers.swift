@@ -49,28 +49,6 @@ public enum TimelineNumbers {
         try await blocking { () throws(PostgresError) in try removeUnused(dataDirectory) }
     }
 
-    /// The placeholders that are not in the archive, as far as PostgreSQL's archiver knows. A restore to the latest moment
-    /// searches upwards through the archive, and would end below the first number that has no file there.
-    ///
-    /// - Parameter includesDone: also those that count as archived. A standby notes that for each history that it has streamed.
-    /// - Returns: nil while the history of the server's own timeline waits for the archiver. A standby that finds a placeholder,
-    ///   and not the history of the timeline behind it, does not start.
-    public static func unarchived(dataDirectory: String, includesDone: Bool) throws(PostgresError) -> [String]? {
-        // Directly after a promotion, the last checkpoint is of the timeline before.
-        guard let data = try ControlFile.read(dataDirectory: dataDirectory)?.data else { return [] }
-        let own = max(data.timeline, data.minimumRecoveryTimeline)
-        if UnarchivedWAL.status(TimelineAncestry.fileName(own), dataDirectory: dataDirectory) == .ready { return nil }
-        var found: [String] = []
-        for name in try Files.list(dataDirectory + "/pg_wal") ?? [] where name.hasSuffix(".history") {
-            let status = UnarchivedWAL.status(name, dataDirectory: dataDirectory)
-            guard status == nil || includesDone && status == .done,
-                try Files.readText("\(dataDirectory)/pg_wal/\(name)")?.contains(reason) == true
-            else { continue }
-            found.append(name)
-        }
-        return found.sorted()
-    }
-
     /// Whether the data has a timeline's history file, and not a placeholder. Blocks.
     package static func hasHistory(of timeline: Timeline, dataDirectory: String) -> Bool {
         (try? Files.readText(path(dataDirectory, timeline)))?.contains(reason) == false

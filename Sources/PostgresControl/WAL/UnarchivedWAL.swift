@@ -1,6 +1,6 @@
-public import ClusterModel
+package import ClusterModel
 
-/// The WAL that a primary leaves unarchived when it stops. A standby archives nothing, and removes such WAL in the end.
+/// The files in `pg_wal`, and their status for PostgreSQL's archiver.
 public enum UnarchivedWAL {
     /// The files that wait for the archiver, oldest first.
     ///
@@ -38,63 +38,84 @@ public enum UnarchivedWAL {
         return times.min().map { (times.count, max($0, started)) }
     }
 
-    /// What PostgreSQL's archiver knows of a file.
-    public enum Status: Hashable, Sendable {
-        case ready, done
+    /// Nil if there is no data, or if its role has changed meanwhile.
+    ///
+    /// - Parameter timeline: the least one that the data has reached.
+    package static func survey(dataDirectory: String, timeline: Timeline?) throws(PostgresError) -> WALSurvey? {
+        let wal = dataDirectory + "/pg_wal"
+        guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory),
+            let history = try TimelineAncestry.read(
+                dataDirectory: dataDirectory,
+                timeline: max(control.timeline, control.minimumRecoveryTimeline, timeline ?? control.timeline))
+        else { return nil }
+        var survey = WALSurvey(
+            systemIdentifier: control.systemIdentifier, history: history.ancestry,
+            segmentSize: UInt64(geometry.walSegmentSize))
+        // A backup has its source's control file, and may lack WAL up to the positions in it.
+        if !Files.exists(dataDirectory + "/backup_label") {
+            survey.isPrimary = ![.inArchiveRecovery, .shutDownInRecovery].contains(control.state)
+            survey.end = survey.isPrimary ? control.checkpoint : control.minimumRecoveryEnd
+        }
+        let marks = Set(try Files.list(wal + "/archive_status") ?? [])
+        for name in try Files.list(wal) ?? [] where UInt32(name.prefix(8), radix: 16) != nil {
+            survey.files[name] =
+                marks.contains(name + ".ready") ? .ready : marks.contains(name + ".done") ? .done : .unmarked
+            guard name.hasSuffix(".history") || name.hasSuffix(".backup"),
+                let text = try Files.readText("\(wal)/\(name)")
+            else { continue }
+            if text.contains(TimelineNumbers.reason) { survey.placeholders.insert(name) }
+            let label = BackupLabel(text)
+            if let start = label.start, label["LABEL"] != "matriarch standby",
+                survey.range(of: String(name.prefix(24))) != nil
+            {
+                survey.backups.append(start)
+            }
+        }
+        survey.free = DiskSpace.free(wal) ?? .max
+        return try ControlFile.read(dataDirectory: dataDirectory)?.data.state == control.state ? survey : nil
     }
 
-    public static func status(_ file: String, dataDirectory: String) -> Status? {
+    /// Whether a file from the archive is the same as the member's. If the member has none, a segment of full size counts.
+    package static func isSame(_ archived: String, as own: String, dataDirectory: String) throws(PostgresError) -> Bool
+    {
+        let size = Files.facts(archived)?.size
+        guard let ownSize = Files.facts(own)?.size else {
+            return try ControlFile.read(dataDirectory: dataDirectory).map { size == Int64($0.geometry.walSegmentSize) }
+                == true
+        }
+        return size == ownSize
+            && stride(from: 0, to: ownSize, by: 1 << 20).allSatisfy { offset in
+                let count = Int(min(1 << 20, ownSize - offset))
+                return Files.read(own, at: offset, count: count).map {
+                    $0 == Files.read(archived, at: offset, count: count)
+                }
+                    == true
+            }
+    }
+
+    package static func hasStatus(_ file: String, dataDirectory: String) -> Bool {
+        [".done", ".ready"].contains { Files.exists("\(dataDirectory)/pg_wal/archive_status/\(file)\($0)") }
+    }
+
+    /// Gives a file to PostgreSQL's archiver, or takes it away.
+    package static func mark(_ file: String, as status: WALSurvey.Status, dataDirectory: String) throws(PostgresError) {
         let path = dataDirectory + "/pg_wal/archive_status/" + file
-        if Files.exists(path + ".done") { return .done }
-        return Files.exists(path + ".ready") ? .ready : nil
-    }
-
-    /// Whether a server with this history has all of a file's WAL.
-    public static func isShared(_ file: String, _ history: TimelineAncestry, segmentSize: UInt64) -> Bool {
-        guard let segment = WALSegment(named: file, size: segmentSize) else {
-            return file.hasSuffix(".history") || file.hasSuffix(".backup")
-        }
-        guard let step = history.steps.last(where: { $0.timeline == segment.timeline }) else {
-            return history.timeline == segment.timeline
-        }
-        return segment.start.bytes + segmentSize <= step.switchpoint.bytes
-    }
-
-    /// Keeps PostgreSQL from archiving the segments in which an earlier timeline ended. Returns their names.
-    ///
-    /// Each member may have another part of such a segment, and a rewound primary even WAL that the cluster has not. PostgreSQL
-    /// archives it when it is old, so the second member to do that would find a different file, and archive nothing more.
-    /// Recovery reads that segment from the next timeline.
-    ///
-    /// A segment that already waits for the archiver is left alone: after a point-in-time recovery it may be the only copy of
-    /// the WAL beyond the target.
-    public static func skipAbandoned(dataDirectory: String, timeline: Timeline) throws(PostgresError) -> [String] {
-        guard let history = try TimelineAncestry.read(dataDirectory: dataDirectory, timeline: timeline)?.ancestry,
-            let control = try ControlFile.read(dataDirectory: dataDirectory), control.geometry.walSegmentSize >= 1 << 20
-        else { return [] }
-        let size = UInt64(control.geometry.walSegmentSize)
-        let names = (try Files.list(dataDirectory + "/pg_wal") ?? []).filter {
-            isAbandoned($0, history, segmentSize: size) && status($0, dataDirectory: dataDirectory) == nil
-        }
-        for name in names { try markArchived(name, dataDirectory: dataDirectory) }
-        return names.sorted()
-    }
-
-    /// Whether this is a segment of an ancestor that had ended before the segment was complete.
-    static func isAbandoned(_ file: String, _ history: TimelineAncestry, segmentSize: UInt64) -> Bool {
-        guard let segment = WALSegment(named: file, size: segmentSize),
-            history.steps.contains(where: { $0.timeline == segment.timeline })
-        else { return false }
-        return !isShared(file, history, segmentSize: segmentSize)
-    }
-
-    /// Notes that a file is in the archive, as PostgreSQL does.
-    public static func markArchived(_ file: String, dataDirectory: String) throws(PostgresError) {
-        let status = dataDirectory + "/pg_wal/archive_status/" + file
-        if Files.exists(status + ".ready") {
-            try Files.move(status + ".ready", to: status + ".done")
+        let (old, new) = status == .ready ? (".done", ".ready") : (".ready", ".done")
+        if Files.exists(path + old) {
+            try Files.move(path + old, to: path + new)
         } else {
-            try Files.replace(status + ".done", with: [], mode: 0o600)
+            try Files.replace(path + new, with: [], mode: 0o600)
+        }
+    }
+
+    public static func markArchived(_ file: String, dataDirectory: String) throws(PostgresError) {
+        try mark(file, as: .done, dataDirectory: dataDirectory)
+    }
+
+    /// After a rewind or a copy, the queue is the source's. That member archives it.
+    package static func clearQueue(dataDirectory: String) throws(PostgresError) {
+        for file in try files(dataDirectory: dataDirectory, includesLast: false) {
+            try markArchived(file, dataDirectory: dataDirectory)
         }
     }
 }

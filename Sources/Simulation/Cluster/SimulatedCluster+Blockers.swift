@@ -103,6 +103,9 @@ extension SimulatedCluster {
                 && $0.postgres.lsn < node.postgres.lsn
         }
         let since = since ?? now
+        if node.wal.isArchiving, node.postgres.run != nil, now - since < ArchiveRules.commandLimit {
+            return after(.milliseconds(20)) { [unowned self, unowned node] in self.linger(node, since: since, done) }
+        }
         guard !slow.isEmpty, node.postgres.run != nil,
             now - since < .seconds(1) || node.machine?.world.isSuccessorReceiving == true
         else { return after(lingers, done) }

@@ -56,6 +56,7 @@ extension SimulatedCluster {
             if !isRewind, node.postgres.lacksRoom, node.postgres.identifier != nil {
                 return self.askForRoom(node, id, source, later)
             }
+            self.keepUnarchivedWAL(node, source: source, isRewind: isRewind)
             node.postgres.copy(source.postgres)
             if !isRewind { node.postgres.loseEnd() }
             self.end(node, id, node.postgres.control.map(JobEnd.made) ?? .failed("no data"))

@@ -89,6 +89,7 @@ extension SimulatedCluster {
         // Permanent logical slots are not modelled, but the write holds up those behind it.
         case .persistCompleteSlots: keep(node, fault) { _ in }
         case .removeOldData, .removeKeptData, .makeBackup: break
+        case .archive(let id, let work): perform(node, id, work)
         case .requestGrants(let id, let peers, let request, let within):
             requestGrants(node, id, peers, request, within)
         case .askToTurnAway(let id, let peers, let request, let within): askToTurnAway(node, id, peers, request, within)
@@ -239,6 +240,7 @@ extension SimulatedCluster {
         sample?.takenAt = node.local(now)
         sample?.slots = slots(of: node) + (logicalClient == nil ? [] : [node.postgres.failoverSlot])
         sample?.synchronousNames = node.postgres.standbyNames.text
+        sample?.archiveMode = walArchive == nil ? .off : .on
         sample?.senders = senders(of: node)
         deliver(node, sample.map(Event.sample) ?? .sampleFailed("it does not answer"), after: delay)
     }
@@ -305,7 +307,7 @@ extension Effect {
         case .startJob(let id, _), .persistMarker(let id, _), .persistGrant(let id, _),
             .requestGrants(let id, _, _, _), .askToTurnAway(let id, _, _, _), .checkpoint(let id),
             .askHooks(let id, _, _, _), .changeSlots(let id, _),
-            .readHistory(let id), .askArchive(let id, _, _),
+            .readHistory(let id), .askArchive(let id, _, _), .archive(let id, _),
             .proveSynchronous(let id, _, _), .examineUpstream(let id, _, _),
             .changeLogicalSlots(let id, _), .lookAtSlots(let id, _, _), .askServer(let id, _, _):
             id

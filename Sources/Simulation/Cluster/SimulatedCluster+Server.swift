@@ -271,6 +271,7 @@ extension SimulatedCluster {
             if case .primary(let term) = role { fence = term }
             let mode = fence == nil ? MG_MODE_REPLICA : MG_MODE_PRIMARY
             if let why = self.ask(node, MG_EVENT_ASK_START, mode, fence) { return self.end(node, id, .failed(why)) }
+            if fence == nil { self.keepUnarchivedWAL(node) }
             node.postgres.run = .init(isPrimary: fence != nil, isReady: false, started: started)
             node.postgres.state = fence == nil ? .inArchiveRecovery : .inProduction
             if fence != nil { self.lastPrimary = node }

@@ -74,6 +74,11 @@ package final class SimulatedCluster {
     var wordsLost: UInt64 = 0
     var wordsTwice: UInt64 = 0
     /// Whether all decisions are kept for the story, or only the newest.
+    /// nil: segments are not modelled.
+    var walArchive: ModelArchive?
+    /// From where the checks expect WAL to be archived, and whether a file may be torn.
+    var archivesFrom = LSN(.max)
+    var hasLostHost = false
     /// How long a primary waits for its standbys and its archiver after its shutdown checkpoint.
     package var lingers: Duration = .milliseconds(25)
     package var keepsStory = true

@@ -18,6 +18,7 @@ package final class SimulatedMember {
     package var handled = 0
     var wakeNumber = 0
     package var postgres = ModelPostgres()
+    var wal = ModelWAL()
     var restorePlace = ModelRestorePlace()
     package var guardian = ModelGuard()
     /// Counts the guard's plans to look at the clock, because only the last one counts.

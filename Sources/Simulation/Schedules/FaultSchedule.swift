@@ -48,6 +48,7 @@ package struct FaultSchedule: Sendable {
 
     package static let all =
         takeovers + majorities + hosts + stalls + blockers + excuses + logicalClients + rollingRestarts + restores
+        + archives
 
     package var name: String
     var members = 3

@@ -71,7 +71,8 @@ extension JobRunner {
             try await files.markStandby()
             let directory = layout.dataDirectory
             let made = try await blocking { () throws(PostgresError) in
-                try ControlFile.readAsData(dataDirectory: directory)
+                try UnarchivedWAL.clearQueue(dataDirectory: directory)
+                return try ControlFile.readAsData(dataDirectory: directory)
             }
             guard let control = made else {
                 return .failure(CopyFailure("\(name): the copy has no control file"))

@@ -105,40 +105,6 @@ extension JobRunner {
         return nil
     }
 
-    /// Archives the WAL that former data had not archived when a restore replaced it, so that the archive has all of the old
-    /// history. What fails is tried again at the next call.
-    func archiveFormerWAL() async {
-        let directory = layout.dataDirectory
-        do throws(PostgresError) {
-            let waiting = try await blocking { () throws(PostgresError) in
-                try RestorePlace(dataDirectory: directory).unarchivedFormerWAL()
-            }
-            guard let first = waiting.first else { return }
-            let archiving = try await PostgresOperations(layout: layout, logger: logger).archiving(within: .seconds(10))
-            if case .library(let name) = archiving {
-                return logger.warning(
-                    "\(waiting.count) WAL files in \(first.dataDirectory)/pg_wal are not archived: archive_library is \(name)"
-                )
-            }
-            guard let command = archiving.command else { return }
-            for (former, file) in waiting {
-                let end = await archive(file, at: "\(former)/pg_wal/\(file)", by: command, within: .seconds(3600))
-                guard end.isSuccess else {
-                    return logger.warning(
-                        "\(file) and later WAL of the former data in \(former) is not archived yet: archive_command \(end.explanation)"
-                    )
-                }
-                try await blocking { () throws(PostgresError) in
-                    try UnarchivedWAL.markArchived(file, dataDirectory: former)
-                }
-            }
-            logger.info("archived the last \(waiting.count) WAL files of the data that a restore has replaced")
-        } catch {
-            // PostgreSQL is not running yet, or the former data is being removed.
-            logger.debug("\(error)")
-        }
-    }
-
     /// Whether a restore has abandoned the history of the data in a directory. Its commits were then removed on purpose, and the
     /// member that performed the restore keeps them.
     ///

@@ -138,16 +138,9 @@ extension JobRunner {
                 "\(source.name) does not have the WAL that is needed, because it was cloned later: \(missing) is missing"
             )
         }
-        await skipAbandonedWAL(before: max(rewound.timeline, rewound.minimumRecoveryTimeline))
+        try await blocking { () throws(PostgresError) in try UnarchivedWAL.clearQueue(dataDirectory: directory) }
         try state.mark(rewinding: nil)
         return .made(rewound)
-    }
-
-    /// The agent does this regularly too, but the next checkpoint may come first. If it fails, that look repeats it.
-    func skipAbandonedWAL(before timeline: Timeline) async {
-        guard timeline.number > 1 else { return }
-        let directory = layout.dataDirectory
-        _ = await blocking { try? UnarchivedWAL.skipAbandoned(dataDirectory: directory, timeline: timeline) }
     }
 
     private func has(_ name: String, _ archive: (any WALArchive)?) async -> Bool {

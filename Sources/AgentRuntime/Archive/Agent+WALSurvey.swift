@@ -1,0 +1,73 @@
+import ClusterModel
+import HighAvailability
+import Logging
+import PostgresControl
+import SystemServices
+
+/// The surveys of the WAL, and the step that the last one has begun.
+struct WALSurveys {
+    /// Counts the changes that make a survey in progress useless.
+    var changes = 0
+    var isRunning = false
+    var work: Task<Void, Never>?
+    /// The file that was next for PostgreSQL's archiver.
+    var oldest: String?
+}
+
+extension Agent {
+    func watchWAL() async {
+        var interval = Duration.seconds(2)
+        while await machineThread.sleep(until: SystemClock.now().next(multipleOf: interval)) {
+            let began = SystemClock.now()
+            let isNeeded = machine.world.sample?.archiveMode != .off
+            if isNeeded || machine.world.archiveLedger.survey?.kept.isEmpty != true { await surveyWAL() }
+            // A huge backlog is not listed all the time.
+            interval = SystemClock.now() - began > .milliseconds(500) ? .seconds(10) : .seconds(2)
+        }
+    }
+
+    func surveyWAL() async {
+        let world = machine.world
+        // During a pause, an operator may be rewinding stopped data.
+        guard !surveys.isRunning, world.job == nil || world.isServerUp, world.isServerUp || !world.isPaused else {
+            return
+        }
+        surveys.isRunning = true
+        defer { surveys.isRunning = false }
+        let (changes, runner) = (surveys.changes, self.runner)
+        guard var survey = await runner.surveyWAL(on: world.isRunningStandby ? world.sample?.timeline : nil) else {
+            return
+        }
+        let oldest = survey.names(.ready).first
+        if oldest != nil, exchange(&surveys.oldest, with: oldest) == oldest {
+            survey.failing = try? await PostgresOperations(layout: runner.layout, logger: logger)
+                .fileThatFailsToArchive(within: .seconds(2))
+        }
+        if surveys.changes == changes { yield(.walSurveyed(survey)) }
+    }
+
+    /// Nothing cancels it, because a command that is killed may leave a torn file in the archive.
+    func perform(_ id: EffectID, _ work: ArchiveWork) {
+        let runner = self.runner
+        surveys.work = Task {
+            let outcome = await runner.perform(work)
+            surveys.changes += 1
+            surveys.work = nil
+            yield(.archiveWorkEnded(id, outcome))
+            switch (work, outcome) {
+            case (.readBack, _), (_, .done): await surveyWAL()
+            case (.archive, _): break
+            default: logger.warning("cannot keep track of the WAL that is not archived: \(outcome)")
+            }
+        }
+    }
+
+    /// A copy of the data that is promoted for a test may archive a timeline, which standbys would take for the latest.
+    func seekStrayTimeline() async {
+        guard machine.world.isServerUp, machine.world.server.recovery.leftOut.isEmpty,
+            let timeline = machine.world.foreignTimeline,
+            let isFound = await runner.hasArchived(timeline, within: .seconds(10))
+        else { return }
+        yield(.strayTimelineSought(timeline, isFound: isFound))
+    }
+}

@@ -1,0 +1,85 @@
+package import ClusterModel
+
+/// Carries out ``ArchiveRules``, and reports what they cannot repair.
+extension HAMachine {
+    /// Each survey may begin one step. The next survey follows its end.
+    mutating func walSurveyed(_ survey: WALSurvey) {
+        var ledger = world.archiveLedger
+        ledger.note(survey, world)
+        world.archiveLedger = ledger
+        // Other members' keys tell what they have archived or keep.
+        if !world.inheritedWAL.isEmpty || !world.lostWAL.isEmpty || ledger.attempts.values.contains(where: \.isRefused)
+        {
+            world.store.reads.want()
+        }
+        reviewArchive()
+        guard ledger.work == nil, world.isServerUp, world.job == nil, world.view != nil, !world.stopping.isAsked,
+            world.sample?.isInRecovery != survey.isPrimary, let step = ArchiveRules.next(world)
+        else { return }
+        if case .mark(let names, .ready) = step {
+            record(
+                "archive.inherited", .action, "archiving WAL that the former primary has not archived",
+                [Fact("files", names)])
+        }
+        let id = newID()
+        world.archiveLedger.begin(id, step)
+        emit(.archive(id, step))
+    }
+
+    mutating func archiveWorkEnded(_ id: EffectID, _ outcome: ArchiveWork.Outcome) {
+        if case .archive(let name)? = world.archiveLedger.work?.step, outcome == .done {
+            record("archive.late", .action, "archived \(name), which PostgreSQL's archiver had left")
+        }
+        world.archiveLedger.end(id, outcome, at: world.now)
+    }
+
+    mutating func strayTimelineSought(_ timeline: Timeline, isFound: Bool) {
+        let before = world.strayTimeline
+        world.archive.note(stray: isFound ? timeline : nil)
+        if world.strayTimeline != before, world.isRunningStandby, world.job == nil {
+            world.server.noteNewSettings(jobRuns: false)
+        }
+    }
+}
+
+extension World {
+    /// The timeline whose history file PostgreSQL would take from the archive, although the cluster has not reached it; nil where
+    /// the cluster has no history of its own.
+    package var foreignTimeline: Timeline? {
+        guard !isStandbyCluster, let view, view.status?.optime != nil else { return nil }
+        if let strayTimeline { return strayTimeline }
+        guard let current = isRunningPrimary ? sample?.timeline : leaderTimeline,
+            view.promotions.records[current.next]?.isMade != true, view.promotions.restore?.isOpen != true
+        else { return view.highestTimeline.next }
+        return current.next
+    }
+
+    /// A timeline in the archive that the cluster never had. Standbys do not follow it, and a promotion skips its number.
+    package var strayTimeline: Timeline? {
+        guard let stray = archive.stray, !isStandbyCluster, view?.promotions.records[stray]?.isMade != true else {
+            return nil
+        }
+        return [leaderTimeline, sample?.timeline].contains { $0.map { $0 >= stray } == true } ? nil : stray
+    }
+
+    /// What this member's key says. The running leader's proofs are in the key `status`.
+    var describedArchive: ArchiveProgress? {
+        guard var own = archiveLedger.own, view?.status?.archive != nil else { return nil }
+        if own.isActive { own.archived = RangeSet() }
+        return own.isActive || !own.kept.isEmpty || !own.archived.isEmpty ? own : nil
+    }
+
+    /// What the leader writes into the key `status`.
+    var publishedArchive: ArchiveProgress? {
+        guard sample?.archiveMode == .on, !isStandbyCluster else { return nil }
+        return archiveLedger.leadsSince == nil ? view?.status?.archive : archiveLedger.progress
+    }
+
+    /// Whether the next leader could not confirm this former primary's last segments without its word.
+    var owesArchiveProof: Bool {
+        guard let own = archiveLedger.own, archiveLedger.survey?.canReadBack == false, isLedByOther,
+            let published = view?.status?.archive
+        else { return false }
+        return own.isActive || !own.archived.isSubset(of: published.archived)
+    }
+}

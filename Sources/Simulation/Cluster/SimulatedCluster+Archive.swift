@@ -1,0 +1,147 @@
+import ClusterModel
+import HighAvailability
+
+/// Segments, their status files and the archiver, in clusters that have ``walArchive``.
+extension SimulatedCluster {
+    func beginArchiving(_ archive: ModelArchive) {
+        walArchive = archive
+        var round = 0
+        func tick() {
+            round += 1
+            for node in all where node.postgres.identifier != nil && !node.isHostDown {
+                fillWAL(node)
+                runArchiver(node)
+                recycleWAL(node)
+                if (round + node.index) % 8 == 0 { survey(node) }
+            }
+            after(.milliseconds(250), tick)
+        }
+        tick()
+    }
+
+    func walSurvey(_ node: SimulatedMember) -> WALSurvey {
+        let postgres = node.postgres
+        let steps = postgres.past.map { TimelineAncestry.Step(timeline: $0.branch.timeline, switchpoint: $0.end) }
+        var survey = WALSurvey(
+            systemIdentifier: postgres.identifier ?? "",
+            history: TimelineAncestry(timeline: postgres.branch.timeline, steps: steps),
+            segmentSize: ModelArchive.segmentSize)
+        survey.isPrimary = [.inProduction, .shutDown].contains(postgres.state)
+        (survey.end, survey.files, survey.kept) = (node.wal.end, node.wal.files, node.wal.kept)
+        (survey.failing, survey.canReadBack) = (node.wal.failing, walArchive?.canReadBack == true)
+        return survey
+    }
+
+    private func survey(_ node: SimulatedMember) {
+        if node.job == nil || node.postgres.run != nil { deliverInOrder(node, .walSurveyed(walSurvey(node))) }
+    }
+
+    /// A primary queues the segments that it has completed. A standby notes those that it has received as done.
+    private func fillWAL(_ node: SimulatedMember) {
+        let data = walSurvey(node)
+        let end = data.segmentStart(node.postgres.lsn)
+        if node.wal.end == .zero { node.wal.end = end }
+        let own = data.segmentStart(data.history.steps.last?.switchpoint ?? .zero)
+        for name in data.names(in: RangeSet(min(node.wal.end, end)..<end), limit: .max) {
+            node.wal.files[name] = data.isPrimary && data.range(of: name)?.lowerBound ?? own >= own ? .ready : .done
+        }
+        node.wal.end = end
+        node.wal.files[WALSegment(end, data.history.timeline, size: data.segmentSize).name] = .unmarked
+    }
+
+    private func runArchiver(_ node: SimulatedMember) {
+        guard let run = node.postgres.run, run.isPrimary, !run.hasShutDown, !node.wal.isArchiving,
+            let name = walSurvey(node).names(.ready).first
+        else { return }
+        node.wal.isArchiving = true
+        archive(name, isAlive: { node.postgres.run?.started == run.started }) { [unowned self] isDone in
+            node.wal.isArchiving = false
+            node.wal.failing = isDone ? nil : name
+            if isDone, node.wal.files[name] == .ready { node.wal.files[name] = .done }
+            if self.walArchive?.files[name] == false, run.started != node.postgres.run?.started,
+                node.postgres.state == .shutDown || node.postgres.run != nil, !self.hasLostHost
+            {
+                self.complain("\(node.name): a planned stop has torn \(name)")
+            }
+        }
+    }
+
+    private func archive(_ name: String, isAlive: @escaping () -> Bool, _ done: @escaping (Bool) -> Void) {
+        guard let archive = walArchive, !archive.isDown, archive.files[name] == nil else {
+            return after(.milliseconds(10)) { done(false) }
+        }
+        walArchive?.files[name] = false
+        after(archive.takes) { [unowned self] in
+            if isAlive() { self.walArchive?.files[name] = true }
+            done(isAlive())
+        }
+    }
+
+    /// Checkpoints and restartpoints keep two segments, those of the archive's slot, and a primary's queue.
+    private func recycleWAL(_ node: SimulatedMember) {
+        guard let run = node.postgres.run else { return }
+        if node.wal.start?.run != run.started { node.wal.start = (run.started, node.wal.end, now) }
+        guard let start = node.wal.start else { return }
+        // A new slot begins at the last restartpoint.
+        let slot = node.postgres.slots[ArchiveProgress.slot]
+        if let slot, !node.wal.hasSlot { node.postgres.slots[ArchiveProgress.slot] = min(slot, start.position) }
+        node.wal.hasSlot = slot != nil
+        guard now - start.at > .seconds(15) else { return }
+        let data = walSurvey(node)
+        let limit = min(
+            LSN(data.end.bytes - 2 * data.segmentSize), node.postgres.slots[ArchiveProgress.slot] ?? data.end)
+        for (name, status) in data.files.sorted(by: { $0.key < $1.key }) where !run.isPrimary || status == .done {
+            guard let range = data.range(of: name), range.upperBound <= limit else { continue }
+            node.wal.files[name] = nil
+            if walArchive?.files[name] != true, !node.wal.kept.contains(name), range.lowerBound >= archivesFrom {
+                complain("\(node.name) removes \(name), which is not archived")
+            }
+        }
+    }
+
+    /// What the jobs do before data becomes a standby, or is replaced with that of a source.
+    func keepUnarchivedWAL(_ node: SimulatedMember, source: SimulatedMember? = nil, isRewind: Bool = false) {
+        guard walArchive != nil else { return }
+        if node.postgres.identifier != nil {
+            fillWAL(node)
+            let data = walSurvey(node)
+            deliverInOrder(node, .walSurveyed(data))
+            let published = node.machine?.world.view?.status?.archive
+            for name in ArchiveRules.toKeep(data, leader: source.map { walSurvey($0).history }, published: published) {
+                node.wal.kept.insert(name)
+                node.wal.files[name] = .done
+            }
+        }
+        guard let source else { return }
+        fillWAL(source)
+        // As after a rewind by an earlier release, the source's queue stays.
+        (node.wal.files, node.wal.end) = (isRewind ? source.wal.files : [:], source.wal.end)
+    }
+
+    func perform(_ node: SimulatedMember, _ id: EffectID, _ work: ArchiveWork) {
+        let instance = node.instance
+        let end = { [unowned self, unowned node] (outcome: ArchiveWork.Outcome) in
+            guard node.instance == instance else { return }
+            self.deliverInOrder(node, .archiveWorkEnded(id, outcome))
+            if case .archive = work, outcome != .done { return }
+            self.survey(node)
+        }
+        var outcome = ArchiveWork.Outcome.done
+        switch work {
+        case .mark(let names, let status): for name in names { node.wal.files[name] = status }
+        case .keep(let names): node.wal.kept.formUnion(names)
+        case .discard(let names):
+            node.wal.kept.subtract(names)
+            if let name = names.first(where: { walArchive?.files[$0] != true && walSurvey(node).range(of: $0) != nil })
+            {
+                complain("\(node.name) removes its copy of \(name), which is not archived")
+            }
+        case .readBack(let name):
+            let isWhole = walArchive?.isDown == false ? walArchive?.files[name] : nil
+            outcome = isWhole.map { $0 ? .done : .different } ?? .failed("not found")
+        case .archive(let name):
+            return archive(name, isAlive: { node.instance == instance }) { end($0 ? .done : .failed("status 1")) }
+        }
+        after(.milliseconds(20)) { end(outcome) }
+    }
+}
