@@ -41,6 +41,8 @@ class Host:
     def boot(self):
         for location in ["", *self.cluster.locations]:
             self.cluster.account.directory(self.disk / "spaces" / location)
+        # A real host empties /run. The process ID in a former lock file may now be that of another process.
+        (self.disk / f".s.PGSQL.{self.port}.lock").unlink(missing_ok=True)
         # Process 1 ends with its standard input, and the kernel then kills all other processes of the host.
         self.init = subprocess.Popen(
             ["unshare", "--mount", "--ipc", "--pid", "--fork", "--mount-proc", "bash", "-c",
