@@ -22,16 +22,30 @@ from restores import Restores
 from upgrades import Upgrade
 
 
-def parse():
-    def path(text):
-        return pathlib.Path(text).resolve()
+def path(text):
+    return pathlib.Path(text).resolve()
 
-    parser = argparse.ArgumentParser(description=__doc__)
+
+def parse_with_common_options(parser):
     add, variable = parser.add_argument, os.environ.get
     add("--bin", type=path, default=variable("MATRIARCH_BIN"), metavar="DIR", help="has matriarch and matriarch-guard")
     add("--pg-bin", type=path, default=variable("MATRIARCH_PG_BIN"), metavar="DIR", help="has PostgreSQL's programs")
-    add("--upgrade-to", type=path, metavar="DIR", help="upgrade to these programs in each round, instead of restoring")
     add("--seed", type=int, default=random.randrange(10 ** 6))
+    add("--account", default=variable("MATRIARCH_ACCOUNT", "matriarch"), help="the user that runs the cluster")
+    add("--dir", type=path, help="where the clusters are created (default: TMPDIR)")
+    add("--logs", type=path, default=machine.AUDIT.parents[2] / ".build/audit-logs", metavar="DIR",
+        help="gets the logs of a failure (default: .build/audit-logs)")
+    add("--keep", action="store_true", help="also keep the data of a cluster that has failed")
+    options = parser.parse_args()
+    if not (options.bin and options.pg_bin and os.geteuid() == 0):
+        parser.error("it needs --bin, --pg-bin and root")
+    return options
+
+
+def parse():
+    parser = argparse.ArgumentParser(description=__doc__)
+    add = parser.add_argument
+    add("--upgrade-to", type=path, metavar="DIR", help="upgrade to these programs in each round, instead of restoring")
     add("--rounds", type=int, help="default: 10, or one upgrade")
     add("--first-round", type=int, default=1, metavar="N", help="begin with this round of the seed")
     add("--rounds-per-cluster", type=int, default=5, metavar="N", help="default: 5")
@@ -42,14 +56,7 @@ def parse():
     add("--new-archive", action="store_true", help="with a plain archive: change its directory in an upgrade")
     add("--losses", type=float, default=0.25, metavar="SHARE", help="of the rounds in which a host is lost (0.25)")
     add("--ttl", type=int, default=12, metavar="SECONDS", help="default: 12")
-    add("--account", default=variable("MATRIARCH_ACCOUNT", "matriarch"), help="the user that runs the cluster")
-    add("--dir", type=path, help="where the clusters are created (default: TMPDIR)")
-    add("--logs", type=path, default=machine.AUDIT.parents[2] / ".build/audit-logs", metavar="DIR",
-        help="gets the logs of failed rounds (default: .build/audit-logs)")
-    add("--keep", action="store_true", help="also keep the data of a cluster that has failed")
-    options = parser.parse_args()
-    if not (options.bin and options.pg_bin and os.geteuid() == 0):
-        parser.error("it needs --bin, --pg-bin and root")
+    options = parse_with_common_options(parser)
     if options.upgrade_to:
         options.rounds_per_cluster = 1
     options.rounds = options.rounds or (1 if options.upgrade_to else 10)

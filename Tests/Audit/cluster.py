@@ -167,7 +167,11 @@ class Cluster:
             file["bootstrap"]["copy"] = {"staging_command": f"{self.work}/stage {{datadir}} {{tablespaces}}"}
         else:
             file["wal_archive"] = {"directory": str(self.archive)}
+        self.adjust(host, file)
         self.account.write(host.file, json.dumps(file, indent=2))
+
+    def adjust(self, host, file):
+        """Lets a subclass change a member's configuration."""
 
     def create(self):
         # The first backup precedes every target, and has no tablespaces.
@@ -226,12 +230,14 @@ class Cluster:
         leader.require(self.postgres / "pg_basebackup", "-d", f"{leader.conninfo} password={PASSWORD}", "-c", "fast",
                        "-D", place / "data", *(f"-T{link.readlink()}={place / link.name}" for link in links))
 
+    def audit_options(self):
+        return ["--backups", self.backups if self.plan.is_plain else self.archive]
+
     def audit(self):
         self.set_delay("0")
         status, output = self.settle().call(
             f"PGPASSWORD={PASSWORD}", machine.PYTHON, machine.AUDIT.name, "--pg-bin", self.postgres, "--dir", self.work,
-            "--backups", self.backups if self.plan.is_plain else self.archive,
-            *(f"{host.name}={host.conninfo}" for host in self.hosts))
+            *self.audit_options(), *(f"{host.name}={host.conninfo}" for host in self.hosts))
         if status or "omitted" in output or "not apply" in output:
             raise Failure(output.strip())
 

@@ -1,16 +1,35 @@
 #!/usr/bin/env bash
-# Builds Matriarch, unless MATRIARCH_BIN names a directory with its programs, and runs campaign.py with these options.
+# run.sh audit|archive [OPTION...]
+# Builds Matriarch, unless --bin or MATRIARCH_BIN names a directory with its programs, and runs that campaign.
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 ROOT=$(cd "$HERE/../.." && pwd)
 # shellcheck source=../setup.sh
 source "$ROOT/Tests/setup.sh"
 
-if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec python3 -B "$HERE/campaign.py" --help; fi
+script=$HERE/campaign.py
+if [[ ${1:-} == archive ]]; then script=$HERE/archiving.py; fi
+programs=${MATRIARCH_BIN:-} options=()
+shift
+while (($#)); do
+    case $1 in
+    --bin)
+        (($# > 1)) || fail_setup '--bin needs a value' 'A directory with matriarch and matriarch-guard.'
+        programs=$2
+        shift
+        ;;
+    --bin=*) programs=${1#*=} ;;
+    *) options+=("$1") ;;
+    esac
+    shift
+done
+set -- ${options[@]+"${options[@]}"}
+
+if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec python3 -B "$script" --help; fi
 ((EUID == 0)) || fail_setup 'the campaign needs root' 'Each member runs in namespaces of its own.'
 ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_TO_AUDIT[@]}"
+if [[ $script == */archiving.py ]]; then ensure_installed 'pgbackrest|command -v pgbackrest'; fi
 ensure_account
-programs=${MATRIARCH_BIN:-}
 if [[ -z $programs ]]; then
     ensure_swift
     ensure_installed "${NEEDS_TO_BUILD[@]}"
@@ -20,4 +39,4 @@ fi
 stage=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-programs.XXXXXX")
 trap 'rm -rf "$stage"' EXIT
 stage_programs "$programs" "$stage"
-python3 -B "$HERE/campaign.py" --bin "$stage" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" "$@"
+python3 -B "$script" --bin "$stage" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" "$@"
