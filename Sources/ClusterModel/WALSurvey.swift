@@ -22,6 +22,7 @@ public struct WALSurvey: Hashable, Sendable {
     public var backups: [LSN] = []
     /// The file for which the last attempt of PostgreSQL's archiver has failed.
     public var failing: String?
+    public var failedAgo = Duration.zero
     /// Whether there is a `restore_command`.
     public var canReadBack = false
     /// The free space on the disk of `pg_wal`.

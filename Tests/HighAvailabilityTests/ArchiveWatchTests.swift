@@ -33,7 +33,7 @@ struct ArchiveWatchTests {
         let cluster = SimulatedCluster(1) { settings, _ in settings.archives = archives }
         defer { cluster.end() }
         cluster.startAll()
-        cluster.run(until: { $0.isHealthy }, within: .seconds(60))
+        cluster.run(until: { $0["pg1"].machine?.world.isRunningPrimary == true }, within: .seconds(60))
         guard var world = cluster["pg1"].machine?.world else { preconditionFailure("the member does not run") }
         world.advance(to: Moment(now: world.now, wall: Self.noon))
         return world

@@ -61,6 +61,18 @@ struct RequestTests {
         }
     }
 
+    @Test func `a stopping primary keeps its deadline until its shutdown checkpoint`() async throws {
+        try await GuardedServer.with { server in
+            let client = try await server.connect()
+            _ = try await server.startPrimary(client, quit: .seconds(15))
+            try await client.setMode(.stopping, term: server.term)
+            await refused { () throws(GuardError) in try await client.setMode(.replica) }
+            #expect(client.latestStatus.mode == .stopping && client.latestStatus.isEnforced)
+            client.endTerm()
+            _ = try await gone(server)
+        }
+    }
+
     @Test("A replica that becomes a primary without a term is stopped")
     func strayPrimary() async throws {
         try await GuardedServer.with { server in

@@ -926,7 +926,7 @@ MUTATIONS = [
      "a torn segment holds up all later ones",
      Found("schedules --only 'archive: hosts'", by="the archive lacks", at=0)),
     ("different-counts-as-archived", LEDGER,
-     "if tried.isRefused, survey.placeholders", "if tried.isRefused, @ || survey.placeholders",
+     "isRefused(name) && (new.placeholders", "isRefused(name) && (@ || new.placeholders",
      "a segment that the archive refuses is given up",
      Found("schedules --only 'archive: hosts'", by="which is not archived", at=0)),
     ("former-primary-keeps-nothing", ARCHIVE,

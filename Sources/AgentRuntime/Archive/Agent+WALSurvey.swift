@@ -12,6 +12,7 @@ struct WALSurveys {
     var work: Task<Void, Never>?
     /// The file that was next for PostgreSQL's archiver.
     var oldest: String?
+    var wasFailing = false
 }
 
 extension Agent {
@@ -39,10 +40,13 @@ extension Agent {
             return
         }
         let oldest = survey.names(.ready).first
-        if oldest != nil, exchange(&surveys.oldest, with: oldest) == oldest {
-            survey.failing = try? await PostgresOperations(layout: runner.layout, logger: logger)
-                .fileThatFailsToArchive(within: .seconds(2))
+        let operations = PostgresOperations(layout: runner.layout, logger: logger)
+        if oldest != nil, oldest == surveys.oldest || surveys.wasFailing,
+            let failure = try? await operations.archiverFailure(within: .seconds(2))
+        {
+            (survey.failing, survey.failedAgo) = failure
         }
+        (surveys.oldest, surveys.wasFailing) = (oldest, survey.failing != nil)
         if surveys.changes == changes { yield(.walSurveyed(survey)) }
     }
 
@@ -54,6 +58,8 @@ extension Agent {
             surveys.changes += 1
             surveys.work = nil
             yield(.archiveWorkEnded(id, outcome))
+            // The archiver tries its next file meanwhile.
+            if case .mark = work { try? await Task.sleep(for: .milliseconds(100)) }
             switch (work, outcome) {
             case (.readBack, _), (_, .done): await surveyWAL()
             case (.archive, _): break

@@ -34,9 +34,13 @@ package struct ArchiveLedger: Hashable, Sendable {
     private var queued: Set<String> = []
     private(set) var attempts: [String: Attempts] = [:]
     /// When a file was last archived.
-    private(set) var succeededAt = Instant.distantPast
+    private var succeededAt = Instant.distantPast
+    /// When the agent last archived a file from the queue, behind one that fails.
+    private(set) var probedAt: Instant?
     /// Since when this member has led as a primary; nil if it does not.
     private(set) var leadsSince: Instant?
+    /// Whether this leader has begun with its predecessor's WAL.
+    private(set) var hasInherited = false
     private var wasStandby = false
     private(set) var work: RunningWork?
 
@@ -66,14 +70,23 @@ package struct ArchiveLedger: Hashable, Sendable {
         if new.files.contains(where: { $0.value == .done && before?.files[$0.key] == .ready && !isRefused($0.key) }) {
             succeededAt = world.now
         }
-        if let name = new.failing, attempts[name]?.failedAt == nil {
-            attempts[name, default: Attempts(since: world.now)].failedAt = world.now
+        if let name = new.failing, new.files[name] == .ready {
+            // The agent never runs the command for this file itself: each could make the other fail.
+            let sinceProbe = (world.now + (.zero - new.failedAgo)) - (probedAt ?? world.now)
+            var tried = attempts[name] ?? Attempts(since: world.now)
+            tried.isUnconfirmed = tried.isUnconfirmed || (.milliseconds(500)...Self.retryInterval).contains(sinceProbe)
+            attempts[name] = tried
+        }
+        // The archive may well have the real history, or another member's end of the segment.
+        for name in attempts.keys where isRefused(name) && (new.placeholders.contains(name) || new.isAbandoned(name)) {
+            settle(name)
         }
         let leads = new.isPrimary && world.isRunningPrimary && world.term != nil && world.sample?.archiveMode == .on
         // Only a leader knows more than the store.
         let remembered = leadsSince == nil ? nil : progress?.on(new)
         progress = (leads ? remembered : nil) ?? world.view?.status?.archive?.on(new)
         leadsSince = leads ? leadsSince ?? world.now : nil
+        hasInherited = hasInherited && leads
         if leads, progress == nil { progress = beginning(new) }
         if new.isPrimary { takeProofs(new) } else { queued = [] }
         let others = world.otherMembers.compactMap { $0.archive?.on(new) }
@@ -138,6 +151,7 @@ package struct ArchiveLedger: Hashable, Sendable {
 
     mutating func begin(_ id: EffectID, _ step: ArchiveWork) {
         work = RunningWork(id: id, step: step)
+        if case .mark(_, .ready) = step { hasInherited = true }
     }
 
     mutating func end(_ id: EffectID, _ outcome: ArchiveWork.Outcome, at now: Instant) {
@@ -148,20 +162,19 @@ package struct ArchiveLedger: Hashable, Sendable {
         case (.mark, _), (.keep, _), (.discard, _): break
         case (.archive(let name), .done):
             succeededAt = now
+            if survey.files[name] == .ready { probedAt = now }
             settle(name)
         case (.readBack(let name), .done): settle(name)
         case (.readBack(let name), _), (.archive(let name), _):
             var tried = attempts[name] ?? Attempts(since: now)
             tried.nextAt = now + Self.retryInterval
             (tried.isAbsent, tried.isDifferent) = (work.step == .readBack(name), outcome == .different)
-            if case .failed(let why) = outcome, !tried.isAbsent {
+            if case .failed(let why) = outcome, !tried.isAbsent, survey.files[name] != .ready {
                 tried.isUnconfirmed = tried.isUnconfirmed || tried.failedAt.map { $0 < succeededAt } == true
                 (tried.failure, tried.failedAt) = (why, now)
             }
             tried.isAbsent = tried.isAbsent && !tried.isDifferent
             attempts[name] = tried
-            // The archive may well have the real history, or another member's end of the segment.
-            if tried.isRefused, survey.placeholders.contains(name) || survey.isAbandoned(name) { settle(name) }
         }
     }
 

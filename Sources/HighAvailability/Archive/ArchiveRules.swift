@@ -22,7 +22,8 @@ package enum ArchiveRules {
             ready.filter { ledger.isArchived($0) || ledger.isRefused($0) && data.kept.contains($0) }
             + data.names(.unmarked).filter(data.isAbandoned)
         if !finished.isEmpty { return .mark(finished, .done) }
-        let endangered = (ready.filter(ledger.isRefused) + leftToOthers(world, data)).filter { !data.kept.contains($0) }
+        let refused = data.files.keys.filter(ledger.isRefused)
+        let endangered = Set(refused + leftToOthers(world, data)).subtracting(data.kept).sorted()
         let room = mostCopies - data.kept.count
         if !endangered.isEmpty, room > 0 { return .keep(Array(endangered.prefix(room))) }
         return unblock(world, data, ready) ?? inherit(world, data) ?? deliver(world, data)
@@ -43,7 +44,7 @@ package enum ArchiveRules {
             !isPredecessorActive(world)
         else { return nil }
         if data.canReadBack, world.now >= tried.nextAt { return .readBack(name) }
-        if tried.failedAt.map({ $0 < ledger.succeededAt }) == true { return .archive(name) }
+        if let probedAt = ledger.probedAt, world.now - probedAt < ArchiveLedger.retryInterval { return nil }
         // Only the success of another file shows that the archive works.
         return ready.filter { $0 != name }.suffix(3).reversed().lazy.compactMap { attempt($0, world, data) }.first
     }
@@ -53,12 +54,12 @@ package enum ArchiveRules {
             && world.otherMembers.contains { $0.archive?.isActive == true }
     }
 
-    /// A new leader's archiver gets the segments that its predecessor has not archived.
+    /// A new leader's archiver gets the segments that its predecessor has not archived, except those of which it keeps copies.
     private static func inherit(_ world: World, _ data: WALSurvey) -> ArchiveWork? {
         let ledger = world.archiveLedger
         guard !isPredecessorActive(world) else { return nil }
         let names = data.names(in: world.inheritedWAL, limit: 1024).filter {
-            data.files[$0] != nil && data.files[$0] != .ready && !ledger.isRefused($0)
+            data.files[$0] != nil && data.files[$0] != .ready && !ledger.isRefused($0) && !data.kept.contains($0)
         }
         // Not every command refuses to overwrite a file.
         let checked = names.prefix { !data.canReadBack || ledger.attempts[$0]?.isAbsent == true }

@@ -142,7 +142,7 @@ public struct ArchiveWatch: Hashable, Sendable {
             let isLeaders = ledger.survey?.range(of: name).map { leaders?.kept.contains($0.lowerBound) == true }
             return world.now - tried.since >= Self.wordPatience && isLeaders != true
                 && (ledger.survey?.kept.contains(name) == true || ledger.histories.contains(name)
-                    || tried.isRefused && ledger.survey?.files[name] == .ready)
+                    || tried.isRefused && ledger.survey?.files[name] != nil)
         }.sorted { $0.key < $1.key }
         unconfirmed = failing.filter(\.value.isRefused).map(\.key)
         func more(_ count: Int) -> String { count > 1 ? " The same holds for \(count - 1) more files." : "" }

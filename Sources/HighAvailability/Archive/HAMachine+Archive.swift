@@ -16,10 +16,10 @@ extension HAMachine {
         guard ledger.work == nil, world.isServerUp, world.job == nil, world.view != nil, !world.stopping.isAsked,
             world.sample?.isInRecovery != survey.isPrimary, let step = ArchiveRules.next(world)
         else { return }
-        if case .mark(let names, .ready) = step {
+        if case .mark(let names, .ready) = step, !ledger.hasInherited, let first = names.first {
             record(
                 "archive.inherited", .action, "archiving WAL that the former primary has not archived",
-                [Fact("files", names)])
+                [Fact("from", first)])
         }
         let id = newID()
         world.archiveLedger.begin(id, step)

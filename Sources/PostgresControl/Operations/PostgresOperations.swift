@@ -190,10 +190,12 @@ public struct PostgresOperations: Sendable {
     }
 
     /// The file of the last attempt of PostgreSQL's archiver; nil unless that has failed.
-    package func fileThatFailsToArchive(within time: Duration) async throws(PostgresError) -> String? {
-        try await query(
-            "SELECT CASE WHEN last_failed_time > greatest(last_archived_time, pg_postmaster_start_time()) "
-                + "THEN last_failed_wal END AS file FROM pg_stat_archiver", within: time)["file"]
+    package func archiverFailure(within time: Duration) async throws(PostgresError) -> (file: String, ago: Duration)? {
+        let row = try await query(
+            "SELECT CASE WHEN last_failed_time > greatest(last_archived_time, pg_postmaster_start_time()) THEN last_failed_wal "
+                + "END AS file, (extract(epoch FROM now() - last_failed_time) * 1000)::bigint AS ago FROM pg_stat_archiver",
+            within: time)
+        return row["file"].map { ($0, .milliseconds(max(0, row["ago"].flatMap { Int64($0) } ?? 0))) }
     }
 
     /// The command with which the running server would get WAL from the archive; nil if there is none.

@@ -28,7 +28,8 @@ extension SimulatedCluster {
             segmentSize: ModelArchive.segmentSize)
         survey.isPrimary = [.inProduction, .shutDown].contains(postgres.state)
         (survey.end, survey.files, survey.kept) = (node.wal.end, node.wal.files, node.wal.kept)
-        (survey.failing, survey.canReadBack) = (node.wal.failing, walArchive?.canReadBack == true)
+        (survey.failing, survey.canReadBack) = (node.wal.failure?.file, walArchive?.canReadBack == true)
+        survey.failedAgo = now - (node.wal.failure?.at ?? now)
         return survey
     }
 
@@ -56,7 +57,7 @@ extension SimulatedCluster {
         node.wal.isArchiving = true
         archive(name, isAlive: { node.postgres.run?.started == run.started }) { [unowned self] isDone in
             node.wal.isArchiving = false
-            node.wal.failing = isDone ? nil : name
+            node.wal.failure = isDone ? nil : (name, self.now)
             if isDone, node.wal.files[name] == .ready { node.wal.files[name] = .done }
             if self.walArchive?.files[name] == false, run.started != node.postgres.run?.started,
                 node.postgres.state == .shutDown || node.postgres.run != nil, !self.hasLostHost
@@ -80,7 +81,9 @@ extension SimulatedCluster {
     /// Checkpoints and restartpoints keep two segments, those of the archive's slot, and a primary's queue.
     private func recycleWAL(_ node: SimulatedMember) {
         guard let run = node.postgres.run else { return }
-        if node.wal.start?.run != run.started { node.wal.start = (run.started, node.wal.end, now) }
+        if node.wal.start?.run != run.started {
+            node.wal.start = (run.started, node.wal.rewoundTo.take() ?? node.wal.end, now)
+        }
         guard let start = node.wal.start else { return }
         // A new slot begins at the last restartpoint.
         let slot = node.postgres.slots[ArchiveProgress.slot]
@@ -114,6 +117,8 @@ extension SimulatedCluster {
         }
         guard let source else { return }
         fillWAL(source)
+        node.wal.hasSlot = false
+        node.wal.rewoundTo = isRewind ? min(node.wal.end, source.postgres.past.last?.end ?? .zero) : nil
         // As after a rewind by an earlier release, the source's queue stays.
         (node.wal.files, node.wal.end) = (isRewind ? source.wal.files : [:], source.wal.end)
     }

@@ -22,5 +22,7 @@ struct ModelWAL {
     var start: (run: Int, position: LSN, at: Instant)?
     var hasSlot = false
     var isArchiving = false
-    var failing: String?
+    var failure: (file: String, at: Instant)?
+    /// Where a rewind has put the last restartpoint.
+    var rewoundTo: LSN?
 }
