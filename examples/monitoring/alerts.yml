@@ -68,12 +68,19 @@ groups:
           description: Start the slot's client, or drop the slot.
 
       - alert: MatriarchArchiveBehind
-        expr: (matriarch_wal_waiting_files > 10 or matriarch_archive_missing_files > 0 or matriarch_archive_readable == 0) and matriarch_holds_lease == 1
+        expr: (matriarch_wal_waiting_files > 10 or matriarch_archive_readable == 0) and matriarch_holds_lease == 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The WAL archive of {{ $labels.scope }} is lagging, incomplete or unreadable"
-          description: Run matriarch list to see what is missing.
+          summary: "The WAL archive of {{ $labels.scope }} is lagging or unreadable"
+          description: Run matriarch list to see what is waiting.
+      - alert: MatriarchArchiveIncomplete
+        expr: matriarch_archive_missing_files > 0 or matriarch_archive_unconfirmed_files > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A WAL file of {{ $labels.scope }} is missing from the archive, or may be torn"
+          description: Run matriarch list to see the file and the remedy.
 
       - alert: MatriarchNoRecentBackup
         expr: time() - max by (scope) (matriarch_last_backup_seconds) > 2 * 86400
