@@ -6,8 +6,8 @@ public struct ArchiveProgress: Hashable, Sendable {
     public var archived = RangeSet<LSN>()
     /// The leader archives the WAL from here on. What is missing before is the task of whoever has it.
     public var position = LSN.zero
-    /// The history files up to this timeline are archived.
-    public var histories = Timeline(1)
+    /// The timelines whose history files are archived.
+    public var histories = RangeSet<UInt32>()
     /// Where the newest known backup begins.
     public var backup = LSN.zero
     /// The segments of which the member keeps copies.
@@ -37,39 +37,51 @@ public struct ArchiveProgress: Hashable, Sendable {
         return shared
     }
 
+    /// Whether a file is known to be archived; nil unless it is a history file or a segment of the data's history.
+    public func has(_ name: String, of data: WALSurvey) -> Bool? {
+        Self.number(ofHistory: name).map(histories.contains)
+            ?? data.range(of: name).map { archived.contains($0.lowerBound) }
+    }
+
+    public mutating func add(_ name: String, of data: WALSurvey) {
+        if let number = Self.number(ofHistory: name) { histories.insert(contentsOf: number..<number + 1) }
+        if let range = data.range(of: name) { archived.insert(contentsOf: range) }
+    }
+
+    private static func number(ofHistory name: String) -> UInt32? {
+        name.hasSuffix(".history") ? UInt32(name.prefix(8), radix: 16).flatMap { $0 < .max ? $0 : nil } : nil
+    }
+
     /// The WAL before ``position`` that is not known to be archived.
     public var gaps: RangeSet<LSN> { RangeSet(.zero..<position).subtracting(archived) }
 
     package var json: JSONValue {
         // What is left out only counts as not archived.
-        func list(_ set: RangeSet<LSN>) -> JSONValue {
+        func list<Bound>(_ set: RangeSet<Bound>) -> JSONValue {
             let ranges = set.ranges.prefix(1) + set.ranges.dropFirst().suffix(Self.mostRanges - 1)
-            return .array(ranges.map { [.string($0.lowerBound.description), .string($0.upperBound.description)] })
+            return .array(ranges.map { [.string("\($0.lowerBound)"), .string("\($0.upperBound)")] })
         }
         return [
             "system": .string(systemIdentifier), "timeline": .integer(Int64(timeline.number)),
             "archived": list(archived), "position": .string(position.description),
-            "histories": .integer(Int64(histories.number)), "backup": .string(backup.description), "kept": list(kept),
+            "histories": list(histories), "backup": .string(backup.description), "kept": list(kept),
             "active": .bool(isActive),
         ]
     }
 
     init?(json: JSONValue) {
-        func lsn(_ value: JSONValue?) -> LSN? { value?.string.flatMap { LSN(text: $0) } }
-        func set(_ key: String) -> RangeSet<LSN> {
+        func lsn(_ text: String?) -> LSN? { text.flatMap { LSN(text: $0) } }
+        func set<Bound>(_ key: String, _ read: (String) -> Bound?) -> RangeSet<Bound> {
             RangeSet(
-                (json[key]?.array ?? []).prefix(Self.mostRanges).compactMap { pair -> Range<LSN>? in
-                    guard let from = lsn(pair.array?.first), let to = lsn(pair.array?.last), from < to else {
-                        return nil
-                    }
-                    return from..<to
+                (json[key]?.array ?? []).prefix(Self.mostRanges).compactMap { pair -> Range<Bound>? in
+                    let ends = (pair.array ?? []).prefix(2).compactMap { $0.string.flatMap(read) }
+                    return ends.count == 2 && ends[0] < ends[1] ? ends[0]..<ends[1] : nil
                 })
         }
         guard let system = json["system"]?.string, let timeline = Timeline(stored: json["timeline"]) else { return nil }
         self.init(systemIdentifier: system, timeline: timeline)
-        (archived, kept) = (set("archived"), set("kept"))
-        (position, backup) = (lsn(json["position"]) ?? .zero, lsn(json["backup"]) ?? .zero)
-        histories = Timeline(stored: json["histories"]) ?? Timeline(1)
+        (archived, kept, histories) = (set("archived", lsn), set("kept", lsn), set("histories") { UInt32($0) })
+        (position, backup) = (lsn(json["position"]?.string) ?? .zero, lsn(json["backup"]?.string) ?? .zero)
         isActive = json["active"]?.bool ?? false
     }
 }

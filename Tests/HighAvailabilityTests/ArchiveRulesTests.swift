@@ -51,7 +51,9 @@ struct ArchiveRulesTests {
         }
         var progress = Self.progress(3, upTo: 500)
         progress.archived.remove(contentsOf: Self.start(3)..<Self.start(4))
+        progress.add("0000000B.history", of: Self.data)
         #expect(try stored(progress) == progress)
+        #expect(["0000000A.history", "0000000B.history"].map { progress.has($0, of: Self.data) } == [false, true])
         for gap in stride(from: UInt64(10), to: 400, by: 2) {
             progress.archived.remove(contentsOf: Self.start(gap)..<Self.start(gap + 1))
         }

@@ -28,7 +28,7 @@ package struct ArchiveLedger: Hashable, Sendable {
     package private(set) var progress: ArchiveProgress?
     /// This member's own proofs.
     private(set) var own: ArchiveProgress?
-    /// The proofs for files that are no segments of the cluster's history.
+    /// The proofs for files that the store does not keep track of.
     private(set) var settled: Set<String> = []
     /// The segments of earlier timelines that this primary's archiver has been given.
     private var queued: Set<String> = []
@@ -52,8 +52,8 @@ package struct ArchiveLedger: Hashable, Sendable {
     package init() {}
 
     func isArchived(_ name: String) -> Bool {
-        guard let range = survey?.range(of: name) else { return settled.contains(name) }
-        return [progress, own].contains { $0?.archived.contains(range.lowerBound) == true }
+        settled.contains(name)
+            || [progress, own].contains { word in survey.flatMap { word?.has(name, of: $0) } == true }
     }
 
     func isRefused(_ name: String) -> Bool { attempts[name]?.isRefused == true }
@@ -90,7 +90,10 @@ package struct ArchiveLedger: Hashable, Sendable {
         if leads, progress == nil { progress = beginning(new) }
         if new.isPrimary { takeProofs(new) } else { queued = [] }
         let others = world.otherMembers.compactMap { $0.archive?.on(new) }
-        for word in others + [own].compactMap(\.self) { progress?.archived.formUnion(word.archived) }
+        for word in others + [own].compactMap(\.self) {
+            progress?.archived.formUnion(word.archived)
+            progress?.histories.formUnion(word.histories)
+        }
         if leads { advance(new, world.archive.report) }
         attempts = attempts.filter { name, _ in
             !isArchived(name) && (new.range(of: name) != nil || new.files[name] != nil || new.kept.contains(name))
@@ -103,6 +106,9 @@ package struct ArchiveLedger: Hashable, Sendable {
         var first = ArchiveProgress(systemIdentifier: data.systemIdentifier, timeline: data.history.timeline)
         first.position = min(open.ranges.first?.lowerBound ?? data.end, data.segmentStart(data.end))
         first.archived = RangeSet(.zero..<first.position)
+        for name in data.names(.done) where name.hasSuffix(".history") && !data.canReadBack {
+            first.add(name, of: data)
+        }
         return first
     }
 
@@ -117,6 +123,8 @@ package struct ArchiveLedger: Hashable, Sendable {
         // A copy that an operator has removed is no proof.
         if leadsSince != nil, let progress { proofs.subtract(progress.gaps) }
         own?.archived.formUnion(proofs)
+        let history = TimelineAncestry.fileName(data.history.timeline)
+        if data.files[history] == .done, !data.kept.contains(history) { own?.add(history, of: data) }
     }
 
     /// Moves the position to the first segment that this leader has yet to archive.
@@ -127,23 +135,18 @@ package struct ArchiveLedger: Hashable, Sendable {
         next.position = max(next.position, open.ranges.first?.lowerBound ?? data.segmentStart(data.end))
         let backups = archive.isKnown ? [archive.backupStart ?? .zero] : data.backups
         next.backup = backups.reduce(next.backup, max)
-        let history = TimelineAncestry.fileName(data.history.timeline)
-        if data.files[history] != .ready, !data.kept.contains(history), histories.isEmpty {
-            next.histories = data.history.timeline
-        }
         progress = next
     }
 
-    /// The history files of earlier timelines that a primary has yet to archive. PostgreSQL archives only its own, and a
+    /// The history files that a primary's agent has yet to archive. PostgreSQL archives only its own, and a
     /// recovery stops searching at the first number without a file.
     var histories: [String] {
         guard let survey, survey.isPrimary else { return [] }
-        let (known, own) = (progress?.histories ?? Timeline(1), survey.history.timeline)
+        let own = TimelineAncestry.fileName(survey.history.timeline)
+        // Where no leader keeps track, as with `archive_mode = always`, there is only the status.
         return survey.files.filter { name, status in
-            guard name.hasSuffix(".history"), name > TimelineAncestry.fileName(known),
-                name < TimelineAncestry.fileName(own), !settled.contains(name)
-            else { return false }
-            return survey.canReadBack || status != .done || known.number > 1 && !survey.placeholders.contains(name)
+            name.hasSuffix(".history") && name <= own && status != .ready && !isArchived(name)
+                && (survey.canReadBack || progress != nil || status == .unmarked)
         }.keys.sorted()
     }
 
@@ -179,7 +182,9 @@ package struct ArchiveLedger: Hashable, Sendable {
     }
 
     private mutating func settle(_ name: String) {
-        if let range = survey?.range(of: name) { own?.archived.insert(contentsOf: range) } else { settled.insert(name) }
+        guard let survey else { return }
+        own?.add(name, of: survey)
+        if own?.has(name, of: survey) == nil { settled.insert(name) }
         attempts[name] = nil
     }
 }

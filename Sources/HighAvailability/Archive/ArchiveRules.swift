@@ -76,7 +76,9 @@ package enum ArchiveRules {
             return ledger.leadsSince != nil && data.files[name] != .ready && !isPredecessorActive(world)
         }
         // A standby that finds a placeholder, and not the history of the timeline behind it, does not start.
-        if data.files[TimelineAncestry.fileName(data.history.timeline)] != .ready { names.formUnion(ledger.histories) }
+        if data.files[TimelineAncestry.fileName(data.history.timeline)] != .ready, !isPredecessorActive(world) {
+            names.formUnion(ledger.histories)
+        }
         func nextAt(_ name: String) -> Instant { ledger.attempts[name]?.nextAt ?? .distantPast }
         let steps = names.sorted { (nextAt($0), $0) < (nextAt($1), $1) }.compactMap { attempt($0, world, data) }
         if let step = steps.first(where: { if case .archive = $0 { true } else { false } }) ?? steps.first {

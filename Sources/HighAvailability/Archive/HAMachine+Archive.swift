@@ -65,8 +65,8 @@ extension World {
     /// What this member's key says. The running leader's proofs are in the key `status`.
     var describedArchive: ArchiveProgress? {
         guard var own = archiveLedger.own, view?.status?.archive != nil else { return nil }
-        if own.isActive { own.archived = RangeSet() }
-        return own.isActive || !own.kept.isEmpty || !own.archived.isEmpty ? own : nil
+        if own.isActive { (own.archived, own.histories) = (RangeSet(), RangeSet()) }
+        return own.isActive || !own.kept.isEmpty || !own.archived.isEmpty || !own.histories.isEmpty ? own : nil
     }
 
     /// What the leader writes into the key `status`.
@@ -81,5 +81,6 @@ extension World {
             let published = view?.status?.archive
         else { return false }
         return own.isActive || !own.archived.isSubset(of: published.archived)
+            || !own.histories.isSubset(of: published.histories)
     }
 }

@@ -82,7 +82,7 @@ extension SimulatedCluster {
     private func recycleWAL(_ node: SimulatedMember) {
         guard let run = node.postgres.run else { return }
         if node.wal.start?.run != run.started {
-            node.wal.start = (run.started, node.wal.rewoundTo.take() ?? node.wal.end, now)
+            node.wal.start = (run.started, node.wal.restartpoint.take() ?? node.wal.end, now)
         }
         guard let start = node.wal.start else { return }
         // A new slot begins at the last restartpoint.
@@ -107,6 +107,7 @@ extension SimulatedCluster {
         guard walArchive != nil else { return }
         if node.postgres.identifier != nil {
             fillWAL(node)
+            node.wal.restartpoint = node.wal.end
             let data = walSurvey(node)
             deliverInOrder(node, .walSurveyed(data))
             let published = node.machine?.world.view?.status?.archive
@@ -118,7 +119,7 @@ extension SimulatedCluster {
         guard let source else { return }
         fillWAL(source)
         node.wal.hasSlot = false
-        node.wal.rewoundTo = isRewind ? min(node.wal.end, source.postgres.past.last?.end ?? .zero) : nil
+        node.wal.restartpoint = isRewind ? min(node.wal.end, source.postgres.past.last?.end ?? .zero) : nil
         // As after a rewind by an earlier release, the source's queue stays.
         (node.wal.files, node.wal.end) = (isRewind ? source.wal.files : [:], source.wal.end)
     }

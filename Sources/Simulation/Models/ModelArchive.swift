@@ -23,6 +23,6 @@ struct ModelWAL {
     var hasSlot = false
     var isArchiving = false
     var failure: (file: String, at: Instant)?
-    /// Where a rewind has put the last restartpoint.
-    var rewoundTo: LSN?
+    /// That of stopped data, which a rewind moves back.
+    var restartpoint: LSN?
 }
