@@ -37,7 +37,7 @@ package final class TestCluster {
         package var logText: String { (readText("\(volume)/patroni.log") ?? "") + (readText(log) ?? "") }
 
         fileprivate var hasStateApart = false
-        var stateDirectory: String { hasStateApart ? "\(directory)/state" : "\(dataDirectory).matriarch" }
+        package var stateDirectory: String { hasStateApart ? "\(directory)/state" : "\(dataDirectory).matriarch" }
         package var guardPid: pid_t? { livingPid(inFile: "\(stateDirectory)/guard.lock") }
     }
 

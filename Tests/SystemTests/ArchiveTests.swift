@@ -20,7 +20,7 @@ import Testing
             plan.members = 2
             plan.initdbLines = ["    - wal-segsize: '1'"]
             let command =
-                "test ! -e \(archive)/down -a ! -f \(archive)/%f && head -c 9000 %p >\(archive)/%f && "
+                "! ls \(archive) | grep down && test ! -f \(archive)/%f && head -c 9000 %p >\(archive)/%f && "
                 + "while test -e \(archive)/slow; do sleep 0.1; done && cp %p \(archive)/%f"
             plan.parameters = ["archive_mode": "'on'", "archive_command": "'\(command)'"]
             plan.dynamicLines = ["      parameters: {wal_keep_size: 16MB}"]
@@ -28,7 +28,13 @@ import Testing
             try await TestCluster.with(plan) { cluster in
                 defer { unlink("\(archive)/slow") }
                 let site = Site(cluster: cluster, archive: archive)
-                try site.waitForWhole(try site.segments(1, on: try cluster.leader()))
+                let leader = try cluster.leader()
+                let standby = try #require(cluster.members.first { $0 !== leader })
+                try site.waitForWhole(try site.segments(1, on: leader))
+                try waitUntil("the standby has the archive's slot", within: 30) {
+                    try cluster.query(standby, "select count(*) from pg_replication_slots where slot_name ~ 'archive'")
+                        == "1"
+                }
                 try body(site)
             }
         }
@@ -96,10 +102,6 @@ import Testing
         try await Site.with(readsBack: readsBack) { site in
             let (cluster, old) = (site.cluster, try site.cluster.leader())
             let standby = try #require(cluster.members.first { $0 !== old })
-            try waitUntil("the standby has the archive's slot", within: 30) {
-                try cluster.query(standby, "select count(*) from pg_replication_slots where slot_name ~ 'archive'")
-                    == "1"
-            }
             try site.put("slow")
             var backlog = try site.segments(24, on: old)
             try waitUntil("the first segment is being written", within: 30) { site.size(backlog[0]) > 0 }
@@ -145,6 +147,26 @@ import Testing
             _ = try cluster.query(standby, "select \(start); select \(stop)")
             try site.waitForList(toSay: "are missing", false)
             try cluster.start(old)
+            try site.waitForWhole(backlog)
+        }
+    }
+
+    @Test("A standby archives the WAL that somebody has removed from the leader's queue", .timeLimit(.minutes(5)))
+    func removedFromQueue() async throws {
+        try await Site.with(readsBack: false) { site in
+            let (cluster, leader) = (site.cluster, try site.cluster.leader())
+            let standby = try #require(cluster.members.first { $0 !== leader })
+            try site.put("down")
+            let backlog = try site.segments(3, on: leader)
+            try site.waitUntilReceived(from: leader, by: standby)
+            try waitUntil("the agent has tried a later file", within: 30) {
+                leader.logText.contains("archive_command: down")
+            }
+            unlink("\(leader.dataDirectory)/pg_wal/\(backlog[0])")
+            try waitUntil("the standby has made a copy", within: 30) {
+                access("\(standby.stateDirectory)/unarchived/\(backlog[0])", F_OK) == 0
+            }
+            unlink("\(site.archive)/down")
             try site.waitForWhole(backlog)
         }
     }

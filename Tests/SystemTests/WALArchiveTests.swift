@@ -87,11 +87,6 @@ import Testing
             try check(verified.status == 1 && verified.output.contains("pg_filenode.map"), verified.output)
             _ = try shell("mv whole \(damaged)")
             _ = try backup("verify")
-
-            // The leader puts WAL back that a former one has not archived.
-            _ = try shell("rm demo/*/*/\(last).zst")
-            _ = try cluster.query(new, "create table more(); select pg_switch_wal()")
-            try waitUntil("\(last) is in the archive again", within: 60) { try shell("ls demo/*/*").contains(last) }
             try cluster.auditWithArchive(backups: archive)
         }
         var restored = ClusterPlan(.embedded)

@@ -41,7 +41,7 @@ extension Agent {
         }
         let oldest = survey.names(.ready).first
         let operations = PostgresOperations(layout: runner.layout, logger: logger)
-        if oldest != nil, oldest == surveys.oldest || surveys.wasFailing,
+        if surveys.wasFailing || oldest != nil && oldest == surveys.oldest,
             let failure = try? await operations.archiverFailure(within: .seconds(2))
         {
             (survey.failing, survey.failedAgo) = failure

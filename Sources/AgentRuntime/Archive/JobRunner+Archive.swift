@@ -77,8 +77,11 @@ extension JobRunner {
                 let archiving = try await PostgresOperations(layout: layout, logger: logger).archiving(
                     within: .seconds(10))
                 let path = try await path(of: name)
+                if case .library = archiving, await surveyWAL()?.isPrimary == true {
+                    return await queue(name, at: path)
+                }
                 guard let command = archiving.command else {
-                    return .failed("there is no archive_command, so archive \(path) by hand")
+                    return .failed("there is no archive_command, so archive \(path) by hand, and remove it")
                 }
                 let end = await run(archiving: command, file: name, path: path, within: .seconds(3600))
                 if !end.isSuccess { return .failed("archive_command \(end.explanation)") }
@@ -87,6 +90,27 @@ extension JobRunner {
         } catch {
             return .failed(error.description)
         }
+    }
+
+    /// Only PostgreSQL's archiver can use an `archive_library`, so the file returns to its queue.
+    private func queue(_ name: String, at path: String) async -> ArchiveWork.Outcome {
+        let script =
+            "test -e pg_wal/%f || { cp %p pg_wal/returning && sync pg_wal/returning && mv pg_wal/returning pg_wal/%f; }"
+        let end = await run(archiving: script, file: name, path: ArchiveCommandLine.quoted(path), within: .seconds(60))
+        guard end.isSuccess else { return .failed("copying it \(end.explanation)") }
+        guard await perform(.mark([name], .ready)) == .done else { return .failed("it cannot be queued") }
+        let status = "\(layout.dataDirectory)/pg_wal/archive_status/\(name).done"
+        let (began, operations) = (SystemClock.now(), PostgresOperations(layout: layout, logger: logger))
+        while SystemClock.now() < began + ArchiveRules.commandLimit,
+            (try? await Task.sleep(for: .milliseconds(200))) != nil
+        {
+            if await blocking({ Files.exists(status) }) { return .done }
+            do {
+                let failure = try await operations.archiverFailure(within: .seconds(2))
+                if let failure, failure.ago < SystemClock.now() - began { break }
+            } catch { break }
+        }
+        return .failed("archive_library has not archived it")
     }
 
     private func path(of name: String) async throws(PostgresError) -> String {

@@ -195,7 +195,10 @@ extension JobRunner {
         async let _: Void = watchRecovery(process.processID)
         // It may have much WAL to replay. The machine decides how long that may take.
         if try await server.waitForPromotion(process, within: .seconds(86_400)) {
-            await blocking { [stamp = StandbyStamp(layout)] in stamp.remove() }
+            await blocking { [stamp = StandbyStamp(layout), directory = layout.dataDirectory] in
+                stamp.remove()
+                try? TimelineNumbers.complete(dataDirectory: directory, promotedFrom: from)
+            }
             return .done
         }
         return .failed(

@@ -30,8 +30,10 @@ package struct ArchiveLedger: Hashable, Sendable {
     private(set) var own: ArchiveProgress?
     /// The proofs for files that the store does not keep track of.
     private(set) var settled: Set<String> = []
-    /// The segments of earlier timelines that this primary's archiver has been given.
+    /// The files that were last in this primary's queue.
     private var queued: Set<String> = []
+    /// The segments that somebody has removed from the queue of a failing archiver.
+    private var removed = RangeSet<LSN>()
     private(set) var attempts: [String: Attempts] = [:]
     /// When a file was last archived.
     private var succeededAt = Instant.distantPast
@@ -58,6 +60,11 @@ package struct ArchiveLedger: Hashable, Sendable {
 
     func isRefused(_ name: String) -> Bool { attempts[name]?.isRefused == true }
 
+    /// Whether the archiver may go on without a file. While no later one succeeds, a full disk may tear each that it tries.
+    func mayPass(_ name: String) -> Bool {
+        attempts[name].map { $0.isUnconfirmed || $0.isDifferent && $0.since < succeededAt } == true
+    }
+
     /// Takes up a new survey, and what the store says.
     mutating func note(_ new: WALSurvey, _ world: World) {
         let before = survey
@@ -69,6 +76,9 @@ package struct ArchiveLedger: Hashable, Sendable {
         settled = settled.filter { new.files[$0] != nil || new.kept.contains($0) }
         if new.files.contains(where: { $0.value == .done && before?.files[$0.key] == .ready && !isRefused($0.key) }) {
             succeededAt = world.now
+        }
+        if let before, before.failing != nil, new.failing != nil {
+            removed.formUnion(new.ranges(of: before.names(.ready).filter { new.files[$0] == nil }))
         }
         if let name = new.failing, new.files[name] == .ready {
             // The agent never runs the command for this file itself: each could make the other fail.
@@ -88,7 +98,7 @@ package struct ArchiveLedger: Hashable, Sendable {
         leadsSince = leads ? leadsSince ?? world.now : nil
         hasInherited = hasInherited && leads
         if leads, progress == nil { progress = beginning(new) }
-        if new.isPrimary { takeProofs(new) } else { queued = [] }
+        if new.isPrimary { takeProofs(new) } else { (queued, removed) = ([], RangeSet()) }
         let others = world.otherMembers.compactMap { $0.archive?.on(new) }
         for word in others + [own].compactMap(\.self) {
             progress?.archived.formUnion(word.archived)
@@ -117,9 +127,9 @@ package struct ArchiveLedger: Hashable, Sendable {
         let start = data.segmentStart(data.history.steps.last?.switchpoint ?? .zero)
         let done = data.ranges(of: data.names(.done))
         let end = max(start, data.segmentStart(data.end), done.ranges.last?.upperBound ?? start)
-        queued = queued.filter { data.files[$0] != nil }.union(data.names(.ready))
         var proofs = RangeSet(start..<end).union(data.ranges(of: queued))
-        proofs.subtract(data.ranges(of: data.names(.ready) + data.names(.unmarked) + data.kept))
+        queued = Set(data.names(.ready))
+        proofs.subtract(data.ranges(of: data.names(.ready) + data.names(.unmarked) + data.kept).union(removed))
         // A copy that an operator has removed is no proof.
         if leadsSince != nil, let progress { proofs.subtract(progress.gaps) }
         own?.archived.formUnion(proofs)

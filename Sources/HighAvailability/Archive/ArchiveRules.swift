@@ -19,7 +19,7 @@ package enum ArchiveRules {
         if mode == .off { return nil }
         let ready = data.names(.ready)
         let finished =
-            ready.filter { ledger.isArchived($0) || ledger.isRefused($0) && data.kept.contains($0) }
+            ready.filter { ledger.isArchived($0) || ledger.mayPass($0) && data.kept.contains($0) }
             + data.names(.unmarked).filter(data.isAbandoned)
         if !finished.isEmpty { return .mark(finished, .done) }
         let refused = data.files.keys.filter(ledger.isRefused)
@@ -40,13 +40,20 @@ package enum ArchiveRules {
     /// PostgreSQL's archiver never passes a file that fails. The archive may have it already, whole or torn.
     private static func unblock(_ world: World, _ data: WALSurvey, _ ready: [String]) -> ArchiveWork? {
         let ledger = world.archiveLedger
-        guard let name = data.failing, ready.contains(name), let tried = ledger.attempts[name], !tried.isRefused,
+        guard let name = data.failing, ready.contains(name), let tried = ledger.attempts[name], !ledger.mayPass(name),
             !isPredecessorActive(world)
         else { return nil }
         if data.canReadBack, world.now >= tried.nextAt { return .readBack(name) }
-        if let probedAt = ledger.probedAt, world.now - probedAt < ArchiveLedger.retryInterval { return nil }
-        // Only the success of another file shows that the archive works.
-        return ready.filter { $0 != name }.suffix(3).reversed().lazy.compactMap { attempt($0, world, data) }.first
+        if !tried.isDifferent, let probedAt = ledger.probedAt, world.now - probedAt < ArchiveLedger.retryInterval {
+            return nil
+        }
+        // Only the success of another file shows that the archive works. It cannot have this timeline's yet. A full disk tears
+        // each file that is tried, so they are the same two, and one more each time that the wait has doubled.
+        let own = TimelineAncestry.fileName(data.history.timeline)
+        let others = ready.filter { $0 != name }
+        let probes = others.filter { $0 >= own } + others.filter { $0 < own }.reversed()
+        let periods = UInt64(max(0, (world.now - tried.since).components.seconds / 300))
+        return probes.prefix(2 + 64 - periods.leadingZeroBitCount).lazy.compactMap { attempt($0, world, data) }.first
     }
 
     private static func isPredecessorActive(_ world: World) -> Bool {
@@ -70,10 +77,11 @@ package enum ArchiveRules {
     private static func deliver(_ world: World, _ data: WALSurvey) -> ArchiveWork? {
         let ledger = world.archiveLedger
         var names = data.kept.filter { name in
+            if data.isPrimary, data.files[name] == .ready { return false }
             guard let range = data.range(of: name), let published = world.view?.status?.archive else { return true }
             guard let progress = ledger.progress else { return published.systemIdentifier != data.systemIdentifier }
             if range.lowerBound < progress.position { return true }
-            return ledger.leadsSince != nil && data.files[name] != .ready && !isPredecessorActive(world)
+            return ledger.leadsSince != nil && !isPredecessorActive(world)
         }
         // A standby that finds a placeholder, and not the history of the timeline behind it, does not start.
         if data.files[TimelineAncestry.fileName(data.history.timeline)] != .ready, !isPredecessorActive(world) {
@@ -141,15 +149,20 @@ extension World {
     var archiveRetention: (position: LSN, isLimited: Bool)? {
         guard settings.slots.isOn, let sample, sample.archiveMode == .on, !isStandbyCluster else { return nil }
         let slot = sample.slots.first { $0.name == ArchiveProgress.slot }
-        let unchanged = slot.map { _ in (LSN.zero, false) }
-        guard let data = archiveLedger.survey, data.isPrimary != sample.isInRecovery, let status = view?.status else {
-            return unchanged
+        guard let data = archiveLedger.survey, data.isPrimary != sample.isInRecovery else {
+            return slot.map { _ in (.zero, false) }
         }
-        // A primary's archiver retains what it has been given.
-        if data.isPrimary { return archiveLedger.leadsSince != nil && inheritedWAL.isEmpty ? nil : unchanged }
-        guard let progress = archiveLedger.progress ?? status.archive else { return nil }
-        let uncopied = progress.gaps.intersection(data.ranges(of: Set(data.files.keys).subtracting(data.kept)))
-        let wanted = uncopied.ranges.first?.lowerBound ?? progress.position
+        var wanted = slot?.restartLSN
+        if data.isPrimary {
+            // Its archiver retains what it has been given.
+            let unsafe = data.ranges(of: Set(data.names(.done) + data.names(.unmarked)).subtracting(data.kept))
+            if archiveLedger.leadsSince != nil, inheritedWAL.isDisjoint(unsafe) { return nil }
+        } else if let status = view?.status {
+            guard let progress = archiveLedger.progress ?? status.archive else { return nil }
+            let uncopied = progress.gaps.intersection(data.ranges(of: Set(data.files.keys).subtracting(data.kept)))
+            wanted = uncopied.ranges.first?.lowerBound ?? progress.position
+        }
+        guard let wanted else { return nil }
         let retained = slot.map(sample.walKept) ?? 0
         let limit = max(4 * data.segmentSize, min(data.free / 2 + retained / 2, (sample.slotLimit ?? .max) / 4 * 3))
         let oldest = LSN(sample.position.bytes - min(sample.position.bytes, limit))

@@ -145,24 +145,29 @@ public struct ArchiveWatch: Hashable, Sendable {
                     || tried.isRefused && ledger.survey?.files[name] != nil)
         }.sorted { $0.key < $1.key }
         unconfirmed = failing.filter(\.value.isRefused).map(\.key)
-        func more(_ count: Int) -> String { count > 1 ? " The same holds for \(count - 1) more files." : "" }
+        func more(_ names: [String]) -> String {
+            let rest = names.count > 6 ? " and \(names.count - 6) more" : ""
+            return names.count > 1 ? " The same holds for \(names[1...].prefix(5).joined(separator: ", "))\(rest)." : ""
+        }
         if let (name, tried) = failing.first(where: \.value.isRefused) {
             let what =
                 tried.isDifferent
-                ? "the WAL archive has a different \(name), perhaps torn by a lost host, so no recovery can pass it."
+                ? "the WAL archive has a different \(name), perhaps torn by a lost host or a full disk, so no recovery can pass it."
                 : "\(name) is unconfirmed: archiving it fails, although later files succeed, so the archive may have a torn copy."
             let compare =
                 ledger.survey?.canReadBack == true ? "" : ". With a restore_command, the agent compares the two"
             let remedy = " Move it out of the archive, and this member archives the copy that it keeps\(compare)"
-            found.append((.unconfirmed, what + more(unconfirmed.count) + remedy))
+            found.append((.unconfirmed, what + more(unconfirmed) + remedy))
         }
         let late = failing.filter { !$0.value.isRefused && world.now - $0.value.since > Self.patience }
         if let (name, tried) = late.first, let failure = tried.failure {
             let text =
-                "\(name) is not archived yet: \(failure).\(more(late.count)) This member keeps it, and tries again"
+                "\(name) is not archived yet: \(failure).\(more(late.map(\.key))) This member keeps it, and tries again"
             found.append((.late, text))
         }
-        if let (position, isLimited) = world.archiveRetention, isLimited {
+        if let (least, isLimited) = world.archiveRetention, isLimited, world.isRunningStandby {
+            let position = max(
+                least, world.sample?.slots.first { $0.name == ArchiveProgress.slot }?.restartLSN ?? least)
             let text =
                 "this standby no longer retains all WAL that is not archived, only that from \(position) on, because of its free "
                 + "disk space or max_slot_wal_keep_size. Repair the archiving before the leader is lost"

@@ -31,14 +31,27 @@ public enum TimelineNumbers {
         try await blocking { () throws(PostgresError) in
             // Placeholders of an earlier promotion may go further than this one.
             try removeUnused(dataDirectory)
-            var number = from.next
-            while number < target {
-                let path = path(dataDirectory, number)
-                if try Files.readText(path) == nil {
-                    try Files.replace(path, with: Array("\(from)\t0/1\t\(reason)\n".utf8), mode: 0o600)
-                }
-                number = number.next
+            try fill(dataDirectory, from: from, to: target)
+        }
+    }
+
+    /// PostgreSQL also skips the numbers that it finds in the archive, and leaves no files for them. Standbys request these.
+    package static func complete(dataDirectory: String, promotedFrom from: Timeline) throws(PostgresError) {
+        let names = (try Files.list(dataDirectory + "/pg_wal") ?? []).filter { $0.hasSuffix(".history") }
+        guard let reached = names.compactMap({ UInt32($0.prefix(8), radix: 16) }).max().map({ Timeline($0) }),
+            reached.isPossible(after: from)
+        else { return }
+        try fill(dataDirectory, from: from, to: reached)
+    }
+
+    private static func fill(_ dataDirectory: String, from: Timeline, to target: Timeline) throws(PostgresError) {
+        var number = from.next
+        while number < target {
+            let path = path(dataDirectory, number)
+            if try Files.readText(path) == nil {
+                try Files.replace(path, with: Array("\(from)\t0/1\t\(reason)\n".utf8), mode: 0o600)
             }
+            number = number.next
         }
     }
 

@@ -107,7 +107,7 @@ extension SimulatedCluster {
         guard walArchive != nil else { return }
         if node.postgres.identifier != nil {
             fillWAL(node)
-            node.wal.restartpoint = node.wal.end
+            node.wal.restartpoint = node.wal.restartpoint ?? node.wal.end
             let data = walSurvey(node)
             deliverInOrder(node, .walSurveyed(data))
             let published = node.machine?.world.view?.status?.archive
