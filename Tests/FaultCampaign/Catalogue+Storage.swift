@@ -66,7 +66,8 @@ extension Catalogue {
         ) { run in
             try run.cluster.send(SIGTERM, to: run.leader, .agent)
             try run.waitForService(after: clockNow(), otherThan: run.leader, within: 60)
-            try waitUntil("the old agent ends", within: 60) { run.leader.agentPid == nil }
+            // It gives the command 90 s.
+            try waitUntil("the old agent ends", within: 120) { run.leader.agentPid == nil }
             try run.restartAgent(run.leader, after: 1)
         },
         hanging(

@@ -41,7 +41,8 @@ public struct RunningPostmaster: Hashable, Sendable {
             ServerChildren.Role(title: (try? Files.readText("/proc/\($0)/cmdline")) ?? "") == .archiver
         }
         guard let archiver, let process = RunningPostmaster(processID: archiver) else { return nil }
-        ServerChildren.signal(number, to: archiver, childOf: processID)
+        // A process that somebody has stopped would not act on it.
+        for number in [number, SIGCONT] { ServerChildren.signal(number, to: archiver, childOf: processID) }
         return process
     }
 }
