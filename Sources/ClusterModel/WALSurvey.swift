@@ -14,7 +14,9 @@ public struct WALSurvey: Hashable, Sendable {
     public var end = LSN.zero
     /// The files in `pg_wal`.
     public var files: [String: Status] = [:]
-    /// The history files among them that stand for a skipped number.
+    /// The files that are in the archiver's queue, but that somebody has removed.
+    public var orphans: [String] = []
+    /// The history files among ``files`` that stand for a skipped number.
     public var placeholders: Set<String> = []
     /// The files that wait for the archive outside of `pg_wal`: the agent's copies, and those of data that a restore replaced.
     public var kept: Set<String> = []

@@ -914,7 +914,7 @@ MUTATIONS = [
      "a restore is impossible on a standby that is not synchronous",
      Found("schedules --only 'restore: and undo'", by="the restore is committed", at=1)),
     ("archive-not-retained", ARCHIVE,
-     "let wanted = uncopied", "let wanted = @ ? sample.position : uncopied",
+     "wanted = uncopied", "wanted = @ ? sample.position : uncopied",
      "standbys recycle WAL that the leader has not archived",
      Found("schedules --only 'archive: switchovers'", by="which is not archived", at=0, ci=True)),
     ("received-counts-as-archived", LEDGER,

@@ -114,7 +114,9 @@ import Testing
             _ = try cluster.waitForLeader(otherThan: old, within: 30)
             let torn = backlog.removeFirst()
             try site.waitForWhole(backlog + (try site.segments(1, on: standby)))
-            try site.waitForList(toSay: readsBack ? "has a different \(torn)" : "\(torn) is unconfirmed")
+            // If the old leader had not yet published the segment before it, that one is unconfirmed too.
+            try site.waitForList(toSay: readsBack ? "has a different \(torn)" : " is unconfirmed")
+            try site.waitForList(toSay: torn)
             try check(site.size(torn) == 9000, "the torn file was overwritten")
             unlink("\(site.archive)/\(torn)")
             try site.waitForWhole([torn])
@@ -167,7 +169,7 @@ import Testing
                 access("\(standby.stateDirectory)/unarchived/\(backlog[0])", F_OK) == 0
             }
             unlink("\(site.archive)/down")
-            try site.waitForWhole(backlog)
+            try site.waitForWhole(backlog + (try site.segments(1, on: leader)))
         }
     }
 

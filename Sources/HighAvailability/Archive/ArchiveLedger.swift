@@ -32,7 +32,7 @@ package struct ArchiveLedger: Hashable, Sendable {
     private(set) var settled: Set<String> = []
     /// The files that were last in this primary's queue.
     private var queued: Set<String> = []
-    /// The segments that somebody has removed from the queue of a failing archiver.
+    /// The segments that somebody has removed from the archiver's queue.
     private var removed = RangeSet<LSN>()
     private(set) var attempts: [String: Attempts] = [:]
     /// When a file was last archived.
@@ -77,6 +77,8 @@ package struct ArchiveLedger: Hashable, Sendable {
         if new.files.contains(where: { $0.value == .done && before?.files[$0.key] == .ready && !isRefused($0.key) }) {
             succeededAt = world.now
         }
+        removed.formUnion(new.ranges(of: new.orphans))
+        // The archiver drops an orphan's status when it comes to it, perhaps between two surveys.
         if let before, before.failing != nil, new.failing != nil {
             removed.formUnion(new.ranges(of: before.names(.ready).filter { new.files[$0] == nil }))
         }

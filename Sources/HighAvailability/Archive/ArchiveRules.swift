@@ -33,7 +33,9 @@ package enum ArchiveRules {
     private static func leftToOthers(_ world: World, _ data: WALSurvey) -> [String] {
         let ledger = world.archiveLedger
         guard let gaps = ledger.progress?.gaps, !gaps.isEmpty else { return [] }
-        let complete = data.ranges(of: data.files.keys).intersection(RangeSet(.zero..<data.segmentStart(data.end)))
+        // A standby's control file lags behind its replay.
+        let end = data.segmentStart(max(data.end, (data.isPrimary ? nil : world.sample?.replayLSN) ?? .zero))
+        let complete = data.ranges(of: data.files.keys).intersection(RangeSet(.zero..<end))
         return data.names(in: gaps.intersection(complete), limit: mostCopies).filter { data.files[$0] != .ready }
     }
 

@@ -71,6 +71,9 @@ public enum UnarchivedWAL {
                 survey.backups.append(start)
             }
         }
+        survey.orphans = marks.filter { $0.hasSuffix(".ready") }.map { String($0.dropLast(6)) }.filter {
+            survey.files[$0] == nil && Files.exists("\(wal)/archive_status/\($0).ready")
+        }
         survey.free = DiskSpace.free(wal) ?? .max
         return try ControlFile.read(dataDirectory: dataDirectory)?.data.state == control.state ? survey : nil
     }
