@@ -74,7 +74,7 @@ struct BaseBackupTests {
             """
         #expect(playground.read("words") == start + "--checkpoint=fast\n--no-slot\n--label=a b\n/run/pass\n")
         try await run(playground, print, ["checkpoint": "spread"])
-        #expect(playground.read("words") == start + "--checkpoint=spread\n/run/pass\n")
+        #expect(playground.read("words") == start + "--label=matriarch standby\n--checkpoint=spread\n/run/pass\n")
         await playground.remove()
     }
 
@@ -196,6 +196,7 @@ struct BaseBackupTests {
         try await method.createReplica(context)
         #expect(
             playground.read("words")?.components(separatedBy: "--checkpoint=fast\n").last == """
+                --label=matriarch standby
                 --tablespace-mapping=/disk=1/a=/disk2/a
                 --max-rate=100M
                 --waldir=/wal.clone
