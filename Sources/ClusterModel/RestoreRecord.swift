@@ -124,6 +124,18 @@ extension PromotionRecords {
         changed.restores[restore.timeline] = restore
         return changed
     }
+
+    /// The same records without the restores after a timeline, and without the promotions of the restored history.
+    package func revokingRestores(after own: Timeline) -> PromotionRecords {
+        var changed = self
+        for restore in restores.values where restore.isCommitted && restore.timeline > own {
+            changed.restores[restore.timeline]?.state = .revoked
+            for timeline in records.keys where timeline >= restore.timeline {
+                changed.records[timeline]?.isMade = false
+            }
+        }
+        return changed
+    }
 }
 
 extension ClusterView {

@@ -30,6 +30,15 @@ struct RestoreRecordTests {
         #expect(records(.cancelled, on: reserved).next(after: Timeline(own)) == Timeline(next))
     }
 
+    @Test(arguments: [(1, [2]), (2, [2]), (4, [2, 4, 5])] as [(UInt32, [UInt32])])
+    func `a revocation takes the failovers of the restored history with it`(own: UInt32, left: [UInt32]) {
+        var before = records(.done)
+        before.records[Timeline(5)] = .init(leader: "pg1", fence: Fence(era: 0, number: 8), isMade: true)
+        let after = before.revokingRestores(after: Timeline(own))
+        #expect(after.records.filter(\.value.isMade).keys.map(\.number).sorted() == left)
+        #expect(after.restore?.state == (own < 4 ? .revoked : .done))
+    }
+
     @Test(arguments: ["", ".", "../x", "a b", "ä", String(repeating: "a", count: 65)])
     func `an ID must be safe as a file name`(id: String) {
         #expect(!RestoreRecord.isValid(id: id))

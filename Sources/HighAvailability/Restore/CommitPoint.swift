@@ -56,11 +56,6 @@ extension World {
     /// if it lacks none.
     func revokingRestores(in promotions: PromotionRecords) -> PromotionRecords? {
         guard returnsToFormerHistory, let own = dataTimeline else { return nil }
-        var promotions = promotions
-        for restore in promotions.restores.values where restore.isCommitted && restore.timeline > own {
-            promotions.restores[restore.timeline]?.state = .revoked
-            promotions.records[restore.timeline]?.isMade = false
-        }
-        return promotions
+        return promotions.revokingRestores(after: own)
     }
 }

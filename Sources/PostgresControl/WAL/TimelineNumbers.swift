@@ -62,9 +62,9 @@ public enum TimelineNumbers {
         try await blocking { () throws(PostgresError) in try removeUnused(dataDirectory) }
     }
 
-    /// Whether the data has a timeline's history file, and not a placeholder. Blocks.
-    package static func hasHistory(of timeline: Timeline, dataDirectory: String) -> Bool {
-        (try? Files.readText(path(dataDirectory, timeline)))?.contains(reason) == false
+    /// Whether a history file exists, and is no placeholder. Blocks.
+    package static func isHistory(at path: String) -> Bool {
+        (try? Files.readText(path))?.contains(reason) == false
     }
 
     /// Replaces placeholders with the real history files that other data has, so that no placeholder reaches the archive

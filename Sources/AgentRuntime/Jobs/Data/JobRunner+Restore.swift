@@ -1,4 +1,5 @@
 import ClusterModel
+import Glibc
 import HighAvailability
 import Logging
 import PluginInterfaces
@@ -94,12 +95,16 @@ extension JobRunner {
 
     /// The first of these timelines whose history file this member or the archive has.
     func firstKnown(of timelines: [Timeline]) async -> Timeline? {
-        let directory = layout.dataDirectory
+        let (wal, copy) = (layout.dataDirectory + "/pg_wal/", state.path + "/history.former")
         for timeline in timelines {
-            if await blocking({ TimelineNumbers.hasHistory(of: timeline, dataDirectory: directory) }) {
-                return timeline
+            let name = TimelineAncestry.fileName(timeline)
+            if await blocking({ TimelineNumbers.isHistory(at: wal + name) }) { return timeline }
+            let isThere = await isArchived(name, by: restoreCommand, keepingAt: copy) == true
+            let isHistory = await blocking {
+                defer { unlink(copy) }
+                return isThere && TimelineNumbers.isHistory(at: copy)
             }
-            if await isArchived(TimelineAncestry.fileName(timeline), by: restoreCommand) == true { return timeline }
+            if isHistory { return timeline }
             logger.warning("cannot follow timeline \(timeline), because its history file is not in the archive")
         }
         return nil
