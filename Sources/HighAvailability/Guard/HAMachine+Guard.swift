@@ -32,7 +32,7 @@ extension HAMachine {
     private var wantedPosture: GuardPosture? {
         // The stop of the handover has told it.
         if world.handover?.isSilencing == true || world.server.shutDown != nil || world.server.isKilled { return nil }
-        if world.view?.isPaused == true {
+        if world.view != nil, world.isPaused {
             // A promotion or a start is enforced to its end, in a pause too.
             if world.isBecomingPrimary || world.promotion.phase != .none { return nil }
             // Until the guard knows that the promotion is over, it refuses a pause.

@@ -34,7 +34,7 @@ extension HAMachine {
 
     /// No member leads, and the cluster is not paused.
     mutating func noteUnfencedLeader() {
-        guard let view = world.view, view.leader == nil, !view.isPaused,
+        guard let view = world.view, view.leader == nil, !world.isPaused,
             let holder = view.status?.unfenced ?? world.leaderInPause, holder.name != world.me
         else { return }
         world.memory.noteUnfenced(UnfencedHolder(holder, at: world.now))
@@ -54,13 +54,13 @@ extension HAMachine {
 
 extension World {
     /// Whether this member's guard is suspended, or is about to be.
-    var mayBeUnfenced: Bool { !isStandbyCluster && (view?.isPaused == true || guardian.mayBeSuspended) }
+    var mayBeUnfenced: Bool { !isStandbyCluster && (view != nil && isPaused || guardian.mayBeSuspended) }
 
     var ownUnfencedRecord: UnfencedLeader { UnfencedLeader(name: me, connURL: connURL, apiURL: identity.apiURL) }
 
     /// Whether the guard must go on enforcing the lease in a pause, because the store does not have the record yet.
     var awaitsUnfencedRecord: Bool {
-        guard let view, view.isPaused, !isStandbyCluster, server.mayAcknowledge, !isLedByOther,
+        guard let view, isPaused, !isStandbyCluster, server.mayAcknowledge, !isLedByOther,
             guardian.posture != .paused
         else { return false }
         guard let record = view.status?.unfenced, isViewFresh, !store.isCommitting(.unfenced) else { return true }

@@ -52,7 +52,7 @@ extension World {
 
     /// Whether a member has said since the last pause that it knows of its end.
     func hasResumed(_ status: PeerStatus?) -> Bool {
-        guard let status, view?.isPaused == false else { return false }
+        guard let status, view != nil, !isPaused else { return false }
         return !status.isPaused && status.askedAt >= memory.resumedAt
     }
 

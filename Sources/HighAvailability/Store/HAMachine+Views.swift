@@ -34,7 +34,7 @@ extension HAMachine {
         world.memory.see(view)
         world.memory.members.see(view, at: world.wall)
         noteBootstrap(view)
-        notePause(view)
+        notePause()
         noteConfiguration(view, before: before)
         noteLeader(view, before: before)
         noteMember(view)
@@ -104,14 +104,16 @@ extension HAMachine {
                 + (found.count > 8 ? ", and \(found.count - 8) more" : ""))
     }
 
-    private mutating func notePause(_ view: ClusterView) {
-        guard world.memory.notePause(view.isPaused, at: world.now) else { return }
-        if !view.isPaused, !world.isServerUp { world.confirmations.forgetServer() }
+    /// A store that has lost the configuration has not ended a pause.
+    private mutating func notePause() {
+        let isPaused = world.isPaused
+        guard world.memory.notePause(isPaused, at: world.now) else { return }
+        if !isPaused, !world.isServerUp { world.confirmations.forgetServer() }
         // Nobody was asked during the pause.
-        if !view.isPaused { world.memory.waitAnew(at: world.now) }
+        if !isPaused { world.memory.waitAnew(at: world.now) }
         record(
-            view.isPaused ? "pause.begin" : "pause.end", .action,
-            view.isPaused ? "PAUSE: the agent no longer starts or stops PostgreSQL" : "the pause has ended")
+            isPaused ? "pause.begin" : "pause.end", .action,
+            isPaused ? "PAUSE: the agent no longer starts or stops PostgreSQL" : "the pause has ended")
         world.publication.outdate()
     }
 
@@ -149,7 +151,7 @@ extension HAMachine {
         world.memory.noteLeader(
             LastHolder(
                 name: leader.name, fence: leader.fence, guardCoverage: guardCoverage,
-                wasPaused: view.isPaused || member?.isPaused == true && !world.hasResumed(world.peers[leader.name])),
+                wasPaused: world.isPaused || member?.isPaused == true && !world.hasResumed(world.peers[leader.name])),
             isMe: leader.name == world.me, isHarmless: world.isSynchronous && !world.syncInForce.isEmpty, in: view)
         if world.election.vacancy != nil || leader.fence != before?.leader?.fence { world.election.end() }
     }
