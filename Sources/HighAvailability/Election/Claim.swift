@@ -22,7 +22,7 @@ struct Claim {
     enum Grounds: Hashable, Sendable {
         /// No eligible member is ahead.
         case elected
-        /// A switchover or failover names this member.
+        /// A failover names this member, or a switchover whose leader has confirmed that it has all WAL.
         case named
         /// The leader reports that it has released the key for this member. The store may not show that yet.
         case handedOver(HandoverNotice.Release)
@@ -59,8 +59,9 @@ struct Claim {
         let refusal: Verdict? =
             switch grounds {
             case .elected: unfit(world) { _ in true } ?? unsafe(world, &verdict.facts)
-            // A switchover brings the WAL along, and the operator who orders a failover accepts the lag.
             case .named, .handedOver: unfit(world) { !$0.concernsPosition } ?? unsafe(world, &verdict.facts)
+            case .ordered where !world.needsNoComparison:
+                unfit(world) { $0.holdsWithoutElection || $0.concernsPosition } ?? unsafe(world, &verdict.facts)
             case .ordered, .standbyCluster: unfit(world, \.holdsWithoutElection) ?? unsafe(world, &verdict.facts)
             case .primary: replaced(world) ?? unfit(world, \.holdsWithoutElection) ?? unsafe(world, &verdict.facts)
             // There is no other copy of the data, and there was no leader before.

@@ -70,7 +70,7 @@ enum ElectionRules {
         }
         // PostgreSQL would end at its promotion.
         if let verdict = RestartRules.raised(world) ?? StandbyClusterRules.stopToCopy(world, sample) { return verdict }
-        if let request = world.dueRequest, request.candidate == world.me {
+        if let request = world.dueRequest, request.candidate == world.me, world.needsNoComparison {
             return Claim(.named, settling: request).authorize(
                 Verdict(
                     "race.candidate", .action, "taking the leader key as the requested candidate",
@@ -185,6 +185,7 @@ enum ElectionRules {
     }
 
     /// A member that goes first, and why: by its data, then by its host, its copies of logical slots, its zone and its priority.
+    /// Only data goes before the candidate of a request.
     static func better(among heard: [PeerStatus], _ world: World, _ sample: PostgresSample) -> (
         PeerStatus, String
     )? {
@@ -201,7 +202,7 @@ enum ElectionRules {
             let other = world.rank(peer.tags, hasGoodHost: world.hasGoodHost(peer.name))
             // An older release does not compare the copies, so both members would wait for each other.
             let moreCopies = peer.readySlots.map { $0.count - world.readySlots.count } ?? 0
-            guard theirs == mine, peer.name != world.memory.lastHolder?.name,
+            guard theirs == mine, peer.name != world.memory.lastHolder?.name, world.dueRequest?.candidate != world.me,
                 (other.0, moreCopies, other.1, other.2) > (own.0, 0, own.1, own.2)
             else { continue }
             if other.0 > own.0, let obstacle = world.obstacles.first {
@@ -252,6 +253,10 @@ extension Verdict {
 }
 
 extension World {
+    /// Whether this member, as the candidate of the request, leads whatever WAL the others have: an operator accepts the loss, the
+    /// leader has said that it has all WAL, or a remote cluster has it.
+    var needsNoComparison: Bool { isOrderedToLead || hasAllWALOfLeader || isStandbyCluster }
+
     /// The switchover or failover in the store, unless it is scheduled for later.
     var dueRequest: FailoverRequest? { view?.failover.flatMap { $0.scheduledAt ?? wall > wall ? nil : $0 } }
 }

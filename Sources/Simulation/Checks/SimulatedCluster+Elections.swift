@@ -44,7 +44,8 @@ extension SimulatedCluster {
             LSN($0.bytes - min($0.bytes, node.settings.maximumLagOnFailover))
         }
         let exemptions: [(applies: Bool, excuse: Excuse)] = [
-            (isNamed, .orderedFailover), (store.configuration?.value["pause"]?.bool == true, .lagInPause),
+            (node.isOrdered || isNamed && remote != nil, .orderedFailover),
+            (store.configuration?.value["pause"]?.bool == true, .lagInPause),
             (node.isBoundBySync && !sync.isEmpty && sync.admits(node.name), .lagOfSynchronousStandby),
             (node.postgres.run?.isPrimary == true, .lagOfPrimary),
         ]
