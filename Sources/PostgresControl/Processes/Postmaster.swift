@@ -217,7 +217,9 @@ public struct Postmaster: Sendable {
             throw error
         }
         let done = try await waitForControlState(
-            [.shutDown, .shutDownInRecovery], process: process, within: until - SystemClock.now())
+            [.shutDown, .shutDownInRecovery, .inCrashRecovery], process: process, within: until - SystemClock.now())
+        // A fast shutdown that meets the recovery after a crash of one process writes no checkpoint, and may never end.
+        if done?.state == .inCrashRecovery { return try await stop(process, plan: [(.immediate, last)]) }
         if done != nil { await checkpointed() }
         let left = max(.zero, min(until - SystemClock.now(), done == nil ? .zero : lingering))
         if try await Self.waitForExit(of: process, within: left) { return .stopped(by: .fast) }
