@@ -48,6 +48,9 @@ extension HAMachine {
             }
         case .postureTaken(let posture): world.guardian.took(posture)
         case .guardSilent: world.server.noteGone(true)
+        case .guardIdle(let fence):
+            guard case .ending(let term, _) = world.lease.phase, term.fence <= fence, !world.isServerUp else { break }
+            world.server.allowWrites(false)
         case .guardKilled: world.server.noteKilled(at: world.now)
         case .guardLost(let why):
             world.guardian.disconnect()

@@ -38,12 +38,13 @@ public struct HAMachine: Sendable {
         Rule(ask: IdentityRules.unusableData),
 
         // What has begun with the leader key is completed first, even by an agent that was asked to stop: until then no
-        // other member can lead. A stalled leader gives way before that stop, which would wait for its PostgreSQL.
+        // other member can lead. A leader whose PostgreSQL does not work gives way before that stop, and before any job.
         Rule(ask: DemotionRules.ending),
         Rule(ask: LeaseRules.keyWithoutTerm),
         Rule(ask: BootstrapRules.undo),
         Rule(ask: FailsafeRules.retake),
         Rule(ask: MigrationRules.cutting),
+        Rule(ask: OrderRules.obey),
         Rule(ask: StallRules.giveWay),
 
         // An agent that exits, or whose cluster has left this store, begins nothing new.

@@ -128,6 +128,20 @@ struct StallStories {
         #expect(cluster.primary != nil, "\(cluster.story())")
     }
 
+    @Test(arguments: [false, true]) func `a tablespace that hangs costs the leader only if a session waits for it`(
+        waits: Bool
+    ) throws {
+        let (cluster, leader, _) = try cluster()
+        var finding = HealthReport.Finding(.writeHangs("/data/pg_tblspc/1"), since: cluster.now, checkedAt: cluster.now)
+        (finding.isOfTablespace, finding.awaitedSince) = (true, waits ? cluster.now + .seconds(10) : nil)
+        for second in 0..<16 {
+            cluster.deliver(leader, .health(HealthReport([finding])))
+            cluster.run(for: .seconds(1))
+            #expect(cluster.said(leader.name, "stall.giveWay") == (waits && second >= 13), "\(cluster.story())")
+        }
+        #expect(cluster.said(leader.name, "stall.stays"))
+    }
+
     @Test func `an agent that restarts during a stall applies the limit`() throws {
         let (cluster, leader, _) = try cluster()
         cluster.sicken(leader, .serverFrozen)

@@ -63,6 +63,46 @@ struct HealthCheckTests {
         }
     }
 
+    @Test func `a login fails only for a fault of the server, and only while no other client gets in`() async throws {
+        try await withServers(["a"]) { servers in
+            let server = servers[0]
+            try await server.initialize()
+            try await server.start(.primary)
+            let monitor = PostgresMonitor(layout: server.layout, logger: Logger(label: "test"))
+            #expect(await monitor.checkLogin(within: .seconds(30)) == .passed)
+            var stranger = server.layout
+            stranger.superuser.user = "nobody"
+            let refused = PostgresMonitor(layout: stranger, logger: Logger(label: "test"))
+            #expect(await refused.checkLogin(within: .seconds(30)) == .refused)
+            _ = try await server.sql("ALTER ROLE ALL SET session_preload_libraries = 'missing'")
+            guard case .failed(let why) = await monitor.checkLogin(within: .seconds(30)) else {
+                throw TestFailure("the login does not fail")
+            }
+            #expect(why == "could not access file \"missing\": No such file or directory")
+        }
+    }
+
+    @Test(
+        arguments: [
+            ("FATAL:  53300: sorry, too many clients already LOCATION:  InitProcess, proc.c:357", nil),
+            ("FATAL:  53100: could not write init file", nil), ("SSL error: certificate verify failed", nil),
+            ("FATAL:  28P01: password authentication failed for user \"postgres\"", nil),
+            ("FATAL:  28000: pg_hba.conf rejects connection failed: FATAL:  53200: out of memory", "out of memory"),
+            ("SCHWERWIEGEND:  58P01: Segment fehlt LOCATION:  dsm_impl_posix, dsm_impl.c:267", "Segment fehlt"),
+        ] as [(String, String?)])
+    func `the SQLSTATE tells a fault of the server from a refusal`(message: String, fault: String?) {
+        #expect(PostgresMonitor.faultOfServer(in: "failed: " + message) == fault)
+    }
+
+    @Test(arguments: [
+        ("postgres: demo: app shop 10.0.0.4(40112) INSERT", true), ("postgres: app shop [local] COMMIT", true),
+        ("postgres: demo: checkpointer ", false), ("postgres: demo: autovacuum worker shop", false),
+        ("postgres: demo: walsender replicator 10.0.0.2(40112) sending backup", false),
+    ])
+    func `only a client's process is a session`(title: String, isSession: Bool) {
+        #expect(ServerActivity.isSession(title) == isSession)
+    }
+
     @Test func `only errors of the file system itself are failures`() {
         #expect(DiskProbe.outcome(of: EROFS) == .failed("Read-only file system"))
         #expect(DiskProbe.outcome(of: ENOSPC) == .notPossible("No space left on device"))

@@ -29,7 +29,16 @@ extension GuardLink {
 
     func endTerm() {
         state.withLock { $0.isEnforcing = false }
-        client?.endTerm()
+        guard let client else { return }
+        client.endTerm()
+        // A start that hangs before it reaches the guard must not hold up the release of the leader key.
+        Task {
+            try? await Task.sleep(for: .milliseconds(100))
+            guard let status = try? await client.status(), status.acceptsNoWrites, status.postmaster == nil,
+                let ended = status.endedTerm
+            else { return }
+            events(.guardIdle(ended))
+        }
     }
 
     /// Sends postures in the order in which they were decided.

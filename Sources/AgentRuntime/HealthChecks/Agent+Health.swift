@@ -41,7 +41,7 @@ extension Agent {
         var wasFailing = false
         while !Task.isCancelled {
             let now = SystemClock.now()
-            let postmaster = machine.world.shouldServe ? link.client?.latestStatus.postmaster : nil
+            let postmaster = machine.world.checksServer ? link.client?.latestStatus.postmaster : nil
             let checksDisks = machine.world.checksDisks
             let report = health.withLock { health in
                 health.ledger.watch(server: postmaster, disks: checksDisks ? health.disks : nil, at: now)
@@ -94,9 +94,10 @@ extension Agent {
         case .disk(let path):
             startBlocking {
                 let (outcome, next) = DiskProbe.write(in: path, with: self.takeProbe(of: path))
+                let error: String? = if case .failed(let error) = outcome { error } else { nil }
                 self.health.withLock {
                     $0.probes[path] = next
-                    $0.ledger.writeEnded(in: path, outcome)
+                    $0.ledger.writeEnded(in: path, error: error)
                 }
                 if case .notPossible(let why) = outcome { Task { await self.warn(cannotCheck: path, why) } }
             }
@@ -118,6 +119,11 @@ extension Agent {
             Task.detached(executorPreference: postgresThread) { [monitor] in
                 let result = await monitor?.checkSession(within: .seconds(3)) ?? .noAnswer
                 self.health.withLock { $0.ledger.sessionEnded(result, at: SystemClock.now()) }
+            }
+        case .login:
+            Task { [monitor] in
+                let result = await monitor?.checkLogin(within: .seconds(3)) ?? .passed
+                self.health.withLock { $0.ledger.loginEnded(result) }
             }
         case .activity:
             startBlocking {

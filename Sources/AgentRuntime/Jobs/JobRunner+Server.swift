@@ -86,19 +86,19 @@ extension JobRunner {
         _ server: Postmaster, isStandby: Bool
     ) async throws(PostgresError) -> (RunningPostmaster, StartOutcome) {
         let process = try await server.start(asStandby: isStandby, logFile: logFile)
-        async let _: Void = watchRecovery(process.processID)
+        async let _: Void = watchRecovery(process.processID, by: \.work)
         let outcome = try await server.waitUntilAccepting(
             process, within: isStandby ? layout.pgCtlTimeout : .seconds(86_400))
         return (process, outcome)
     }
 
-    /// Reports whenever the starting server has done something, until cancelled.
-    private func watchRecovery(_ postmaster: Int32) async {
-        var last: RecoveryProgress?
+    /// Reports whenever the recovery has done something, until cancelled.
+    private func watchRecovery(_ postmaster: Int32, by work: @Sendable (RecoveryProgress) -> UInt64) async {
+        var last: [UInt64] = []
         while (try? await Task.sleep(for: .seconds(2), tolerance: .seconds(1))) != nil {
             let now = await blocking { RecoveryProgress.read(postmaster: postmaster) }
-            if now == last { continue }
-            last = now
+            if last == [work(now), now.restored] { continue }
+            last = [work(now), now.restored]
             progress(now.file.map { ["step": "replaying WAL", "file": .string($0)] } ?? ["step": "starting"])
         }
     }
@@ -192,7 +192,7 @@ extension JobRunner {
             return .failed("the guard refused to promote PostgreSQL: \(error.message)")
         }
         guard let process else { return .failed("PostgreSQL is not running") }
-        async let _: Void = watchRecovery(process.processID)
+        async let _: Void = watchRecovery(process.processID, by: \.replayWork)
         // It may have much WAL to replay. The machine decides how long that may take.
         if try await server.waitForPromotion(process, within: .seconds(86_400)) {
             await blocking { [stamp = StandbyStamp(layout), directory = layout.dataDirectory] in

@@ -21,8 +21,5 @@ extension RuleTable {
         restore.waitPrimary
         This member's data is from before an in-place restore. PostgreSQL stays down until a primary runs on the restored data, or on the former history after a failover.
         If that takes long, check the member that has the restored data. If it is lost for good, `matriarch failover --candidate NAME` returns to the former history.
-
-        restore.stepDown
-        The recovered data cannot be installed, and an operator has ordered a failover. The cluster returns to the former history.
         """
 }

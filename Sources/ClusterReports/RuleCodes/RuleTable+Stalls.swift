@@ -2,7 +2,7 @@ extension RuleTable {
     /// The rules about a server that runs but does not serve its clients.
     static let stalls = """
         stall.begin
-        This server is stalled: a write to one of its disks does not complete, WAL is not flushed, or PostgreSQL does not respond to new connections. The message says which.
+        This server is stalled: a write to one of its disks does not complete, WAL is not flushed, PostgreSQL does not respond to new connections, or every login fails. The message says which.
         Check the host's disks, the kernel's log and PostgreSQL's log. A stalled leader steps down after `primary_stall_timeout` if another member can be promoted.
 
         stall.end
@@ -18,7 +18,7 @@ extension RuleTable {
         Repair the disk or the host; the member then rejoins by itself. If the stall would have ended soon, raise `primary_stall_timeout`.
 
         stall.ordered
-        An operator has requested a failover while the leader is stalled. The leader's PostgreSQL is killed without a checkpoint.
+        An operator has requested a failover, and the leader has had no working primary for 3 s. Its PostgreSQL is killed without a checkpoint, and its running job is cancelled.
         Repair the disk or the host; the member then rejoins by itself.
 
         stall.switchover

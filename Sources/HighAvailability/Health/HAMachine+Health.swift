@@ -111,21 +111,26 @@ extension Stall {
 }
 
 extension World {
-    /// Whether the running server has served clients, and nothing that this agent does keeps it from that now.
-    package var shouldServe: Bool {
-        isServerUp && server.servesSince != nil && !server.isStopAsked && !server.isKilled && server.shutDown == nil
-            && job?.job.stopsServer != true
+    private var hasServed: Bool {
+        isServerUp && server.servesSince != nil && !server.isKilled && server.shutDown == nil
     }
+
+    /// Whether the running server has served clients, and nothing that this agent does keeps it from that now.
+    package var shouldServe: Bool { hasServed && !server.isStopAsked && job?.job.stopsServer != true }
+
+    /// Whether the server is checked. A leader's is during a stop too, because a stalled server does not obey it.
+    package var checksServer: Bool { term == nil ? shouldServe : hasServed }
 
     package var runsOwnCheck: Bool { shouldServe && sample != nil }
 
-    /// Whether the server refuses new connections, because another program has told it to shut down.
-    var isShuttingDownByHand: Bool {
+    /// Whether the server refuses new connections, because it was told to shut down.
+    var isShuttingDown: Bool {
         health.report.findings.contains {
             $0.trouble == .shuttingDown && $0.checkedAt >= server.servesSince ?? .distantFuture
         }
-            && shouldServe
     }
+
+    var isShuttingDownByHand: Bool { isShuttingDown && shouldServe }
 
     /// Whether the disks are checked. The check keeps a file open, which would prevent an unmount while PostgreSQL is down.
     package var checksDisks: Bool { (isServerUp || term != nil && !isPaused) && job?.job.isDataCopy != true }
@@ -141,7 +146,7 @@ extension World {
 
     var stall: Stall? {
         if !health.report.findings.isEmpty, checksDisks,
-            let stall = health.stall(serverSince: shouldServe ? server.servesSince : nil)
+            let stall = health.stall(serverSince: checksServer ? server.servesSince : nil, isStopping: !shouldServe)
         {
             return stall
         }

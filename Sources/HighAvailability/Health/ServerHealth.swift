@@ -9,6 +9,8 @@ struct Stall: Hashable, Sendable {
     /// Whether only the operator's own check fails.
     var isOwnCheck = false
     var isOfTablespace = false
+    /// For a tablespace: for how long a session has been waiting.
+    var awaited = Duration.zero
 
     /// A shorter one is neither logged, nor counted, nor reported to other members.
     static let least: Duration = .seconds(1)
@@ -61,15 +63,20 @@ package struct ServerHealth: Hashable, Sendable {
 
     /// The longest stall that the built-in checks show. One of the whole server comes first.
     ///
-    /// - Parameter serverSince: since when the running server should serve clients; nil if only the disks count.
-    func stall(serverSince: Instant?) -> Stall? {
+    /// - Parameters:
+    ///   - serverSince: since when the running server has served clients; nil if only the disks count.
+    ///   - isStopping: whether the agent stops it, so that it rightly refuses them.
+    func stall(serverSince: Instant?, isStopping: Bool) -> Stall? {
         let stalls = report.findings.compactMap { finding -> Stall? in
-            guard let from = finding.trouble.isOfDisk ? .distantPast : serverSince else { return nil }
+            guard let from = finding.trouble.isOfDisk ? .distantPast : serverSince,
+                !isStopping || !finding.trouble.isRefusal
+            else { return nil }
             let since = max(finding.since, finding.progressedAt, watchedSince, from)
             guard reportedAt - since >= Stall.least else { return nil }
             return Stall(
                 reason: finding.trouble.text, since: since, lasted: reportedAt - since,
-                isOfTablespace: finding.isOfTablespace)
+                isOfTablespace: finding.isOfTablespace,
+                awaited: finding.awaitedSince.map { reportedAt - max($0, since) } ?? .zero)
         }
         return stalls.min { ($0.isOfTablespace ? 1 : 0, $0.since) < ($1.isOfTablespace ? 1 : 0, $1.since) }
     }

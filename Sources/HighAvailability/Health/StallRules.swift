@@ -19,25 +19,17 @@ package enum StallRules {
         case stay(String)
     }
 
-    /// How long an ordered failover waits for a stalled primary to stop cleanly.
-    static let orderedPatience: Duration = .seconds(3)
     /// How often the other members are asked for their positions, and for how long an answer counts.
     static let askInterval: Duration = .milliseconds(500)
     private static let answerLasts: Duration = .seconds(3)
+    /// For how long a flush position counts. During a stall it is read twice a second.
+    private static let positionLasts: Duration = .milliseconds(1500)
     /// Disks that have stalled together recover one after another. The leader's gets so much longer.
     private static let recoveryPatience: Duration = .seconds(5)
 
     static func giveWay(_ world: World) -> Verdict? {
         guard let term = world.term, let stall = world.stall, !world.isMakingCluster else { return nil }
         let facts = [Fact("fence", term.fence), Fact("lasted_ms", milliseconds: stall.lasted)]
-        if !stall.isOwnCheck, stall.lasted >= min(orderedPatience, world.reportedStallLimit),
-            let candidate = orderedCandidate(world)
-        {
-            return Verdict(
-                "stall.ordered", .warning, "\(stall.reason): killing PostgreSQL for the failover to \(candidate)",
-                facts,
-                .replaceStalled(.ordered))
-        }
         guard stall.lasted >= world.stallLimit, case .giveWay(let successor) = choice(world, stall) else {
             return world.later(stall.reaches(limit(world)))
         }
@@ -56,15 +48,6 @@ package enum StallRules {
             facts + [Fact("successor", successor)], .replaceStalled(.switchover))
     }
 
-    /// The running standby to which an operator has ordered a failover.
-    private static func orderedCandidate(_ world: World) -> String? {
-        guard let request = world.view?.failover, !request.isSwitchover, request.scheduledAt == nil,
-            let name = request.candidate, name != world.me, let peer = world.peers[name],
-            !world.objections(to: peer).contains(where: { $0.barsMember || $0 == .notStandby })
-        else { return nil }
-        return name
-    }
-
     /// The limit doubles with each leader in a row that has given way.
     private static func limit(_ world: World) -> Duration {
         world.stallLimit * (1 << min(world.recentStallFailovers, 6))
@@ -79,6 +62,9 @@ package enum StallRules {
         let limit = limit(world)
         if stall.lasted < limit {
             return .stay("the last leader was stalled too, so the timeout is \(limit.milliseconds / 1000) s for now")
+        }
+        if stall.isOfTablespace, stall.awaited < limit {
+            return .stay("only a tablespace is affected, and no session has waited for it for primary_stall_timeout")
         }
         if stall.isOwnCheck, view.failover != nil { return .stay("a switchover has been requested already") }
         let healthy = healthyStandbys(world, view)
@@ -117,7 +103,11 @@ package enum StallRules {
             return nil
         }
         let remedy = ". To accept a loss of commits, set primary_stall_timeout or run `matriarch failover`"
-        if report.hasUnseenWrites { return "its flush position is unknown, and replication is asynchronous" + remedy }
+        if world.server.mayAcknowledge || world.wasPrimary,
+            report.flushedAt < max(stall.since, world.now - positionLasts)
+        {
+            return "its flush position is unknown, and replication is asynchronous" + remedy
+        }
         if world.now - report.advancedAt < answerLasts + world.checkInterval {
             return "its sessions are still writing, and replication is asynchronous" + remedy
         }

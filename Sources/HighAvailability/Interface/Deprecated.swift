@@ -15,3 +15,11 @@ extension AgentStatus {
         set { acceptsNoWrites = newValue }
     }
 }
+
+extension HealthReport {
+    @available(*, deprecated, message: "use flushedAt")
+    public var hasUnseenWrites: Bool {
+        get { flushedAt == .distantPast }
+        set { if newValue { flushedAt = .distantPast } }
+    }
+}

@@ -271,6 +271,8 @@ public enum Event: Hashable, Sendable {
     case guardStopping(String)
     /// No process of our PostgreSQL is left.
     case guardSilent
+    /// The guard has ended this term while no PostgreSQL was running, so none can start in it.
+    case guardIdle(Fence)
     /// Every process of our PostgreSQL has a pending SIGKILL, so none answers a client again. Some have not exited.
     case guardKilled
     case guardLost(String)

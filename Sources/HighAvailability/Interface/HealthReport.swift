@@ -19,6 +19,8 @@ public struct HealthReport: Hashable, Sendable {
         case writeFails(String, error: String)
         /// Sessions wait for WAL, and the flush position does not advance.
         case walNotFlushed
+        /// New sessions end with an error of the server itself.
+        case loginFails(error: String)
     }
 
     public struct Finding: Hashable, Sendable {
@@ -31,6 +33,8 @@ public struct HealthReport: Hashable, Sendable {
         public var progressedAt: Instant = .distantPast
         /// Whether it is about a file system that holds only tablespaces. Sessions that do not use them go on.
         public var isOfTablespace = false
+        /// For such a file system: since when a client's session has been waiting for a disk.
+        public var awaitedSince: Instant?
 
         public init(_ trouble: Trouble, since: Instant, checkedAt: Instant) {
             self.trouble = trouble
@@ -43,8 +47,8 @@ public struct HealthReport: Hashable, Sendable {
     /// The last flush position of a primary, and when it was last seen to advance.
     public var flushed: LSN?
     public var advancedAt: Instant
-    /// Whether the server's processes may have committed something since the agent could last ask for that position.
-    public var hasUnseenWrites = false
+    /// When the server last stated that position, or that it is a standby. It may have committed anything since.
+    public var flushedAt = Instant.distantPast
 
     public init(_ findings: [Finding] = [], flushed: LSN? = nil, advancedAt: Instant = .distantPast) {
         self.findings = findings
@@ -62,6 +66,7 @@ extension HealthReport.Trouble {
         case .writeHangs(let path): "a write to the file system of \(path) does not complete"
         case .writeFails(let path, let error): "a write to the file system of \(path) fails: \(error)"
         case .walNotFlushed: "sessions are waiting for WAL that is not being flushed"
+        case .loginFails(let error): "every login fails: \(error)"
         }
     }
 
@@ -69,7 +74,10 @@ extension HealthReport.Trouble {
     var isOfDisk: Bool {
         switch self {
         case .writeHangs, .writeFails: true
-        case .noAnswer, .recovering, .shuttingDown, .walNotFlushed: false
+        case .noAnswer, .recovering, .shuttingDown, .walNotFlushed, .loginFails: false
         }
     }
+
+    /// Whether a shutdown or a start shows the same.
+    var isRefusal: Bool { self == .recovering || self == .shuttingDown }
 }

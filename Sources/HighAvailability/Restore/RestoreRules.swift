@@ -17,15 +17,6 @@ enum RestoreRules {
                     restore.facts, .startJob(.stop(.fast)))
         }
         guard world.dataDirectory != nil else { return nil }
-        // The last resort if the recovered data is lost.
-        if let term = world.term, world.jobs.failures > 0, let other = world.view?.failover?.candidate,
-            other != world.me, world.view?.failover?.orders(other) == true
-        {
-            return Verdict(
-                "restore.stepDown", .warning,
-                "the recovered data cannot be installed: releasing the leader key for the failover to \(other)",
-                restore.facts + [Fact("fence", term.fence), Fact("failure", world.jobs.lastFailure)], .release)
-        }
         return JobRules.backoff(world, restore.facts)
             ?? Verdict(
                 "restore.install", .action,
@@ -50,7 +41,9 @@ enum RestoreRules {
                 "restore.leave", .action,
                 "this member's data is from before the in-place restore: stopping PostgreSQL to follow the cluster's history",
                 facts, .startJob(.stop(.fast)))
-        if world.isOrderedToLead || restore.state == .revoked && !world.isLedByOther {
+        if world.isOrderedToLead && world.isServerUp
+            || (world.isOrderedToLead || restore.state == .revoked) && !world.isLedByOther
+        {
             // It is about to lead on the former history, so it must not be on its way to the restored one.
             return world.isServerUp && world.restore.startedFor == restore.timeline ? stop : nil
         }

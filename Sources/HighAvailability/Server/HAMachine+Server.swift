@@ -55,6 +55,8 @@ extension HAMachine {
         }
         if !wasUp, data != world.dataDirectory { world.confirmations.forgetServer() }
         world.server.ended(data, exit: exit, mayReturn: mayReturn, at: world.now)
+        // The job may hang, so the guard is asked to confirm that it starts nothing more.
+        if mayReturn, case .ending = world.lease.phase, world.lease.endingMode == .immediate { emit(.endTerm) }
         world.promotion.forgetCheckpoint()
         if case .initialized(let control) = data { dropMarker(ifUnusedIn: control) }
         if wasUp {

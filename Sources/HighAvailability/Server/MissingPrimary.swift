@@ -8,11 +8,14 @@ import ClusterModel
 struct MissingPrimary: Hashable, Sendable {
     /// Since when it has been so; nil if it is not.
     private(set) var since: Instant?
+    /// The same, including the steps that have limits of their own, and a shutdown.
+    private(set) var outOfServiceSince: Instant?
 
     /// The least time for all steps. `primary_start_timeout: 0` is about crash recovery only.
     static let leastPatience: Duration = .seconds(30)
 
-    mutating func note(isMissing: Bool, at now: Instant) {
+    mutating func note(isMissing: Bool, isOutOfService: Bool, at now: Instant) {
+        outOfServiceSince = isOutOfService ? outOfServiceSince ?? now : nil
         since = isMissing ? since ?? now : nil
     }
 
@@ -42,13 +45,17 @@ struct MissingPrimary: Hashable, Sendable {
 extension HAMachine {
     /// Returns when the time without a primary begins to count, or when `MissingPrimary.giveWay` ends it.
     mutating func keepMissingPrimary() -> Instant? {
-        world.missingPrimary.note(isMissing: world.isPrimaryMissing, at: world.now)
+        world.missingPrimary.note(
+            isMissing: world.isPrimaryMissing, isOutOfService: world.isOutOfService, at: world.now)
         guard let since = world.missingPrimary.since else { return world.copyStallsAt }
         return since + MissingPrimary.limit(world)
     }
 }
 
 extension World {
+    /// Whether this member leads, and its PostgreSQL is not known to serve clients in that role.
+    var isOutOfService: Bool { term != nil && (!isRunningPrimary && !isStandbyLeader || isShuttingDown) }
+
     fileprivate var isPrimaryMissing: Bool {
         guard term != nil, !isRunningPrimary, !isStandbyLeader, !isPaused, handover == nil, !isMakingCluster,
             !isPrimaryUnseen

@@ -42,9 +42,23 @@ enum PrimaryStartTimeout {
                 [Fact("since_ms", milliseconds: world.now - began), Fact(fact, milliseconds: limit)],
                 .endTerm(.immediate, reason: setting))
         }
-        return RecoveryRules.promotion(world, running, limit: limit)
+        return standstill(world, running)
+            .otherwise(RecoveryRules.promotion(world, running, limit: limit))
             .otherwise(.wait("job.running", "in progress: \(running.job.name)"))?
             .until(world.earliest(began + limit, replayedAt.map { $0 + idleLimit }))
+    }
+
+    /// A promotion in which the recovery does nothing is a stall. `RecoveryRules` limits the wait for a command.
+    private static func standstill(_ world: World, _ running: RunningJob) -> Verdict? {
+        guard case .promote = running.job, world.server.recovery.waiting == nil, !world.server.recovery.isPending,
+            world.stallLimit > .zero, !world.isPaused, let successor = world.likelySuccessor
+        else { return nil }
+        let since = running.progressedAt ?? running.since
+        return world.later(since + max(world.stallLimit, leastPatience))
+            ?? Verdict(
+                "primary.hangs", .warning,
+                "the promotion has made no progress for \((world.now - since).milliseconds / 1000) s: stepping down in favor of \(successor)",
+                [Fact("since_ms", milliseconds: world.now - running.since)], .stepDown("the promotion hangs"))
     }
 
     /// The leader's PostgreSQL has been started, and does not answer.

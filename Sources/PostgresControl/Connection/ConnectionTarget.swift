@@ -14,6 +14,8 @@ public struct ConnectionTarget: Hashable, Sendable {
     public var isReplication: Bool
     /// Whether the session uses `SessionDefaults`. A session that runs a user's statements does not.
     var overridesSiteDefaults = false
+    /// Whether messages have their SQLSTATE. libpq offers no other way to it if a login fails.
+    var showsSQLState = false
 
     public init(
         endpoint: ServerEndpoint, database: String = "postgres", login: RoleLogin, applicationName: String,

@@ -238,6 +238,7 @@ public actor PostgresConnection {
         guard PQstatus(started) != CONNECTION_BAD else { throw connectionFailure(started) }
         // Ignore notices, for example about a collation's version.
         PQsetNoticeProcessor(started, { _, _ in }, nil)
+        if target.showsSQLState { PQsetErrorVerbosity(started, PQERRORS_VERBOSE) }
         var wanted = Int16(POLLOUT)
         while true {
             switch wait(PQsocket(started), for: wanted, until: until) {

@@ -1,22 +1,9 @@
-public import ClusterModel
+package import ClusterModel
 import PluginInterfaces
-
-/// What the agent's own session shows of the server's health.
-public enum SessionCheck: Hashable, Sendable {
-    /// `flushed`: nil on a standby. `isAwaited`: sessions wait for WAL beyond it.
-    case answered(flushed: LSN?, isAwaited: Bool)
-    /// The server refuses new sessions.
-    case recovering
-    /// `flushed`: the position, while a smart shutdown waits for other sessions.
-    case shuttingDown(flushed: LSN?)
-    /// It has refused the login or has no free connection, so it accepts connections as such.
-    case refused
-    case noAnswer
-}
 
 extension PostgresMonitor {
     /// Runs one small query, which takes no lock on a relation, writes no WAL and uses no transaction ID.
-    public func checkSession(within time: Duration) async -> SessionCheck {
+    package func checkSession(within time: Duration) async -> SessionCheck {
         let until = SystemClock.now() + time
         for _ in 0..<2 {
             let running = PostmasterFile.read(dataDirectory: dataDirectory)
@@ -38,6 +25,32 @@ extension PostgresMonitor {
             }
         }
         return .noAnswer
+    }
+
+    /// Logs in and out. A server can fail to start sessions although its postmaster responds and older sessions work.
+    package func checkLogin(within time: Duration) async -> LoginCheck {
+        var target = ConnectionTarget(local: here, scope: scope)
+        target.showsSQLState = true
+        do throws(PostgresError) {
+            try await PostgresConnection.connect(target, within: time).close()
+            return .passed
+        } catch {
+            guard let fault = Self.faultOfServer(in: error.message) else {
+                return error.kind == .notAuthorized ? .refused : .passed
+            }
+            // The cause may be a setting of the agent's role or database.
+            let others = try? await connection?.query(Self.recentLoginStatement, within: time)
+            return others?.value == "t" ? .refused : .failed(fault)
+        }
+    }
+
+    /// The last error in the message of a failed login, if it is a system error, an internal error or a lack of resources. A
+    /// full disk and "too many clients" are not.
+    static func faultOfServer(in message: String) -> String? {
+        guard let error = message.matches(of: /:  ([0-9A-Z]{5}): (.*?)(?= [A-Z]+:  |$)/).last,
+            ["53", "58", "XX"].contains(error.1.prefix(2)), error.1 != "53100", error.1 != "53300"
+        else { return nil }
+        return String(error.2.prefix(200))
     }
 
     /// A smart shutdown would wait for this session for ever. But only this session shows what the others still commit.
@@ -66,6 +79,11 @@ extension PostgresMonitor {
         resolved = (postmaster, named, all)
         return all
     }
+
+    private static let recentLoginStatement = """
+        SELECT EXISTS (SELECT 1 FROM pg_stat_get_activity(NULL) a WHERE a.backend_type = 'client backend'
+          AND a.query_start IS NOT NULL AND a.backend_start > now() - interval '2 s' AND a.pid <> pg_backend_pid())
+        """
 
     private static let othersStatement = """
         SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()::text END AS flushed,

@@ -11,7 +11,7 @@ public actor PostgresMonitor {
     public nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
 
     private var layout: PostgresLayout
-    private var scope: ListeningScope
+    private(set) var scope: ListeningScope
     private let logger: Logger
     private(set) var connection: PostgresConnection?
     /// The addresses of the server, as they were resolved for this postmaster.
@@ -63,7 +63,7 @@ public actor PostgresMonitor {
     var localEndpoint: ServerEndpoint { here.endpoint(scope).preferred }
 
     /// The server with the addresses at which it listens now.
-    private var here: PostgresLayout {
+    var here: PostgresLayout {
         layout.listening(as: PostmasterFile.read(dataDirectory: layout.dataDirectory))
     }
 

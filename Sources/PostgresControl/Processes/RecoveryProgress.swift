@@ -6,6 +6,8 @@ public struct RecoveryProgress: Hashable, Sendable {
     public private(set) var file: String?
     /// Grows as long as a process of the server does anything.
     public private(set) var work: UInt64 = 0
+    /// The part of it that the startup process and the checkpointer have done. Sessions of a standby work regardless.
+    public private(set) var replayWork: UInt64 = 0
     /// The process of `restore_command` or, at the end of the recovery, `recovery_end_command`, if one runs.
     public private(set) var restoreCommand: Int32?
     /// How many bytes that process and its descendants have written.
@@ -23,11 +25,12 @@ public struct RecoveryProgress: Hashable, Sendable {
                 others.append((pid, facts.parent))
                 continue
             }
-            result.work &+= facts.ticks
             // Bytes read and written, from the disk or not.
-            result.work &+= ProcessFacts.sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
+            let work = facts.ticks &+ ProcessFacts.sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
+            result.work &+= work
             guard let title = try? Files.readText("/proc/\(pid)/cmdline") else { continue }
             if isStartup(title) { startup = pid }
+            if isStartup(title) || title.contains(": checkpointer") { result.replayWork &+= work }
             if let file = replayed(title) { result.file = file }
             isCheckpointing = isCheckpointing || title.contains("end-of-recovery checkpoint")
         }

@@ -3,10 +3,10 @@ import HighAvailability
 
 extension SimulatedMember {
     /// Whether its agent runs and reaches the store.
-    fileprivate var isPresent: Bool { hasMachine && !isFrozen && !isHostPaused && storeReachable }
+    var isPresent: Bool { hasMachine && !isFrozen && !isHostPaused && storeReachable }
 
     /// Whether nothing on its host, and none of its tags, keeps it from becoming the primary.
-    fileprivate var canLead: Bool {
+    var canLead: Bool {
         isPresent && guardian.isUp && !isGuardFrozen && stateDisk.condition == .working
             && postgres.promotionFailure == nil && postgres.identifier != nil && !settings.tags.isNoFailover
             && !isStalled
@@ -86,12 +86,12 @@ extension SimulatedCluster {
     func orderFailoverIfStalledLeaderMayStay() -> Bool {
         guard let (node, heirs) = sickLeader, let best = mostAdvanced(heirs) else { return false }
         let isAsynchronous = !node.settings.synchronous.isOn || store.sync?.value.isEmpty != false
-        let mayLose = node.canAcknowledge || best.postgres.lsn < node.postgres.lsn
+        let statesPosition = node.postgres.run?.isReady == true && !node.isServerFrozen
+        let mayLose = node.canAcknowledge || !statesPosition || best.postgres.lsn < node.postgres.lsn
         let isKeptByDefault = isAsynchronous && node.settings.stallTimeout == nil && node.isStalled && mayLose
         guard isExcused(.stallWithPossibleLoss, if: isKeptByDefault || heirs.allSatisfy { whyNeedsOrder($0) != nil })
         else { return false }
-        onLine?("OPERATOR: failover to \(best.name)")
-        ask(best.name, .failover(candidate: best.name))
+        orderFailover(to: best)
         return true
     }
 

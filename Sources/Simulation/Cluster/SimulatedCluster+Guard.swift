@@ -24,6 +24,10 @@ extension SimulatedCluster {
         guard node.guardian.isUp else { return }
         node.guardian.endPage()
         readPage(node)
+        guard node.job != nil, !node.isGuardFrozen, node.postgres.run == nil, let ended = node.guardian.endedTerm else {
+            return
+        }
+        deliverInOrder(node, .guardIdle(ended), after: .milliseconds(1))
     }
 
     func setPosture(_ node: SimulatedMember, _ posture: GuardPosture) {

@@ -270,8 +270,8 @@ extension SimulatedCluster {
     /// Stops all PostgreSQL processes. The guard runs, and kills them at K.
     func freezeServer(_ node: SimulatedMember) {
         guard node.postgres.run != nil else { return }
-        node.isServerFrozen = true
         watchHealth(node)
+        node.isServerFrozen = true
     }
 
     func thawServer(_ node: SimulatedMember) {

@@ -47,6 +47,7 @@ extension SimulatedCluster {
             || node.sickness == .postmasterStopped || node.sickness == .recoveryHangs
         {
             // Only a kill from outside ends it.
+            if node.job != nil { watchHealth(node) }
             after(.milliseconds(20)) { [unowned self, unowned node] in
                 if node.postgres.run?.started == started { self.cleanStop(node, done) } else { done() }
             }
@@ -87,6 +88,7 @@ extension SimulatedCluster {
 
     func cancelJob(_ node: SimulatedMember, _ id: EffectID) {
         guard let running = node.job, running.id == id, !node.clingsToJobs else { return }
+        if node.hangingJobs?(running.job) == true { return }
         if node.stateDisk.isHanging, running.job.stateDirectoryUse != .nothing {
             return whenStateDiskAnswers(node) { [unowned self, unowned node] in self.cancelJob(node, id) }
         }
@@ -122,6 +124,9 @@ extension SimulatedCluster {
         if case .notSent? = fault {
             later(.milliseconds(20)) { [unowned self] in self.end(node, id, .failed("made to fail")) }
             return
+        }
+        if node.hangingJobs?(job) == true {
+            return node.blockedByDisk.append { [unowned self, unowned node] in self.end(node, id, .failed("it hung")) }
         }
         judgeDestruction(node, job)
         judgeRewindAcrossRestore(node, job)
@@ -345,7 +350,14 @@ extension SimulatedCluster {
                 return self.becomePrimary(node, id, started, branch, .milliseconds(100))
             }
             if self.waitsForCommand(node) { return self.becomePrimary(node, id, started, branch, .seconds(1)) }
+            if node.postgres.hasFrozenReceiver {
+                return self.becomePrimary(node, id, started, branch, .milliseconds(100))
+            }
             if node.postgres.replaysBeforePromotion(at: self.now) {
+                // The agent reports the progress of replay less often than it is computed here.
+                if node.instance == instance, self.elapsed.milliseconds % 2000 < 20 {
+                    self.deliverInOrder(node, .jobProgress(id, ["step": "replaying WAL"]))
+                }
                 return self.becomePrimary(node, id, started, branch, .milliseconds(20))
             }
             if node.postgres.promotionFailure == .crash {

@@ -111,8 +111,12 @@ package final class SimulatedMember {
     package internal(set) var sickness: Sickness?
     /// What waits for the disk of the data, in its order.
     var blockedByDisk: [() -> Void] = []
-    /// Whether the next report of its health checks is scheduled.
-    var isHealthWatched = false
+    /// Its agent's health checks, while they are simulated.
+    var healthChecks: ModelHealthChecks?
+    /// When its agent has last checked a healthy server, and how much WAL that had; nil: a moment ago.
+    var lastChecked: (at: Instant, flushed: LSN)?
+    /// Jobs of this kind do nothing, and do not end when they are cancelled.
+    var hangingJobs: ((Job) -> Bool)?
     /// The whole machine is stopped, including its timers.
     var isHostPaused = false
     /// A residual risk is being tried on this host, so its acknowledgements are counted separately.

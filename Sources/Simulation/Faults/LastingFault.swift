@@ -15,6 +15,7 @@ package struct LastingFault: Sendable, CustomStringConvertible {
         case diskHangs, diskReadOnly, postmasterStopped, serverFrozen, recoveryHangs, smartShutdown, ownCheckFails
         /// The one fault that ends: the disk hangs, and answers again at about the moment of the failover.
         case diskWakes
+        case loginsFail
 
         var sickness: Sickness? { self == .diskWakes ? .diskHangs : Sickness(rawValue: rawValue) }
     }
@@ -162,8 +163,7 @@ extension SimulatedCluster {
             restore(backup, on: node)
             after(reboot) { [unowned self, unowned node] in self.startHost(node) }
         case .diskHangs, .diskReadOnly, .postmasterStopped, .serverFrozen, .recoveryHangs, .smartShutdown,
-            .ownCheckFails,
-            .diskWakes:
+            .ownCheckFails, .loginsFail, .diskWakes:
             guard let sickness = fault.kind.sickness else { return }
             sicken(node, sickness)
             if sickness == .diskHangs, (fault.choice >> 8) % 2 == 0 { setStateDisk(of: node, .hanging) }

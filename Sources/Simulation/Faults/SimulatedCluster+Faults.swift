@@ -374,6 +374,8 @@ extension SimulatedCluster {
             member.wallOffset = .zero
             join(member)
             member.postgres.hangsInStop = false
+            member.postgres.hasFrozenReceiver = false
+            member.hangingJobs = nil
             member.postgres.isDiskFull = false
             member.postgres.isReplicationHeld = false
             member.postgres.startFailures = 0

@@ -14,11 +14,13 @@ package enum Sickness: String, CaseIterable, Sendable {
     /// New connections are refused. Sessions that exist go on.
     case smartShutdown
     case ownCheckFails
+    /// The postmaster responds, but cannot start a session. Sessions that exist go on.
+    case loginsFail
 
     /// Whether it ends with the processes of the server.
     var isOfServer: Bool {
         switch self {
-        case .postmasterStopped, .serverFrozen, .recoveryHangs, .smartShutdown: true
+        case .postmasterStopped, .serverFrozen, .recoveryHangs, .smartShutdown, .loginsFail: true
         case .diskHangs, .diskReadOnly, .ownCheckFails: false
         }
     }
@@ -29,7 +31,9 @@ extension SimulatedMember {
     var isDiskBroken: Bool { sickness == .diskHangs || sickness == .diskReadOnly }
 
     /// Whether the postmaster lets a client in.
-    var takesConnections: Bool { sickness != .postmasterStopped && sickness != .smartShutdown }
+    var takesConnections: Bool {
+        sickness != .postmasterStopped && sickness != .smartShutdown && sickness != .loginsFail
+    }
 
     /// Whether the agent can see that sessions go on committing, although no new one is accepted.
     var servesOldSessions: Bool { canAcknowledge && !takesConnections }
@@ -38,10 +42,11 @@ extension SimulatedMember {
     var servesNewClients: Bool { canAcknowledge && takesConnections && sickness != .ownCheckFails }
 }
 
-/// Stalls, and what the runtime's health checks report of them.
+/// Stalls.
 extension SimulatedCluster {
     package func sicken(_ node: SimulatedMember, _ sickness: Sickness) {
         guard !sickness.isOfServer || node.postgres.run?.isReady == true else { return }
+        watchHealth(node)
         node.sickness = sickness
         switch sickness {
         case .serverFrozen: freezeServer(node)
@@ -49,20 +54,17 @@ extension SimulatedCluster {
             node.postgres.run?.isReady = false
             node.postgres.isStreaming = false
         case .ownCheckFails: runOwnCheck(node)
-        case .diskHangs, .diskReadOnly, .postmasterStopped, .smartShutdown: break
+        case .diskHangs, .diskReadOnly, .postmasterStopped, .smartShutdown, .loginsFail: break
         }
-        watchHealth(node)
     }
 
     package func cure(_ node: SimulatedMember) {
-        guard let sickness = node.sickness else { return }
-        node.sickness = nil
-        switch sickness {
-        case .serverFrozen: thawServer(node)
-        case .recoveryHangs: node.postgres.run?.isReady = true
-        case .smartShutdown: cleanStop(node) {}
-        case .diskHangs: if node.postgres.run?.isKilled == true { crashPostgres(node) }
-        case .diskReadOnly, .postmasterStopped, .ownCheckFails: break
+        switch exchange(&node.sickness, with: nil) {
+        case .serverFrozen?: thawServer(node)
+        case .recoveryHangs?: node.postgres.run?.isReady = true
+        case .smartShutdown?: cleanStop(node) {}
+        case .diskHangs?: if node.postgres.run?.isKilled == true { crashPostgres(node) }
+        case .diskReadOnly?, .postmasterStopped?, .ownCheckFails?, .loginsFail?, nil: break
         }
         while !node.blockedByDisk.isEmpty { node.blockedByDisk.removeFirst()() }
         replicate()
@@ -94,50 +96,6 @@ extension SimulatedCluster {
         else { return }
         if !all.contains(where: { $0 !== node && $0.postgres.lsn >= node.postgres.lsn }) || node.servesOldSessions {
             complain("\(node.name): gives way by default, although that can lose commits")
-        }
-    }
-
-    // MARK: - Health checks
-
-    /// Reports to the agent for as long as a check does not succeed, and once more afterwards.
-    func watchHealth(_ node: SimulatedMember) {
-        guard !node.isHealthWatched else { return }
-        node.isHealthWatched = true
-        let (since, flushed) = (now, node.postgres.lsn)
-        after(HealthReport.patience) { [unowned self, unowned node] in
-            self.reportHealth(node, since: since, last: (flushed, since))
-        }
-    }
-
-    private func reportHealth(_ node: SimulatedMember, since: Instant, last: (flushed: LSN, at: Instant)) {
-        let answers = node.postgres.isWritable && !node.isServerFrozen
-        let latest = answers && node.postgres.lsn != last.flushed ? (node.postgres.lsn, now) : last
-        let findings = trouble(of: node).map {
-            [HealthReport.Finding($0, since: node.local(since), checkedAt: node.local(now))]
-        }
-        if !node.isFrozen, !node.isHostPaused {
-            let isPrimary = node.postgres.run?.isPrimary == true
-            let report = HealthReport(
-                findings ?? [], flushed: isPrimary ? latest.0 : nil, advancedAt: node.local(latest.1))
-            deliverInOrder(node, .health(report))
-        } else if findings == nil {
-            deliverInOrder(node, .health(HealthReport()))
-        }
-        node.isHealthWatched = findings != nil
-        guard node.isHealthWatched else { return }
-        after(.milliseconds(250)) { [unowned self, unowned node] in self.reportHealth(node, since: since, last: latest)
-        }
-    }
-
-    private func trouble(of node: SimulatedMember) -> HealthReport.Trouble? {
-        if node.isServerFrozen { return .noAnswer }
-        switch node.sickness {
-        case .diskHangs?: return .writeHangs("/data")
-        case .diskReadOnly?: return .writeFails("/data", error: "Read-only file system")
-        case .postmasterStopped?, .serverFrozen?: return .noAnswer
-        case .recoveryHangs?: return .recovering
-        case .smartShutdown?: return .shuttingDown
-        case .ownCheckFails?, nil: return nil
         }
     }
 

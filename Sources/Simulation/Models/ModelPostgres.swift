@@ -105,6 +105,8 @@ package struct ModelPostgres {
     package var isReplicationHeld = false
     /// It cannot stream from any server.
     package var isCutOff = false
+    /// A promotion waits for the WAL receiver for ever.
+    var hasFrozenReceiver = false
     package var hangsInStop = false
     /// This command of a recovery never ends, so neither does the recovery.
     package var hangingCommand: RecoveryCommand?

@@ -5,7 +5,7 @@ extension FaultSchedule.Stage {
     private var record: RestoreRecord? { cluster.store.promotions?.value.restore }
 
     /// Restores to a moment ago, and returns when the cut-over has been requested.
-    fileprivate func requestRestore(on node: SimulatedMember, of data: ModelPostgres? = nil) {
+    func requestRestore(on node: SimulatedMember, of data: ModelPostgres? = nil) {
         wait(200)
         cluster.restoreInPlace(data ?? cluster.recovered(on: node, back: 40_000), on: node)
         waitFor(.requested)

@@ -25,7 +25,8 @@ extension FaultSchedule {
             stage.limitStalls(to: .seconds(3))
             stage.cluster.sicken(stage.old, Sickness.allCases[stage.placing])
             stage.expectSameLeader(for: 2900, "the limit is not reached")
-            stage.waitForWrites(within: .seconds(2))
+            // Only every fifth round of checks has a login.
+            stage.waitForWrites(within: .seconds(stage.old.sickness == .loginsFail ? 4 : 2))
             // Its processes may still be there.
             stage.wait(5000)
         },
@@ -54,16 +55,20 @@ extension FaultSchedule {
             stage.cluster.cure(stage.old)
             stage.expectSameLeader(for: 5000, "its disk has recovered")
         },
-        FaultSchedule(name: "stall: by default no commit is lost, until a failover is ordered", mode: .off, placings: 2)
+        FaultSchedule(name: "stall: by default no commit is lost, until a failover is ordered", mode: .off, placings: 4)
         {
             stage in
-            if stage.placing == 0 {
+            let sickness = [Sickness.diskHangs, .postmasterStopped, .serverFrozen, .recoveryHangs][stage.placing]
+            if sickness != .postmasterStopped {
+                // The standbys have all that the last check has seen, but not the commits after it.
+                stage.wait(5)
+                stage.old.lastChecked = (stage.cluster.now, stage.others.map(\.postgres.lsn).min() ?? .zero)
                 for member in stage.others { member.postgres.isReplicationHeld = true }
                 stage.wait(100)
             }
-            stage.cluster.sicken(stage.old, stage.placing == 0 ? .diskHangs : .postmasterStopped)
+            stage.cluster.sicken(stage.old, sickness)
             stage.expectSameLeader(for: 40_000, "commits would be lost")
-            stage.cluster.ask(stage.others[0].name, .failover(candidate: stage.others[0].name))
+            stage.cluster.orderFailover(to: stage.others[0])
             stage.waitForWrites(within: .seconds(3))
         },
         FaultSchedule(name: "stall: by default a standby with all WAL takes over", mode: .off, placings: 1) { stage in
@@ -79,8 +84,14 @@ extension FaultSchedule {
             }
             stage.cluster.sicken(stage.old, .diskHangs)
             stage.expectSameLeader(for: 25_000, "it may only warn")
-            stage.cluster.ask(stage.others[0].name, .failover(candidate: stage.others[0].name))
+            stage.cluster.orderFailover(to: stage.others[0])
             stage.waitForService(otherThan: stage.old, within: 15_000)
+        },
+        FaultSchedule(name: "stall: an operator restarts the stalled primary", placings: 2) { stage in
+            stage.cluster.sicken(stage.old, stage.placing == 0 ? .serverFrozen : .postmasterStopped)
+            stage.wait(5000)
+            stage.cluster.ask(stage.old.name, .restart(RestartRequest()))
+            stage.waitForService(otherThan: stage.old, within: 18_000)
         },
         FaultSchedule(name: "stall: the cause follows the leadership", placings: 1) { stage in
             stage.limitStalls(to: .seconds(3))

@@ -1,12 +1,11 @@
-import ClusterModel
-import HighAvailability
-import PostgresControl
+package import ClusterModel
 
-/// Which health checks are under way, and which have not succeeded since when. Pure.
-struct HealthLedger {
-    enum Check: Hashable {
+/// Which health checks are under way, and which have not succeeded since when. The runtime and the simulator keep it.
+package struct HealthLedger: Sendable {
+    package enum Check: Hashable, Sendable {
         case connection
         case session
+        case login
         case activity
         case disk(String)
     }
@@ -22,22 +21,28 @@ struct HealthLedger {
     /// Whether this postmaster has ever answered the check's connection, and the agent's session. If only the session works, the
     /// check itself may be at fault.
     private var hasAnswered = (connection: false, session: false)
-    /// Whether the last check of the session has shown the flush position, or that no session can commit.
-    private var isFlushKnown = true
-    private var hasUnseenWrites = false
     private var flushed: LSN?
+    private var flushedAt = Instant.distantPast
     private var advancedAt = Instant.distantPast
     private var activity: ServerActivity?
     private var busyAt = Instant.distantPast
     private var recoveredAt = Instant.distantPast
+    /// Since when each session that waits for a disk has not run.
+    private var waitingSince: [Int32: Instant] = [:]
+    /// A login costs the server a process and may add lines to its log, so most rounds have none.
+    private var roundsUntilLogin = 0
+    private static let loginRounds = (usual: 5, afterRefusal: 30)
+
+    package init() {}
 
     /// Sets what is checked from now on. A disk whose writes fail stays, because it may have vanished from the list for that.
-    mutating func watch(server: Int32?, disks: [String: Bool]?, at now: Instant) {
+    package mutating func watch(server: Int32?, disks: [String: Bool]?, at now: Instant) {
         if server != self.server {
             (self.server, serverSince, hasAnswered, activity) = (server, now, (false, false), nil)
-            (failed[.connection], failed[.session]) = (nil, nil)
+            (failed[.connection], failed[.session], failed[.login]) = (nil, nil, nil)
+            (flushedAt, waitingSince, roundsUntilLogin) = (.distantPast, [:], Self.loginRounds.usual)
             // The last position still counts while a primary that has crashed is down.
-            if server != nil { (flushed, advancedAt, hasUnseenWrites) = (nil, .distantPast, false) }
+            if server != nil { (flushed, advancedAt) = (nil, .distantPast) }
         }
         let failing = self.disks.filter { failed[.disk($0.key)] != nil || pending[.disk($0.key)] != nil }
         self.disks = disks?.merging(failing) { new, _ in new } ?? [:]
@@ -47,11 +52,13 @@ struct HealthLedger {
     }
 
     /// Begins the checks that are not under way, and returns them.
-    mutating func begin(at now: Instant) -> [Check] {
+    package mutating func begin(at now: Instant) -> [Check] {
         var due = disks.keys.map(Check.disk)
         if server != nil {
             due += [.connection, .session]
-            if failed[.session] != nil || finding(of: .connection, .noAnswer, at: now) != nil { due.append(.activity) }
+            roundsUntilLogin -= 1
+            if roundsUntilLogin <= 0, failed[.session] == nil { due.append(.login) }
+            if !report(at: now).findings.isEmpty { due.append(.activity) }
         }
         due.removeAll { pending[$0] != nil }
         for check in due { pending[check] = now }
@@ -75,27 +82,22 @@ struct HealthLedger {
     }
 
     /// - Parameter isAnswered: nil if the check could not be made.
-    mutating func connectionEnded(isAnswered: Bool?) {
+    package mutating func connectionEnded(isAnswered: Bool?) {
         guard let began = end(.connection) else { return }
         if isAnswered == true { hasAnswered.connection = true }
         note(isAnswered == false ? .noAnswer : nil, of: .connection, began: began)
     }
 
-    mutating func sessionEnded(_ result: SessionCheck, at now: Instant) {
+    package mutating func sessionEnded(_ result: SessionCheck, at now: Instant) {
         guard let began = end(.session) else { return }
-        isFlushKnown = result == .recovering
-        // A server that accepts connections may commit anything while the agent has no session.
-        if result == .refused || result == .noAnswer && finding(of: .connection, .noAnswer, at: now) == nil {
-            hasUnseenWrites = true
-        }
         switch result {
         case .answered(let position, let isAwaited):
             hasAnswered.session = true
-            let hasAdvanced = see(position, at: now)
+            let hasAdvanced = see(position, began: began, at: now)
             note(isAwaited && !hasAdvanced ? .walNotFlushed : nil, of: .session, began: began)
         case .recovering: note(.recovering, of: .session, began: began)
         case .shuttingDown(let position):
-            if position != nil { _ = see(position, at: now) }
+            if position != nil { _ = see(position, began: began, at: now) }
             note(.shuttingDown, of: .session, began: began)
         case .refused:
             hasAnswered.session = true
@@ -106,30 +108,40 @@ struct HealthLedger {
     }
 
     /// Takes the flush position. Returns whether it differs from the last one.
-    private mutating func see(_ position: LSN?, at now: Instant) -> Bool {
-        defer { (flushed, isFlushKnown, hasUnseenWrites) = (position, true, false) }
+    private mutating func see(_ position: LSN?, began: Instant, at now: Instant) -> Bool {
+        defer { (flushed, flushedAt) = (position, began) }
         if position != flushed, flushed != nil { advancedAt = now }
         return position != flushed
     }
 
-    mutating func activityEnded(_ next: ServerActivity, at now: Instant) {
+    package mutating func loginEnded(_ result: LoginCheck) {
+        guard let began = end(.login) else { return }
+        guard case .failed(let error) = result else {
+            roundsUntilLogin = result == .passed ? Self.loginRounds.usual : Self.loginRounds.afterRefusal
+            return note(nil, of: .login, began: began)
+        }
+        note(.loginFails(error: error), of: .login, began: began)
+    }
+
+    package mutating func activityEnded(_ next: ServerActivity, at now: Instant) {
         guard end(.activity) != nil else { return }
         if let activity {
-            // A postmaster that answers is kept busy by the clients that it refuses.
-            if next.isPostmasterBusy(since: activity), finding(of: .connection, .noAnswer, at: now) != nil {
+            // A postmaster that answers is kept busy by the clients that it refuses. The checks use far less processor time.
+            if next.postmaster >= activity.postmaster &+ 5, finding(of: .connection, .noAnswer, at: now) != nil {
                 busyAt = now
             }
-            if !isFlushKnown, next.hasWritten(since: activity) { hasUnseenWrites = true }
-            if next.hasRecoveryAdvanced(since: activity) { recoveredAt = now }
+            if next.recovery != activity.recovery { recoveredAt = now }
+        }
+        waitingSince = next.waitingSessions.reduce(into: [:]) { since, session in
+            let hasRun = activity?.waitingSessions[session.key] != session.value
+            since[session.key] = hasRun ? now : waitingSince[session.key]
         }
         activity = next
     }
 
-    mutating func writeEnded(in path: String, _ outcome: DiskProbe.Outcome) {
+    package mutating func writeEnded(in path: String, error: String?) {
         guard let began = end(.disk(path)) else { return }
-        let trouble: HealthReport.Trouble? =
-            if case .failed(let error) = outcome { .writeFails(path, error: error) } else { nil }
-        note(trouble, of: .disk(path), began: began)
+        note(error.map { .writeFails(path, error: $0) }, of: .disk(path), began: began)
     }
 
     // MARK: - Report
@@ -141,12 +153,13 @@ struct HealthLedger {
         return HealthReport.Finding(trouble, since: began, checkedAt: began)
     }
 
-    func report(at now: Instant) -> HealthReport {
+    package func report(at now: Instant) -> HealthReport {
         var findings: [HealthReport.Finding] = []
         for (path, holdsWAL) in disks.sorted(by: { $0.key < $1.key }) {
             guard var finding = finding(of: .disk(path), .writeHangs(path), at: now) else { continue }
             if holdsWAL { finding.progressedAt = advancedAt }
             finding.isOfTablespace = path.split(separator: "/").dropLast().last == "pg_tblspc"
+            if finding.isOfTablespace { finding.awaitedSince = waitingSince.values.min() }
             findings.append(finding)
         }
         let refusal = failed[.session].flatMap { $0.trouble == .walNotFlushed ? nil : $0 }
@@ -159,9 +172,9 @@ struct HealthLedger {
             finding.progressedAt = busyAt
             findings.append(finding)
         }
-        if refusal == nil, let finding = failed[.session] { findings.append(finding) }
+        if refusal == nil { findings += [failed[.session], failed[.login]].compactMap(\.self) }
         var report = HealthReport(findings, flushed: flushed, advancedAt: advancedAt)
-        report.hasUnseenWrites = hasUnseenWrites
+        report.flushedAt = flushedAt
         return report
     }
 }

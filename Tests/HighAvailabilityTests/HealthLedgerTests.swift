@@ -1,9 +1,7 @@
 import ClusterModel
-import HighAvailability
 import Testing
 
-@testable import AgentRuntime
-@testable import PostgresControl
+@testable import HighAvailability
 
 struct HealthLedgerTests {
     private func at(_ milliseconds: Int64) -> Instant { Instant(nanoseconds: (1000 + milliseconds) * 1_000_000) }
@@ -15,7 +13,7 @@ struct HealthLedgerTests {
         _ = ledger.begin(at: at(-500))
         ledger.connectionEnded(isAnswered: true)
         ledger.sessionEnded(.answered(flushed: LSN(100), isAwaited: false), at: at(-490))
-        for path in ["/wal", "/space"] { ledger.writeEnded(in: path, .written) }
+        for path in ["/wal", "/space"] { ledger.writeEnded(in: path, error: nil) }
         _ = ledger.begin(at: at(0))
         return ledger
     }
@@ -51,11 +49,11 @@ struct HealthLedgerTests {
         #expect(troubles(ledger, at: 700).isEmpty)
     }
 
-    @Test func `a full disk is no stall, and a read-only one stays on the list`() {
+    @Test func `a read-only disk stays on the list`() {
         var ledger = begun()
         ledger.connectionEnded(isAnswered: true)
-        ledger.writeEnded(in: "/space", .notPossible("No space left on device"))
-        ledger.writeEnded(in: "/wal", .failed("Read-only file system"))
+        ledger.writeEnded(in: "/space", error: nil)
+        ledger.writeEnded(in: "/wal", error: "Read-only file system")
         ledger.watch(server: nil, disks: ["/space": false], at: at(100))
         #expect(troubles(ledger, at: 900) == [.writeFails("/wal", error: "Read-only file system")])
     }
@@ -72,26 +70,43 @@ struct HealthLedgerTests {
         #expect(troubles(ledger, at: 9000) == (hasSession ? [] : [.noAnswer]))
     }
 
-    @Test(arguments: [SessionCheck.refused, .noAnswer])
-    func `without a session, the flush position of a server that accepts connections is unknown`(result: SessionCheck) {
+    @Test(arguments: [
+        (SessionCheck.refused, -500), (.noAnswer, -500), (.recovering, -500), (.shuttingDown(flushed: nil), -500),
+        (.shuttingDown(flushed: LSN(300)), 0), (.answered(flushed: LSN(100), isAwaited: false), 0),
+    ])
+    func `the flush position is as old as the last check that has shown it`(result: SessionCheck, since: Int64) {
         var ledger = begun()
-        ledger.connectionEnded(isAnswered: true)
         ledger.sessionEnded(result, at: at(100))
-        #expect(ledger.report(at: at(100)).hasUnseenWrites)
+        #expect(ledger.report(at: at(100)).flushedAt == at(since))
     }
 
-    @Test func `writes after the session was lost make the flush position unreliable until it is seen again`() {
-        var ledger = begun()
-        ledger.connectionEnded(isAnswered: false)
-        ledger.sessionEnded(.noAnswer, at: at(100))
-        for bytes in [UInt64(10), 20, 20] {
-            _ = ledger.begin(at: at(200))
-            ledger.activityEnded(ServerActivity(postmaster: 0, recovery: 0, written: [9: bytes]), at: at(200))
+    @Test(arguments: [(LoginCheck.passed, 8), (.refused, 2), (.failed("no memory"), 36)])
+    func `logins are rare, and rarer after a refusal, unless they fail`(result: LoginCheck, count: Int) {
+        var ledger = HealthLedger()
+        ledger.watch(server: 7, disks: nil, at: at(0))
+        var logins = 0
+        for round in Int64(1)...40 {
+            if ledger.begin(at: at(round)).contains(.login) {
+                logins += 1
+                ledger.loginEnded(result)
+            }
         }
-        #expect(ledger.report(at: at(300)).hasUnseenWrites)
-        ledger.sessionEnded(.shuttingDown(flushed: LSN(300)), at: at(400))
-        let report = ledger.report(at: at(400))
-        #expect(!report.hasUnseenWrites && report.flushed == LSN(300) && report.advancedAt == at(400))
+        #expect(logins == count)
+        #expect(troubles(ledger, at: 40) == (count == 36 ? [.loginFails(error: "no memory")] : []))
+    }
+
+    @Test(arguments: [false, true]) func `a session waits for a tablespace only as long as it does not run`(runs: Bool)
+    {
+        var ledger = HealthLedger()
+        ledger.watch(server: 7, disks: ["/data/pg_tblspc/1": false], at: at(0))
+        _ = ledger.begin(at: at(0))
+        for step in Int64(1)...3 {
+            _ = ledger.begin(at: at(step * 500))
+            let sleeps = runs ? UInt64(step) : 1
+            ledger.activityEnded(
+                ServerActivity(postmaster: 0, recovery: 0, waitingSessions: [9: sleeps]), at: at(step * 500))
+        }
+        #expect(ledger.report(at: at(1500)).findings.first?.awaitedSince == at(runs ? 1500 : 500))
     }
 
     @Test(arguments: [false, true]) func `only the recovery's own work is progress, not that of refusing clients`(

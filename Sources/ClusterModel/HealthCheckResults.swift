@@ -1,0 +1,38 @@
+/// What the agent's own session shows of the server's health.
+package enum SessionCheck: Hashable, Sendable {
+    /// `flushed`: nil on a standby. `isAwaited`: sessions wait for WAL beyond it.
+    case answered(flushed: LSN?, isAwaited: Bool)
+    /// The server refuses new sessions.
+    case recovering
+    /// `flushed`: the position, while a smart shutdown waits for other sessions.
+    case shuttingDown(flushed: LSN?)
+    /// It has refused the login or has no free connection, so it accepts connections as such.
+    case refused
+    case noAnswer
+}
+
+/// What a new login shows of the server's health.
+package enum LoginCheck: Hashable, Sendable {
+    /// It has succeeded, or shows nothing.
+    case passed
+    /// The server does not admit the agent, or has no free connection.
+    case refused
+    /// The server cannot start a session for anybody.
+    case failed(String)
+}
+
+/// How much work a server's processes have done. Comparing two samples distinguishes a slow server from a hung one.
+package struct ServerActivity: Hashable, Sendable {
+    /// Processor time in clock ticks.
+    package var postmaster: UInt64
+    /// Grows while the startup process or the checkpointer does anything.
+    package var recovery: UInt64
+    /// The clients' sessions that are waiting for a disk, and how often each has gone to sleep.
+    package var waitingSessions: [Int32: UInt64]
+
+    package init(postmaster: UInt64, recovery: UInt64, waitingSessions: [Int32: UInt64] = [:]) {
+        self.postmaster = postmaster
+        self.recovery = recovery
+        self.waitingSessions = waitingSessions
+    }
+}
