@@ -7,24 +7,32 @@ from collections.abc import Callable
 
 import application
 import bounds
+import ensemble
 import manual
-from hosts import wait
+import reference
+from cluster import others
+from hosts import MEMBERS, Failure, on_each, wait
 from ledger import PATHS
 
 
-@dataclasses.dataclass(frozen=True)
+@dataclasses.dataclass
 class Scene:
     """What an act is given: the host that it hits, the writers' notes, and how long a fault lasts at least."""
 
     host: object
+    cluster: object
     ledger: object
     seconds: float
+    # After so many seconds without a write, the act gives up and undoes its fault.
+    patience: float
+    # The act notes here for how long it kept the store down. The bounds count from then.
+    darkness: float = 0
 
-    def last(self):
-        """Waits until that time is over, and all paths take writes in spite of the fault."""
-        start = time.monotonic()
-        wait("writes while the fault lasts", lambda: time.monotonic() > start + self.seconds and all(
-            self.ledger.has_written(path, start) for path in PATHS), 3 * manual.TTL)
+    def last(self, longer=0, paths=PATHS):
+        """Waits until that time is over, and the paths take writes in spite of the fault."""
+        end = time.monotonic() + longer + self.seconds
+        wait("writes while the fault lasts", lambda: all(self.ledger.has_written(path, end) for path in paths),
+             longer + self.patience)
 
 
 @contextlib.contextmanager
@@ -39,6 +47,60 @@ def power_cut(scene):
     scene.host.cut_power()
     with afterwards(scene.host.switch_on):
         scene.last()
+
+
+def black_out(scene, leader, first):
+    """Cuts the power of all members, and boots some of them."""
+    start = time.monotonic()
+    leader.cut_power(*others(leader))
+    on_each(first, lambda host: host.switch_on())
+    ensemble.leader()
+    scene.darkness = time.monotonic() - start
+
+
+def power_cut_of_all(scene):
+    black_out(scene, scene.host, MEMBERS)
+
+
+def power_cut_after_switchover(scene):
+    """The standbys' control files still have the old timeline, and the leader's host stays off."""
+    switchover(scene)
+    leader = application.settle(scene.cluster, scene.ledger, bounds.RECOVERY, after=time.monotonic())
+    reference.make_ready(scene.cluster, leader)
+    with afterwards(leader.switch_on):
+        black_out(scene, leader, others(leader))
+        scene.last()
+        for host in others(leader):
+            if lines := host.output("journalctl -q --boot --unit matriarch --grep 'follow.diverged|rejoin.rewind'"):
+                raise Failure(f"{host.name} takes its data for diverged: {lines.splitlines()[0]}")
+
+
+def hang_disk_of_leader(scene):
+    with scene.host.frozen_disk():
+        # A session that waits for the disk gets no answer until the thaw, unless a load balancer closes it.
+        scene.last(paths=PATHS.keys() - {"libpq"})
+
+
+def hang_disk_of_standby(scene):
+    with scene.host.frozen_disk():
+        scene.last(manual.STALL_TIMEOUT)
+
+
+def fill_disk_of_leader(scene):
+    start = time.monotonic()
+    with scene.host.full_disk() as fill:
+        def is_replaced():
+            fill()
+            return any(write.sent > start for host in others(scene.host)
+                       for write in scene.ledger.writes(host.name)[-1:])
+
+        wait("another member takes writes", is_replaced, scene.patience)
+        scene.last()
+
+
+def fill_disk_of_standby(scene):
+    with scene.host.full_disk():
+        scene.last(bounds.SHORTAGE)
 
 
 def network_cut(scene):
@@ -118,6 +180,12 @@ class Act:
 ACTS = [
     Act("power-cut-leader", "leader", power_cut, bounds.HOST_LOST),
     Act("power-cut-standby", "standby", power_cut, bounds.REPLICA_LOST),
+    Act("power-cut-all", "leader", power_cut_of_all, bounds.ALL_HOSTS_LOST),
+    Act("power-cut-all-switched", "any", power_cut_after_switchover, bounds.ALL_HOSTS_LOST),
+    Act("hang-disk-leader", "leader", hang_disk_of_leader, bounds.DISK_HANGS),
+    Act("hang-disk-standby", "standby", hang_disk_of_standby, bounds.REPLICA_DISK_HANGS),
+    Act("fill-disk-leader", "leader", fill_disk_of_leader, bounds.DISK_FULL),
+    Act("fill-disk-standby", "standby", fill_disk_of_standby, bounds.REPLICA_LOST),
     Act("network-cut-leader", "leader", network_cut, bounds.HOST_CUT_OFF),
     Act("network-cut-standby", "standby", network_cut, bounds.REPLICA_LOST),
     Act("reboot-leader", "leader", reboot, bounds.LEADER_REBOOT),

@@ -1,6 +1,7 @@
 """How long each kind of act may stop writes, and the row of docs/failures.md that this follows from.
 
 A bound is about twice the row's figure for `quorum`, and a second for the hosts that share this machine's processors.
+Where the agents wait for a setting, the bound has that time as the manual gives it. No bound follows from a result.
 """
 
 import dataclasses
@@ -32,6 +33,24 @@ HELD_SWITCHOVER = Bound(3, "a switchover while a logical subscriber does not con
 REPLICA_RESTART = Bound(NOTHING, "a standby's agent, PostgreSQL or host restarts")
 ROUTINE = Bound(NOTHING, "a reload, a pause or a backup")
 
+# Disks are checked every 2 s (docs/stalls.md), and may be short of space for 10 s (docs/configuration.md).
+CHECK = 2
+SHORTAGE = 10
+# An election waits 2 s for a member that does not respond (docs/elections.md).
+ELECTION = 2 + HOST_LOST.seconds
+DISK_FULL = Bound(CHECK + SHORTAGE + 5, "the leader's disk is full")
+# `limits` adds primary_stall_timeout.
+DISK_HANGS = Bound(CHECK + ELECTION, "the leader's disk hangs, even if it also holds the agent's `state_dir`")
+REPLICA_DISK_HANGS = Bound(2 + NOTHING, "a synchronous standby's disk hangs")
+# ZooKeeper gives each session its whole timeout again when it starts, and ends it at the next tick of 2 s.
+ALL_HOSTS_LOST = Bound(manual.TTL + 2 + ELECTION, "all hosts lose power")
+
+# From the end of an act until there are one leader and two standbys: a lease, a report that holds up replay (30 s), the
+# wait for WAL from the archive (30 s), and 30 s to rewind and start a server.
+RECOVERY = manual.TTL + 90
+# For so many seconds, a takeover or a failover after a stall doubles the wait for the next one.
+CAUTION = 600
+
 # These are added if the cluster's leader and ZooKeeper's go together. The followers notice a silent leader after
 # syncLimit ticks, which is 10 s, and then elect.
 STORE_ELECTION = Bound(3, "the leader's host reboots, and ZooKeeper's leader runs on the same host")
@@ -43,9 +62,16 @@ FINDING = {"direct": 0, "haproxy": 1, "pgbouncer": 1, "libpq": 1}
 GIVING_UP = {"direct": 0, "haproxy": 4, "pgbouncer": 4, "libpq": 8}
 
 
-def limits(bound, with_store_leader, takeovers):
-    """Seconds for each path. `takeovers` is their number in the last ten minutes: each doubles the standbys' wait."""
+def limits(bound, with_store_leader, takeovers, stalls):
+    """Seconds for each path. Each of the recent `takeovers`, and of the failovers after `stalls`, doubles a wait."""
     seconds = bound.seconds
+    if bound is DISK_HANGS:
+        seconds += manual.STALL_TIMEOUT * min(2 ** stalls, 64)
+        # HAProxy closes the sessions after a second check, 2 s later. libpq's session waits for the thaw that follows.
+        return {path: seconds + extra + FINDING[path]
+                for path, extra in {"direct": 0, "haproxy": 2, "pgbouncer": 2, "libpq": 2 + 2}.items()}
+    if bound is ALL_HOSTS_LOST:
+        return {path: seconds + GIVING_UP[path] + FINDING[path] for path in FINDING}
     if bound.is_silent:
         seconds += min(2 ** takeovers, manual.TTL) + (STORE_SILENCE.seconds if with_store_leader else 0)
         return {path: max(seconds + (2 if path == "libpq" else 0), GIVING_UP[path]) + FINDING[path] for path in FINDING}

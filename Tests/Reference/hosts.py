@@ -1,6 +1,8 @@
-"""The hosts of hosts.sh: commands, files, power and network."""
+"""The hosts of hosts.sh: commands, files, power, network and disks."""
 
 import concurrent.futures
+import contextlib
+import errno
 import os
 import pathlib
 import shlex
@@ -40,9 +42,13 @@ class Host:
         self.name = f"pg{number}"
         self.address = f"10.0.0.{number}"
         self.store_address = f"10.0.0.1{number}"
+        self.disk = WORK / f"h{number}/disk"
+
+    def _command(self, verb, *arguments):
+        return ["bash", HERE / "hosts.sh", WORK, verb, str(self.number), *arguments]
 
     def _control(self, verb, *arguments, text="", seconds=120):
-        command = ["bash", HERE / "hosts.sh", WORK, verb, str(self.number), *arguments]
+        command = self._command(verb, *arguments)
         try:
             return subprocess.run(
                 command, input=text, text=True, errors="replace", stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
@@ -92,14 +98,48 @@ class Host:
         self._require("on")
         wait(f"h{self.number} boots", self.is_booted, 90, every=0.5)
 
-    def cut_power(self):
-        self._require("cut")
+    def cut_power(self, *others):
+        self._require("cut", *(str(host.number) for host in others))
 
     def unplug(self):
         self._require("unplug")
 
     def plug(self):
         self._require("plug")
+
+    def add_disk(self):
+        self._require("disk")
+
+    @contextlib.contextmanager
+    def frozen_disk(self):
+        """The process that froze the disk thaws it when its input ends, so it does that even if the test is killed."""
+        with subprocess.Popen(self._command("freeze"), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, start_new_session=True) as freezer:
+            if (answer := freezer.stdout.readline().strip()) != "frozen":
+                raise Failure(f"h{self.number}: freeze: {answer}")
+            yield
+
+    @contextlib.contextmanager
+    def full_disk(self):
+        """Yields a function that also takes the space that has been freed since."""
+        if not self.disk.is_mount():
+            raise Failure(f"h{self.number} has no disk of its own")
+        path = self.disk / "ballast"
+        with open(path, "wb") as ballast:
+            def fill():
+                for size in (1 << 28, 1 << 20, 1 << 12):
+                    try:
+                        while True:
+                            os.posix_fallocate(ballast.fileno(), path.stat().st_size, size)
+                    except OSError as error:
+                        if error.errno != errno.ENOSPC:
+                            raise
+
+            try:
+                fill()
+                yield fill
+            finally:
+                path.unlink()
 
     def reboot(self, seconds=330):
         """An orderly reboot. Returns when the host is up again."""
@@ -128,9 +168,10 @@ def save_logs(occasion, since=0, hosts=ALL):
         journal = reader.output(f"journalctl -o short-iso-precise --since @{since:.0f} -D /mnt/share/{copy.name}")
         subprocess.run(["rm", "-rf", copy], check=False)
         (directory / f"h{host.number}-journal.log").write_text(journal)
-        for pattern in ("var/lib/postgresql/*/postgres.log*", "var/log/postgresql/*.log"):
-            for log in filter(pathlib.Path.is_file, disk.glob(pattern)):
-                (directory / f"h{host.number}-{log.name}").write_bytes(log.read_bytes())
+        home = host.disk if host.disk.is_mount() else disk / "var/lib/postgresql"
+        logs = [*home.glob("*/postgres.log*"), *disk.glob("var/log/postgresql/*.log")]
+        for log in filter(pathlib.Path.is_file, logs):
+            (directory / f"h{host.number}-{log.name}").write_bytes(log.read_bytes())
 
     on_each(hosts, save)
     return directory

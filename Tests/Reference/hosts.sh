@@ -8,7 +8,9 @@
 #   hosts.sh WORK init N             print the number that the host's process 1 has on this machine
 #   hosts.sh WORK net COMMAND...     run a program of this machine on the hosts' network, at 10.0.0.254
 #   hosts.sh WORK unplug N           drop all packets from and to the host; `plug N` ends that
-#   hosts.sh WORK cut N              cut the power: first the network, then every process. The page cache survives
+#   hosts.sh WORK cut N...           cut the power: first the network, then every process. The page cache survives
+#   hosts.sh WORK disk N             before its first boot, give the host a file system of its own for /var/lib/postgresql
+#   hosts.sh WORK freeze N           freeze that file system, print `frozen`, and thaw it when standard input ends
 #   hosts.sh WORK down               end all hosts, and remove their disks and their network
 #
 # WORK/share is /mnt/share on every host. Each line SOURCE:TARGET of WORK/binds is a further, read-only mount.
@@ -99,6 +101,35 @@ connect() {
     ip -n "$space" link set lo up
 }
 
+# ------------------------------------------------------------------------------------------------------ the data disks
+
+make_disk() {
+    local disk=$WORK/h$1/disk
+    mkdir -p "$disk"
+    truncate --size 8G "$disk.img"
+    mkfs.ext4 -q -m 0 "$disk.img"
+    # The page cache survives a power cut here, so a commit need not wait for this machine's disk.
+    mount -o loop,noatime,nobarrier,noinit_itable "$disk.img" "$disk"
+    cp -aT "$WORK/root/var/lib/postgresql" "$disk"
+}
+
+# On any other directory, fsfreeze would act on this machine's own file system.
+has_disk() { mountpoint -q "$WORK/h$1/disk"; }
+
+thaw() { if has_disk "$1"; then fsfreeze --unfreeze "$WORK/h$1/disk" 2>/dev/null || true; fi; }
+
+freeze() {
+    if ! has_disk "$1"; then
+        echo "h$1 has no disk of its own" >&2
+        return 1
+    fi
+    frozen=$1
+    trap 'thaw "$frozen"' EXIT
+    fsfreeze --freeze "$WORK/h$1/disk"
+    echo frozen
+    read -r || true
+}
+
 # ----------------------------------------------------------------------------------------------------------- the hosts
 
 is_on() { [[ -s $WORK/h$1/pid ]] && grep -qsaF "$WORK" "/proc/$(<"$WORK/h$1/pid")/cmdline"; }
@@ -138,6 +169,7 @@ boot() {
     mount -t overlay overlay -o "lowerdir=$WORK/root,upperdir=$host/upper,workdir=$host/work" "$host/fs"
     echo "h$number" >"$host/fs/etc/hostname"
     printf '127.0.0.1 localhost\n10.0.0.%s h%s\n' "$number" "$number" >"$host/fs/etc/hosts"
+    if has_disk "$number"; then mount --bind "$host/disk" "$host/fs/var/lib/postgresql"; fi
     mkdir -p /run/systemd
     mount -t tmpfs tmpfs /run/systemd
     if [[ -e $WORK/binds ]]; then mapfile -t binds <"$WORK/binds"; fi
@@ -152,9 +184,17 @@ boot() {
     done
 }
 
+# With one command for the network, so that no host has the time to notice that another is gone.
 cut_power() {
+    local number
+    printf 'link set v%s down\n' "$@" | ip -n "$NAME" -batch -
+    for number in "$@"; do kill_host "$number"; done
+}
+
+kill_host() {
     local process deadline=$((SECONDS + 60))
-    ip -n "$NAME" link set "v$1" down
+    # A process that waits for a frozen disk cannot be killed.
+    thaw "$1"
     # A host that is booting has no process 1 yet.
     while is_on "$1"; do
         if process=$(init "$1"); then kill -KILL "$process" || true; fi
@@ -185,6 +225,8 @@ down() {
         if is_on "$number"; then cut_power "$number"; fi
         if [[ -e /run/netns/$NAME-$number ]]; then ip netns delete "$NAME-$number"; fi
         remove_control_groups "$host"
+        thaw "$number"
+        if has_disk "$number"; then umount --lazy "$host/disk"; fi
         rm -rf --one-file-system "$host"
     done
     rm -rf --one-file-system "$WORK/share"
@@ -209,7 +251,9 @@ net)
     ;;
 unplug) ip -n "$NAME" link set "v$1" nomaster ;;
 plug) ip -n "$NAME" link set "v$1" master br0 ;;
-cut) cut_power "$1" ;;
+cut) cut_power "$@" ;;
+disk) make_disk "$1" ;;
+freeze) freeze "$1" ;;
 down) down ;;
 _install) install_packages "$@" ;;
 _boot) boot "$1" ;;

@@ -31,6 +31,8 @@ def main():
         run = patch_day.run
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     try:
+        if chosen.soak:
+            hosts.on_each(hosts.MEMBERS, lambda host: host.add_disk())
         site_setup.install(chosen.upgrade_agent)
         return 0 if run(chosen) else 1
     except hosts.Failure as failure:

@@ -38,6 +38,7 @@ BIN = _FILE["postgresql"]["bin_dir"]
 ARCHIVE = _FILE["wal_archive"]["directory"]
 # For servers without Matriarch.
 COPY_TO_ARCHIVE = f"cp %p {ARCHIVE}/%f.$$ && sync {ARCHIVE}/%f.$$ && mv {ARCHIVE}/%f.$$ {ARCHIVE}/%f"
-# The file leaves it at its default.
+# The file leaves these at their defaults.
 TTL = 30
+STALL_TIMEOUT = 20
 OPERATOR = "{username}:{password}".format(**_FILE["restapi"]["authentication"])

@@ -24,7 +24,7 @@ def parse():
     parser.add_argument("--keep", action="store_true", help="leave the hosts running at the end")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--patch-day", action="store_true", help="a minor update of PostgreSQL, judged by a client")
-    mode.add_argument("--soak", type=positive, metavar="SECONDS", help="random acts for so long")
+    mode.add_argument("--soak", type=positive, metavar="SECONDS", help="random acts for so long, each at least once")
     mode.add_argument("--benchmark", action="store_true", help="measure each row of the table")
     mode.add_argument("--restore", action="store_true", help="restore a dropped table in place, and undo that")
     mode.add_argument("--upgrade-agent", type=existing_file, metavar="PACKAGE",

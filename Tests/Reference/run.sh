@@ -34,7 +34,7 @@ fi
 python3 "$HERE/options.py" "$@" || exit 2
 ((EUID == 0)) || fail_setup 'this test boots containers' 'Run it as root.'
 ensure_installed 'debootstrap|command -v debootstrap' 'iproute2|command -v ip' 'procps|command -v pgrep' \
-    'python3-venv|python3 -c "import venv, ensurepip"'
+    'e2fsprogs|command -v mkfs.ext4' 'python3-venv|python3 -c "import venv, ensurepip"'
 ensure_account
 
 work=$(realpath -m "${MATRIARCH_HOSTS:-$ROOT/.build/hosts}")
