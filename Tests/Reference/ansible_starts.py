@@ -44,6 +44,7 @@ def create():
     connect = manual.commands(site.SECTION, "psql").strip()
     require(site.as_admin(connect + " -Atc 'select pg_is_in_recovery()'") == "f\n", "HAProxy leads to a standby")
     require_secured()
+    require_shared_memory_after_logout()
     cluster.create_table()
     require(not (found := cluster.warnings()), f"doctor reports {found}")
     typed = len(inventory.splitlines()), len(site.SETUP.splitlines()) + 1
@@ -61,6 +62,17 @@ def require_secured():
     require(" 401 " in answer, f"the REST API without a password: {answer}")
     node = primary.output("/usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:2181 get /service/main/config")
     require("Insufficient permission" in node, f"ZooKeeper without a password: {node}")
+
+
+def require_shared_memory_after_logout():
+    """To logind, the end of lingering is the same as the end of a user's last session."""
+    host = cluster.leader()
+    files = set(host.run("ls /dev/shm/PostgreSQL.*").split())
+    host.run("loginctl enable-linger postgres")
+    wait("logind has postgres", lambda: "lingering" in host.output("loginctl show-user postgres"))
+    host.run("loginctl disable-linger postgres")
+    wait("logind forgets postgres", lambda: "postgres" not in host.run("loginctl list-users"))
+    require(files <= set(host.output("ls /dev/shm/PostgreSQL.*").split()), "logind has removed the shared memory")
 
 
 def erase(keep_store=False):

@@ -25,6 +25,29 @@
         shell: /bin/bash
         system: true
 
+# logind spares only the users whose uid is below 1000. Without its shared memory, PostgreSQL refuses every connection.
+- name: Keep logind from removing PostgreSQL's shared memory when postgres logs out
+  ansible.builtin.blockinfile:
+    path: /etc/systemd/logind.conf.d/matriarch.conf
+    block: |
+      [Login]
+      RemoveIPC=no
+    create: true
+    mode: "0644"
+
+- name: Read the setting of the running logind, if the host has one
+  ansible.builtin.command: busctl get-property org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager RemoveIPC
+  register: member_remove_ipc
+  check_mode: false
+  changed_when: false
+  failed_when: false
+
+# Its unit has no reload command, and a restart can disturb sessions.
+- name: Make logind read its files again
+  ansible.builtin.command: systemctl kill --kill-who=main --signal=HUP systemd-logind # noqa: command-instead-of-module
+  changed_when: true
+  when: member_remove_ipc.stdout == 'b true'
+
 - name: Keep Debian from creating a cluster of its own
   ansible.builtin.lineinfile:
     path: /etc/postgresql-common/createcluster.d/matriarch.conf
