@@ -11,10 +11,15 @@ final class ConnectionHandler: ChannelDuplexHandler, RemovableChannelHandler {
     typealias OutboundIn = HTTPServerResponsePart
     typealias OutboundOut = HTTPServerResponsePart
 
+    /// A client that sends more requests without waiting for their answers loses its connection. Reading normally pauses long
+    /// before that, but not after the client has closed its side.
+    private static let mostUnanswered = 256
+
     private let connections: Connections
     private let ticket: UInt64
     /// The answer may end before the request's body.
-    private var isAnswered = false
+    private var unanswered = 0
+    private var isOverrun = false
     private var beat: PeerBeat?
     private var nextBeat: Scheduled<Void>?
 
@@ -24,20 +29,23 @@ final class ConnectionHandler: ChannelDuplexHandler, RemovableChannelHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        if isOverrun { return }
         guard case .head(var head) = unwrapInboundIn(data) else {
             // Only a complete request that waits for its answer protects its connection from being closed for others.
-            if case .end = unwrapInboundIn(data), !isAnswered { connections.set(ticket, isBusy: true) }
+            if case .end = unwrapInboundIn(data), unanswered > 0 { connections.set(ticket, isBusy: true) }
             context.fireChannelRead(data)
             return
         }
-        isAnswered = false
+        unanswered += 1
+        isOverrun = unanswered > Self.mostUnanswered
+        if isOverrun { return context.close(promise: nil) }
         if !head.isKeepAlive { head.headers.replaceOrAdd(name: "connection", value: "close") }
         context.fireChannelRead(wrapInboundOut(.head(head)))
     }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
         if case .end = unwrapOutboundIn(data) {
-            isAnswered = true
+            unanswered -= 1
             connections.set(ticket, isBusy: false)
             endBeats()
         }

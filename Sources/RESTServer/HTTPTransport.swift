@@ -5,14 +5,18 @@ import HummingbirdCore
 import Logging
 import NIOCore
 import NIOSSL
+import SystemServices
 
 /// Connects the HTTP library to the request handler.
 struct HTTPTransport: Sendable {
     var handler: RequestHandler
     var settings: @Sendable () -> RESTSettings
     var streams: OpenStreams
+    var reports: ThreadTaskExecutor
 
     func respond(_ request: Request, _ writer: consuming ResponseWriter, _ channel: any Channel) async throws {
+        // A connection whose next request has already arrived would otherwise keep the thread.
+        await Task.yield()
         let settings = settings()
         let isTLS = settings.isTLS
         let path = request.head.path ?? "/"
@@ -26,19 +30,21 @@ struct HTTPTransport: Sendable {
         }
         let body = BodyReader(request.body)
         let patience = settings.bodyTimeout
-        var answer = await handler.answer(
-            RESTRequest(
-                method: request.method.rawValue, path: parts.first.map(String.init) ?? "/",
-                query: QueryItems(parts.count > 1 ? parts[1] : ""),
-                authorization: request.head.headerFields[.authorization], contentLength: length.flatMap { Int($0) },
-                hasContentLength: length != nil, clientAddress: channel.remoteAddress?.ipAddress, isTLS: isTLS,
-                hasClientCertificate: {
-                    (try? await channel.nioSSL_peerCertificate().get()) ?? nil != nil
-                },
-                readBody: { limit throws(BodyProblem) in
-                    try await body.read(limit: limit, within: patience)
-                },
-                wantsFresh: request.head.headerFields[.cacheControl]?.lowercased().contains("no-cache") == true))
+        let asked = RESTRequest(
+            method: request.method.rawValue, path: parts.first.map(String.init) ?? "/",
+            query: QueryItems(parts.count > 1 ? parts[1] : ""),
+            authorization: request.head.headerFields[.authorization], contentLength: length.flatMap { Int($0) },
+            hasContentLength: length != nil, clientAddress: channel.remoteAddress?.ipAddress, isTLS: isTLS,
+            hasClientCertificate: {
+                (try? await channel.nioSSL_peerCertificate().get()) ?? nil != nil
+            },
+            readBody: { limit throws(BodyProblem) in
+                try await body.read(limit: limit, within: patience)
+            },
+            wantsFresh: request.head.headerFields[.cacheControl]?.lowercased().contains("no-cache") == true)
+        var answer = await withTaskExecutorPreference(RequestHandler.isReport(asked) ? reports : nil) {
+            await handler.answer(asked)
+        }
         var stream: PeerStream?
         if case .peerStream = answer.body {
             let client = channel.remoteAddress?.ipAddress ?? ""

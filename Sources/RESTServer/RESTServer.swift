@@ -10,8 +10,8 @@ import SystemServices
 
 /// The agent's HTTP API.
 ///
-/// Health checks are answered from memory and never wait for the store, PostgreSQL or other clients. Connections have
-/// their own thread, and idle ones are closed after a while.
+/// Health checks are answered from memory and never wait for the store, PostgreSQL or other clients' reports.
+/// Connections are served in turn, and idle ones are closed after a while.
 ///
 /// `run()` lasts until a graceful shutdown or until its task is cancelled. It throws only if it cannot start to
 /// listen, for example because the port is in use or a certificate is unreadable.
@@ -58,10 +58,11 @@ public final class RESTServer: Service {
                 reconfigure this cluster; set restapi.authentication, or restapi.allowlist
                 """)
         }
+        let threads = try RequestThreads()
         var hasListened = false
         while !Task.isCancelled, !Task.isShuttingDownGracefully {
             do {
-                try await listen(&hasListened)
+                try await listen(threads, &hasListened)
             } catch let error as RESTServerError where hasListened {
                 // The new address cannot be used; health checks work again as soon as it can.
                 logger.error("\(error); trying again every second")
@@ -125,15 +126,15 @@ public final class RESTServer: Service {
 
     // MARK: Listening
 
-    private func listen(_ hasListened: inout Bool) async throws {
+    private func listen(_ threads: RequestThreads, _ hasListened: inout Bool) async throws {
         let settings = state.withLock { $0.settings }
         let hosts = try await Self.bindableHosts(settings.listenHost)
         if let (socket, host) = takeInheritedSocket(hosts: hosts, port: settings.listenPort) {
-            return try await serve(on: host, inherited: socket, settings, &hasListened)
+            return try await serve(on: host, inherited: socket, settings, threads, &hasListened)
         }
         for (index, host) in hosts.enumerated() {
             do {
-                try await serve(on: host, settings, &hasListened)
+                try await serve(on: host, settings, threads, &hasListened)
                 return
             } catch let error as IOError {
                 // Try the next address: IPv6 may be disabled, or the name may also have addresses of other hosts.
@@ -156,7 +157,8 @@ public final class RESTServer: Service {
     }
 
     private func serve(
-        on host: String, inherited: Int32? = nil, _ settings: RESTSettings, _ hasListened: inout Bool
+        on host: String, inherited: Int32? = nil, _ settings: RESTSettings, _ threads: RequestThreads,
+        _ hasListened: inout Bool
     ) async throws {
         let address = try SocketAddress.makeAddressResolvingHost(host, port: settings.listenPort)
         var handler = RequestHandler(
@@ -164,7 +166,7 @@ public final class RESTServer: Service {
         handler.servesPage = { [self] in state.withLock { $0.settings.servesPage } }
         let transport = HTTPTransport(
             handler: handler,
-            settings: { [self] in state.withLock { $0.settings } }, streams: streams)
+            settings: { [self] in state.withLock { $0.settings } }, streams: streams, reports: threads.reports)
         let http = HTTP1Channel(
             responder: { request, writer, channel in try await transport.respond(request, writer, channel) },
             configuration: .init(idleTimeout: TimeAmount(settings.idleTimeout)))
@@ -184,7 +186,7 @@ public final class RESTServer: Service {
         onListening(port)
         await withGracefulShutdownHandler {
             await withTaskGroup(of: Void.self) { group in
-                group.addTask { await listener.run() }
+                group.addTask(executorPreference: threads.connections) { await listener.run() }
                 group.addTask { [streams] in
                     for await _ in ends { break }
                     if Task.isCancelled { return }

@@ -49,6 +49,15 @@ struct RequestHandler: Sendable {
 
     // MARK: Safe requests
 
+    /// Whether the request asks for a document for which neither a load balancer nor another agent waits.
+    static func isReport(_ request: RESTRequest) -> Bool {
+        request.method == "GET" && reports.contains(request.firstSegment)
+    }
+
+    private static let reports: Set = [
+        "cluster", "history", "config", "failsafe", "metrics", "store", "restore", "callbacks", "ui", "decisions",
+    ]
+
     private func get(_ request: RESTRequest) async -> RESTAnswer {
         if DiagnosticEndpoints.contain(request.path), access().protectsDecisions,
             let refusal = await access().refusal(of: request, isMember: isMember)

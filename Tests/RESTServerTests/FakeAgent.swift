@@ -23,6 +23,8 @@ final class FakeAgent: AgentControl {
         var freshView: ClusterView?
         var viewDelay: Duration = .zero
         var callbacks = CallbackReport()
+        /// Runs while a report that includes the callbacks, such as the metrics, is being made.
+        var onReport: @Sendable () -> Void = {}
         var listeners: [AsyncStream<Void>.Continuation] = []
     }
 
@@ -34,7 +36,10 @@ final class FakeAgent: AgentControl {
 
     func status() -> AgentStatus { state.withLock { $0.status } }
 
-    func callbacks() -> CallbackReport { state.withLock { $0.callbacks } }
+    func callbacks() -> CallbackReport {
+        state.withLock { $0.onReport }()
+        return state.withLock { $0.callbacks }
+    }
 
     func freshSample(within: Duration) async -> PostgresSample? {
         let takes = state.withLock { state in
