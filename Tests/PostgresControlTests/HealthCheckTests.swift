@@ -9,7 +9,8 @@ import Testing
 
 @Suite(.serialized, .enabled(if: PostgresServer.isInstalled), .timeLimit(.minutes(5)))
 struct HealthCheckTests {
-    @Test func `the checks leave nothing behind: no WAL, transaction ID, file or line in the log`() async throws {
+    @Test func `the checks leave nothing behind: no WAL, transaction ID, further file or line in the log`() async throws
+    {
         try await withServers(["a"]) { servers in
             let server = servers[0]
             try await server.initialize()
@@ -18,6 +19,7 @@ struct HealthCheckTests {
             let directory = server.layout.dataDirectory + "/pg_wal"
             let endpoint = try #require(await monitor.endpoints().first)
             let counters = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text || pg_current_wal_insert_lsn()::text"
+            #expect(DiskProbe.write(in: directory, with: nil).0 == .written)
             // The server writes a record by itself now and then, so one quiet round is enough.
             var isQuiet = false
             for _ in 0..<5 where !isQuiet {

@@ -37,7 +37,7 @@ public struct DataDirectory: Hashable, Sendable {
         guard let facts = Files.facts(path) else { return .absent }
         guard facts.isDirectory else { return .foreign("it is not a directory") }
         guard let names = try Files.list(path) else { return .absent }
-        let counted = names.filter { !$0.hasPrefix(".") && $0 != "lost+found" }
+        let counted = names.filter(Self.isContent)
         let hasControl = ignoringControlFile || Files.exists(path + "/global/pg_control")
         if counted.isEmpty { return .empty }
         guard let text = try Files.readText(path + "/PG_VERSION") else {
@@ -145,13 +145,18 @@ public struct DataDirectory: Hashable, Sendable {
         let inside = path + "/" + ending
         try Files.makeDirectory(inside, mode: 0o700)
         for name in try content(of: path) { try Files.move(path + "/" + name, to: inside + "/" + name) }
+        DiskProbe.removeFile(in: path)
         return inside
     }
 
-    /// The names in a directory, without those that a mount point may have: `lost+found`, and what begins with a dot, as
-    /// old data there does.
+    /// The names in a directory, without those that a mount point may have: `lost+found`, what begins with a dot, as
+    /// old data there does, and the file of the test write.
     package static func content(of path: String) throws(PostgresError) -> [String] {
-        (try Files.list(path) ?? []).filter { !$0.hasPrefix(".") && $0 != "lost+found" }
+        (try Files.list(path) ?? []).filter(isContent)
+    }
+
+    static func isContent(_ name: String) -> Bool {
+        !name.hasPrefix(".") && name != "lost+found" && name != DiskProbe.name
     }
 
     /// Renames a directory, or moves its content if the new place is there already and cannot be removed. An interrupted
@@ -217,6 +222,8 @@ public struct DataDirectory: Hashable, Sendable {
     static func moveAside(leftIn place: String, _ label: String) throws(PostgresError) -> OldData? {
         guard Files.facts(place)?.isDirectory == true else { return nil }
         let names = try content(of: place)
+        // It outlives a dropped tablespace, and initdb and pg_basebackup need an empty directory.
+        if names.isEmpty { DiskProbe.removeFile(in: place) }
         let isTablespace = !names.isEmpty && names.allSatisfy { $0.hasPrefix("PG_") }
         let isWAL = names.contains { $0 == "archive_status" || $0.utf8.count == 24 && $0.allSatisfy(\.isHexDigit) }
         guard isTablespace || isWAL else { return nil }
