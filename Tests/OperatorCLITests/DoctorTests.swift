@@ -50,6 +50,40 @@ import Testing
         return host
     }
 
+    private static let logind = "/etc/systemd/logind.conf"
+    private static let vendor = "/usr/lib/systemd/logind.conf"
+    private static let keeps = "[Login]\n RemoveIPC = No\n"
+    private static let removes = "[Login]\nRemoveIPC=yes\n"
+
+    @Test(
+        arguments: [
+            (5432, true, [:], true), (1000, true, [:], true), (999, true, [:], false), (5432, false, [:], false),
+            (5432, true, [logind: keeps], false), (5432, true, [logind: "[Login]\n#RemoveIPC=no"], true),
+            (5432, true, [logind: "RemoveIPC=no"], true), (5432, true, [vendor: keeps], false),
+            (5432, true, [logind: "", vendor: keeps], true),
+            (5432, true, [logind: keeps, "\(vendor).d/a.conf": removes], true),
+            (5432, true, ["\(logind).d/a.conf": keeps, "\(vendor).d/a.conf": removes], false),
+            (5432, true, ["\(logind).d/a.conf": keeps, "\(vendor).d/b.conf": removes], true),
+            (5432, true, ["\(logind).d/a.conf.old": keeps], true),
+            (600, true, ["/etc/login.defs": "SYS_UID_MAX\t499"], true),
+            (600, true, ["/etc/login.defs": "#SYS_UID_MAX 499"], false),
+        ] as [(UInt32, Bool, [String: String], Bool)])
+    func `a user whose shared memory logind removes is reported`(
+        user: UInt32, isRunning: Bool, files: [String: String], warns: Bool
+    ) {
+        let host = Self.host { host in
+            host.places["/data/demo"]?.owner = user
+            host.loginManager = LoginManager.read(text: { files[$0] }) { directory in
+                if directory == "/run/systemd/seats" { return isRunning ? [] : nil }
+                return files.keys.filter { $0.hasPrefix(directory + "/") }.map {
+                    String($0.dropFirst(directory.count + 1))
+                }
+            }
+        }
+        let found = DoctorRules.judge(DoctorFacts(complaints: [], settings: Self.settings(), host: host))
+        #expect(found.filter { $0.remedy?.contains("RemoveIPC=no") == true }.map(\.grade) == (warns ? [.warning] : []))
+    }
+
     /// An archive with a backup and the WAL after it.
     private static func archive(_ change: (inout ArchiveFacts) -> Void = { _ in }) -> Result<
         ArchiveFacts, PluginFailure

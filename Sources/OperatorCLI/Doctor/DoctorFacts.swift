@@ -96,6 +96,8 @@ struct HostFacts: Hashable, Sendable {
     /// Why the watchdog device cannot be used, and whether it is there at all; nil if it can.
     var watchdogFailure: String?
     var hasWatchdog = false
+    /// Nil if systemd-logind is not running.
+    var loginManager: LoginManager?
     var clockSource: String?
     /// Nil if the kernel does not report it.
     var isClockSynchronized: Bool?

@@ -14,7 +14,7 @@ enum DoctorRules {
             if let host = facts.host {
                 found += programs(host) + files(settings, host) + secrets(host) + fencing(settings, host)
                 found += commits(host, facts.store)
-                found += refusedSettings(host)
+                found += refusedSettings(host) + sharedMemory(settings, host)
                 found += slots(host) + copyRoom(host) + archive(host) + blanks(settings) + replicas(settings, host)
                 found += [api(settings)] + ports(settings, host) + clock(host)
             }

@@ -145,6 +145,7 @@ enum HostLook {
         }
         facts.hasWatchdog = access(settings.watchdog.device, F_OK) == 0
         if access(settings.watchdog.device, W_OK) != 0 { facts.watchdogFailure = String(cString: strerror(errno)) }
+        facts.loginManager = LoginManager.read()
         facts.clockSource = firstLine("/sys/devices/system/clocksource/clocksource0/current_clocksource")
         facts.isClockSynchronized = HostClock.isSynchronized
         return facts
