@@ -22,11 +22,13 @@ final class AgentUpgrade: Sendable {
     private static let longestDelay: Duration = .seconds(3)
 
     private let agent: Agent
+    private let serviceManager: ServiceManager?
     private let logger: Logger
     private let isRunning = Atomic(false)
 
-    init(agent: Agent, logger: Logger) {
+    init(agent: Agent, serviceManager: ServiceManager?, logger: Logger) {
         self.agent = agent
+        self.serviceManager = serviceManager
         self.logger = logger
     }
 
@@ -48,14 +50,24 @@ final class AgentUpgrade: Sendable {
         }
         Task {
             logger.info("replacing this agent with \(process.program); PostgreSQL keeps running")
-            let why = await rest.withSocket { socket in
-                try? await Task.sleep(for: Self.drainTime)
-                return await agent.makeWay { Self.execute(process, passing: socket) }
+            let why: String
+            if let serviceManager {
+                why = await serviceManager.allowingForStart { await replace(process, rest) }
+            } else {
+                why = await replace(process, rest)
             }
-            logger.warning("this agent was not replaced, and keeps running: \(why ?? "the REST API is not listening")")
+            logger.warning("this agent was not replaced, and keeps running: \(why)")
             isRunning.store(false, ordering: .sequentiallyConsistent)
         }
         return OperatorAnswer(.accepted, "the agent is being replaced with \(process.program)")
+    }
+
+    /// Returns only if this agent keeps running, with the reason.
+    private func replace(_ process: RunningAgent, _ rest: RESTServer) async -> String {
+        await rest.withSocket { socket in
+            try? await Task.sleep(for: Self.drainTime)
+            return await agent.makeWay { Self.execute(process, passing: socket) }
+        } ?? "the REST API is not listening"
     }
 
     /// Returns only if the program cannot be executed, with the reason.

@@ -35,6 +35,8 @@ struct RunCommand: AsyncParsableCommand {
         let socket = AgentUpgrade.inherit()
         let registry = Plugins.registry
         let environment = ConfigurationReading.environmentVariables()
+        let serviceManager = ServiceManager(environment)
+        if socket != nil { serviceManager?.allowForStart() }
         let began = SystemClock.now()
         // A service manager starts a failed agent again within moments, which is too soon if nothing has changed.
         func pause() {
@@ -59,7 +61,7 @@ struct RunCommand: AsyncParsableCommand {
         let code = await AgentProcess(
             setup: AgentSetup(
                 settings: settings, registry: registry, configurationPath: file, environment: environment),
-            logger: logger, log: sink, serviceManager: ServiceManager(environment), inheritedSocket: socket
+            logger: logger, log: sink, serviceManager: serviceManager, inheritedSocket: socket
         ).run()
         if code != 0 { pause() }
         sink.close()
@@ -88,7 +90,7 @@ struct AgentProcess {
             return 1
         }
         let server = Mutex<RESTServer?>(nil)
-        let upgrade = AgentUpgrade(agent: agent, logger: logger)
+        let upgrade = AgentUpgrade(agent: agent, serviceManager: serviceManager, logger: logger)
         let api = AgentAPI(agent: agent, page: AgentPage(agent: agent), serviceManager: serviceManager) {
             guard let server = server.withLock({ $0 }) else {
                 return OperatorAnswer(.unavailable, "the agent is starting")

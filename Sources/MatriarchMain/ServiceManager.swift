@@ -3,11 +3,12 @@ import Dispatch
 import Glibc
 import HighAvailability
 import Synchronization
+import SystemServices
 
 /// Tells the service manager what the agent does, as `Type=notify` of systemd expects it.
 ///
 /// The messages are sent in order by a thread of their own, because a busy service manager makes the sender wait.
-struct ServiceManager: Sendable {
+final class ServiceManager: Sendable {
     enum Message {
         case ready
         case reloading
@@ -22,10 +23,15 @@ struct ServiceManager: Sendable {
     /// How long a message may wait for a service manager that does not read.
     private static let patience = timeval(tv_sec: 5, tv_usec: 0)
 
+    /// The watchdog timeout for a new program, which sends no keep-alive until it has read its configuration and secrets.
+    private static let startLimit: Duration = .seconds(30)
+
     private let address: [UInt8]
     /// Whether the unit has `WatchdogSec`.
     private let isWatching: Bool
     private let queue = DispatchQueue(label: "matriarch.service-manager")
+    /// The watchdog timeout that the agent wants, and whether `startLimit` is in force instead.
+    private let watchdog = Mutex<(limit: Duration?, isExtended: Bool)>((nil, false))
 
     /// - Parameter environment: with `NOTIFY_SOCKET`, a path, or `@` and an abstract name. Nil if it is neither.
     init?(_ environment: [String: String]) {
@@ -72,15 +78,36 @@ struct ServiceManager: Sendable {
     /// no `WatchdogSec`.
     func watch() -> (@Sendable (Duration) -> Void)? {
         guard isWatching else { return nil }
-        let told = Mutex<Duration?>(nil)
-        return { limit in
-            let isNews = told.withLock { told in
-                defer { told = limit }
-                return told != limit
+        return { [self] limit in
+            watchdog.withLock { watchdog in
+                if watchdog.limit != limit, !watchdog.isExtended { tell(.limit(limit)) }
+                watchdog.limit = limit
             }
-            if isNews { tell(.limit(limit)) }
             tell(.alive)
         }
+    }
+
+    /// Gives this program time to start, until `watch()` sends its timeout. Agents of earlier releases leave theirs in force.
+    func allowForStart() {
+        if isWatching { tell(.limit(Self.startLimit)) }
+    }
+
+    /// Calls `replace` with a timeout in force that lets a new program start, because the service manager keeps the timeout
+    /// across `execve`. Restores the agent's own timeout if `replace` returns.
+    ///
+    /// - Returns: why this agent keeps running.
+    func allowingForStart(_ replace: () async -> String) async -> String {
+        guard isWatching else { return await replace() }
+        watchdog.withLock { $0.isExtended = true }
+        defer {
+            watchdog.withLock { watchdog in
+                watchdog.isExtended = false
+                if let limit = watchdog.limit { tell(.limit(limit)) }
+            }
+        }
+        allowForStart()
+        let isSent = await blocking(within: .seconds(1)) { [queue] in queue.sync { true } }
+        return isSent == true ? await replace() : "systemd does not respond"
     }
 
     static func summary(_ status: AgentStatus) -> String {

@@ -23,4 +23,14 @@ struct AgentUpgradeStories {
         let isOver = cluster.run(until: { $0.leader == others[0] && obstacle($0, old) == nil }, within: .seconds(60))
         #expect(isOver != nil, "\(cluster.story())")
     }
+
+    @Test func `a write that hangs delays the replacement, even if no session waits for it`() throws {
+        let (cluster, leader, _) = try calmCluster(3)
+        var finding = HealthReport.Finding(.writeHangs("/data/pg_tblspc/1"), since: cluster.now, checkedAt: cluster.now)
+        finding.isOfTablespace = true
+        cluster.deliver(cluster[leader], .health(HealthReport([finding])))
+        #expect(obstacle(cluster, leader)?.contains("/data/pg_tblspc/1") == true)
+        cluster.deliver(cluster[leader], .health(HealthReport()))
+        #expect(obstacle(cluster, leader) == nil)
+    }
 }

@@ -35,6 +35,14 @@ struct InstalledPrograms {
         try check(chmod(path, 0o755) == 0, "chmod")
     }
 
+    /// Installs an agent that passes its check, and then cannot be executed.
+    func installVanishingAgent() throws {
+        let path = "\(directory)/matriarch"
+        unlink(path)
+        try writeFile(path, "#!/bin/sh\necho 'not a program' >\"$0\"\n")
+        try check(chmod(path, 0o777) == 0, "chmod")
+    }
+
     /// Runs `matriarch upgrade agent`, and checks its exit status and output.
     func upgrade(_ member: TestCluster.Member, _ options: String..., status: Int32 = 0, prints text: String) throws {
         let result = try cluster.matriarchWithoutURL(["upgrade", "agent", member.configuration] + options, within: 120)
@@ -103,6 +111,38 @@ struct InstalledPrograms {
             try cluster.audit()
             // A guard without an agent would wait for one for half a minute.
             try cluster.send(SIGTERM, to: leader, .guardProcess)
+        }
+    }
+
+    @Test(.timeLimit(.minutes(3)), .enabled(if: LoopDisk.obstacle() == nil, "no file system can be frozen here"))
+    func `the agent is not replaced while the disk of state_dir hangs`() async throws {
+        var plan = ClusterPlan(.embedded, ttl: 10)
+        plan.members = 2
+        plan.hasLoopDisks = true
+        plan.hasStateApart = true
+        try await TestCluster.with(plan, starts: false) { cluster in
+            // The second member only lends its disk.
+            let (member, lender) = (cluster.members[0], cluster.members[1])
+            try makeDirectory("\(lender.volume)/state", account: cluster.environment.account)
+            try check(symlink("\(lender.volume)/state", member.stateDirectory) == 0, "symlink")
+            let programs = try InstalledPrograms(cluster, release: cluster.environment.programs)
+            try cluster.start(member, of: programs.directory)
+            func leads() throws -> Bool {
+                try LocalHTTP.call("GET", port: member.restPort, "/primary", within: 5).status == 200
+            }
+            try waitUntil("\(member.name) leads", within: 60) { try leads() }
+            let postmaster = member.postmasterPid
+            try programs.installCurrent()
+
+            let disk = try cluster.loopDisk(of: lender)
+            try disk.freeze()
+            defer { disk.thaw() }
+            try programs.upgrade(member, status: 1, prints: "a new agent would hang at its start")
+            try check(try leads(), "\(member.name) no longer leads")
+
+            disk.thaw()
+            try programs.upgrade(member, prints: "\(member.name) is still the leader")
+            try check(member.postmasterPid == postmaster, "PostgreSQL has restarted")
         }
     }
 }

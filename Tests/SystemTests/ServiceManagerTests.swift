@@ -1,4 +1,5 @@
 import ClusterHarness
+import ClusterModel
 import Glibc
 import TestServers
 import Testing
@@ -27,6 +28,13 @@ struct ServiceManagerTests {
         }
 
         deinit { close(descriptor) }
+
+        /// Forgets what has come so far. The socket holds only a few messages.
+        func discard() {
+            var byte: UInt8 = 0
+            while recv(descriptor, &byte, 1, Int32(MSG_DONTWAIT)) >= 0 {}
+            all = []
+        }
 
         /// Forgets what came up to the wanted line, and returns that line.
         func next(_ start: String, within limit: Double = 60) throws -> String {
@@ -151,6 +159,41 @@ struct ServiceManagerTests {
             try Writers.requireOneWriter(all)
             let gap = Writers.gap(all, around: hit + limit)
             try check(gap < 0.5, "no writes for \(milliseconds(gap)) ms")
+        }
+    }
+
+    @Test(.timeLimit(.minutes(3)))
+    func `the watchdog waits longer for a new program, and as before once it runs or cannot be executed`() async throws
+    {
+        var plan = ClusterPlan(.embedded, ttl: 10)
+        plan.members = 1
+        try await TestCluster.with(plan, starts: false) { cluster in
+            let member = cluster.members[0]
+            let name = "\(member.directory)/notify"
+            let systemd = try Notifications(name)
+            let programs = try InstalledPrograms(cluster, release: cluster.environment.programs)
+            try cluster.start(
+                member, of: programs.directory, environment: ["NOTIFY_SOCKET": name, "WATCHDOG_USEC": "60000000"])
+            _ = try systemd.next("WATCHDOG_USEC=2500000")
+            func requestUpgrade() throws {
+                try waitUntil("the agent accepts the request", within: 60, every: 0.2) { () throws -> Bool in
+                    systemd.discard()
+                    return try LocalHTTP.call("POST", port: member.restPort, "/upgrade-agent", body: [:], within: 30)
+                        .status == 202
+                }
+                #expect(try systemd.next("WATCHDOG_USEC=") == "WATCHDOG_USEC=30000000")
+                _ = try systemd.next("WATCHDOG_USEC=2500000")
+            }
+
+            try programs.installVanishingAgent()
+            try requestUpgrade()
+            try waitUntil("the failure is logged", within: 30) {
+                readText(member.log)?.contains("cannot execute") == true
+            }
+
+            try programs.installCurrent()
+            try requestUpgrade()
+            try programs.upgrade(member, prints: "already runs the installed program")
         }
     }
 }

@@ -35,6 +35,10 @@ enum AgentUpgradeRules {
     static func risk(_ world: World) -> String? {
         guard world.isServerUp, world.sample != nil else { return "PostgreSQL is not running, or does not respond" }
         guard world.guardian.isReady else { return "the guard is not connected" }
+        // The kernel does not replace a program while one of its threads waits for a disk.
+        for case .writeHangs(let path) in world.health.report.findings.map(\.trouble) {
+            return "a write to the file system of \(path) does not complete"
+        }
         if world.failsafe.isActive || world.namedGrant != nil { return "the cluster is running in failsafe mode" }
         guard world.view != nil, world.store.facts != nil, world.store.trouble == nil else {
             return "the store does not respond"

@@ -217,6 +217,8 @@ struct UpgradeCheckAgentCommand: AsyncParsableCommand {
             throw CommandFailure("the configured cluster has no member \(settings.name) in its store")
         }
         try await requireLogin(settings, dynamic: view.configuration ?? JSONObject())
+        // Last, so that little time passes between this write and those of the new agent.
+        try await UpgradeCheckStateCommand.requireWrite(to: state)
     }
 
     private func requirePromptSecrets(_ settings: Settings, readingTime: Duration) throws {

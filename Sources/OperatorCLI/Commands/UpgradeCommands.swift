@@ -23,7 +23,7 @@ public struct UpgradeCommand: AsyncParsableCommand {
             """,
         subcommands: [
             UpgradeRehearseCommand.self, UpgradeRunCommand.self, UpgradeReplicaCommand.self, UpgradeUndoCommand.self,
-            UpgradeAgentCommand.self, UpgradeCheckAgentCommand.self,
+            UpgradeAgentCommand.self, UpgradeCheckAgentCommand.self, UpgradeCheckStateCommand.self,
         ])
 
     public init() {}
