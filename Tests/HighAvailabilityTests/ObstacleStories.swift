@@ -126,6 +126,41 @@ struct ObstacleStories {
         #expect(cluster.violations.isEmpty)
     }
 
+    @Test func `a planned switchover does not delay a switchover for space`() throws {
+        let (cluster, old, others) = try calmCluster()
+        cluster.ask(old, .switchover(leader: old, candidate: others[0], scheduledAt: nil))
+        cluster.run(for: .seconds(10))
+        try #require(cluster.primary == others[0])
+        free(200, [others[0]], cluster)
+        cluster.run(for: .seconds(20))
+        #expect([old, others[1]].contains(cluster.primary ?? ""), "\(cluster.story())")
+    }
+
+    @Test(arguments: [true, false])
+    func `after a switchover for space, the next one waits 30 minutes unless writes fail`(isFull: Bool) throws {
+        let (cluster, old, others) = try calmCluster()
+        free(200, [old], cluster)
+        cluster.run(for: .seconds(20))
+        let new = try #require(cluster.primary)
+        try #require(others.contains(new))
+        free(200, [new], cluster)
+        cluster.run(for: .seconds(120))
+        #expect(cluster.primary == new, "\(cluster.story())")
+        let text = try #require(cluster.decisions(new, "leader.stay").last).text
+        #expect(text.contains("the former leader's disk") && text.contains("matriarch switchover"))
+        if isFull { free(0, [new], cluster) }
+        cluster.run(for: .seconds(isFull ? 5 : 1700))
+        #expect(cluster.primary == others.first { $0 != new }, "\(cluster.story())")
+    }
+
+    @Test func `if all disks are full, the leader stays and says why`() throws {
+        let (cluster, old, others) = try calmCluster()
+        free(0, others + [old], cluster)
+        cluster.run(for: .seconds(90))
+        #expect(cluster.primary == old && !cluster.saidAnywhere("leader.move"), "\(cluster.story())")
+        #expect(cluster.decisions(old, "leader.stay").count == 1)
+    }
+
     @Test func `a former primary whose disk was full is rewound as soon as space is freed`() throws {
         let (cluster, old, _) = try calmCluster(ttl: .seconds(3))
         cluster.killHost(cluster[old])

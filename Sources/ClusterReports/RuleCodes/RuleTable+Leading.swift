@@ -101,6 +101,10 @@ extension RuleTable {
         This member should not be the leader, for example because its disk is nearly full or its watchdog cannot be used. It switches over if a better member is available.
         Fix the cause that the message reports.
 
+        leader.stay
+        The leader's disk has less free space than `minimum_free_space`, but it does not switch over. Either no member with enough space can take over, or the former leader had the same shortage less than 30 minutes ago.
+        Free some space, or run `matriarch switchover`.
+
         lease.acquiring lease.unresolved lease.proving lease.backoff
         This member is taking the leader key, and waits for the store to confirm its lease.
 

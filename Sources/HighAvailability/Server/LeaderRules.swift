@@ -90,6 +90,7 @@ enum LeaderRules {
             .otherwise(SynchronyRules.blocked(world, term))
             .otherwise(DiskSpaceSwitchover.move(world, term))
             .otherwise(ZoneRules.wayBack(world, term))
+            .otherwise(DiskSpaceSwitchover.stay(world, term))
             .otherwise(leading(world, term, sample))
     }
 

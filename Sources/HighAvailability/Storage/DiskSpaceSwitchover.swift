@@ -6,7 +6,7 @@ enum DiskSpaceSwitchover {
     static let nextMove: Duration = .seconds(20)
     /// How long a disk is short of space before the leadership moves. Temporary files may be gone by then.
     static let shortageLimit: Duration = .seconds(10)
-    /// Not again so soon after a change of leader: what fills the disk may have moved along.
+    /// Not again so soon after a leader has left for that reason: what fills the disk may have moved along.
     static let moveInterval: Duration = .seconds(1800)
 
     /// A primary on a bad host switches over, if another member can take over and has no such trouble.
@@ -17,14 +17,39 @@ enum DiskSpaceSwitchover {
         }
         var due = world.upkeep.nextMoveAt
         if !obstacle.isStrict {
-            let last = world.view?.history?.rows.last?.timestamp.flatMap { WallTime.parse($0)?.time }
-            due = max(
-                due, world.disks.shortSince + shortageLimit, last.map { world.instant(of: $0) + moveInterval } ?? due)
+            due = max(due, world.disks.shortSince + shortageLimit, heldUntil(world).map(world.instant(of:)) ?? due)
         }
         if let later = world.later(due) { return later }
         return Verdict(
             "leader.move", .warning, "\(obstacle.text): switching over to another member",
             [Fact("fence", term.fence), Fact("successor", successor)], .switchOver)
+    }
+
+    /// Why a leader that is short of space does not switch over.
+    static func stay(_ world: World, _ term: Term) -> Verdict? {
+        guard let space = world.disks.short, world.health.status.stall == nil else { return nil }
+        let why: String
+        let until = heldUntil(world)
+        if betterSuccessor(world) == nil {
+            why = "a member with enough space can take over"
+        } else if let until {
+            why =
+                "\(until.iso8601(fractionDigits: 0)) or until the disk is full, because the former leader's disk has filled too"
+        } else {
+            return nil
+        }
+        return Verdict(
+            "leader.stay", .warning,
+            "the disk of \(space.path) is nearly full, but this member stays the leader until \(why); free some space, or move the leader with `matriarch switchover`",
+            [Fact("fence", term.fence), Fact("free_bytes", number: space.bytes)])
+    }
+
+    /// Until when this member leads despite a shortage, because its predecessor had one; nil if it does not, or if writes fail.
+    private static func heldUntil(_ world: World) -> WallTime? {
+        guard !world.disks.failsWrites, let until = world.disks.leaderWasShortAt.map({ $0 + moveInterval }) else {
+            return nil
+        }
+        return world.wall < until ? until : nil
     }
 
     /// PostgreSQL cannot work without disk space, so it makes no sense to wait for it.
@@ -42,5 +67,19 @@ enum DiskSpaceSwitchover {
 
     private static func betterSuccessor(_ world: World) -> String? {
         world.successors.filter(world.hasGoodHost).min()
+    }
+}
+
+extension HAMachine {
+    /// Remembers that another leader is short of space, so that its successor knows the cause of the change.
+    mutating func noteLeadersDisk() {
+        guard let leader = world.view?.leader, leader.name != world.me else { return }
+        let reasons = world.peers[leader.name]?.keptFromLeadingBy ?? world.view?.member(leader.name)?.keptFromLeadingBy
+        if reasons?.contains(Obstacle.disk(FreeSpace(path: "", bytes: 0)).reason) == true {
+            world.disks.leaderWasShortAt = world.wall
+        } else if let at = world.disks.leaderWasShortAt, world.wall - at > .seconds(60) {
+            // Not at once, because the leader's shutdown removes its temporary files.
+            world.disks.leaderWasShortAt = nil
+        }
     }
 }

@@ -12,6 +12,8 @@ public struct DiskWatch: Hashable, Sendable {
     /// A disk with less free space than `minimum_free_space`, and since when.
     private(set) var short: FreeSpace?
     private(set) var shortSince: Instant = .distantFuture
+    /// When another member was last seen to lead with such a disk.
+    var leaderWasShortAt: WallTime?
     /// One measurement a minute, for six hours.
     private var marks: [String: [Mark]] = [:]
     /// How long each disk lasted when it was warned of.
@@ -45,6 +47,9 @@ public struct DiskWatch: Hashable, Sendable {
 
     /// A disk on which PostgreSQL needs space to start, and finds none.
     var full: FreeSpace? { spaces.first { $0.bytes < Self.least && !$0.path.contains("/pg_tblspc/") } }
+
+    /// Whether a disk, also that of a tablespace, has so little space that writes fail.
+    var failsWrites: Bool { spaces.contains { $0.bytes < Self.least } }
 
     /// When the disk is full; nil if it does not fill.
     ///
