@@ -85,51 +85,41 @@ struct SlotWarningTests {
     }
 }
 
-/// When a client's first session proves that it is ahead of a timeline that begins at 8000.
+/// When the position that a client requests proves that it is ahead.
 struct ResumingClientTests {
-    private struct Seen {
-        var after: Int
-        var requested: UInt64?
-        var transactions: Int64 = 0
-        var confirmed: UInt64 = 7000
-        var position: UInt64 = 20000
-
-        var slot: ReplicationSlot {
-            var slot = ReplicationSlot(name: "s", isPhysical: false, isActive: requested != nil)
-            slot.requestedLSN = requested.map { LSN($0) }
-            (slot.sentTransactions, slot.confirmedLSN) = (transactions, LSN(confirmed))
-            return slot
-        }
-    }
-
-    private func isAhead(_ samples: Seen...) -> Bool {
+    /// - Parameter samples: what the client requests in each, and where the server is.
+    private func isAhead(_ samples: (requested: UInt64?, position: UInt64)..., watched: Set<String> = ["s"]) -> Bool {
         var now = Instant.distantPast + .seconds(1000)
-        var clients = ResumingClients(watching: [Seen(after: 0).slot], at: now)
+        var clients = ResumingClients()
         for seen in samples {
-            now = now + .milliseconds(seen.after)
+            now = now + .milliseconds(50)
+            var slot = ReplicationSlot(name: "s", isPhysical: false, isActive: seen.requested != nil)
+            slot.requestedLSN = seen.requested.map { LSN($0) }
             var sample = PostgresSample(
                 takenAt: now, isInRecovery: false, serverVersion: 150_018, timeline: Timeline(2))
-            (sample.writeLSN, sample.slots) = (LSN(seen.position), [seen.slot])
-            clients.note(sample)
+            (sample.writeLSN, sample.slots) = (LSN(seen.position), [slot])
+            // The machine looks at the same sample after each event.
+            for _ in 0..<2 { _ = clients.note(sample, watching: watched) }
         }
-        return clients.takeSessions(of: ["s"]).contains { $0.session.isAhead(of: LSN(8000)) }
+        return clients.toDrop == ["s"]
     }
 
-    @Test func `a first session that begins beyond the start of the timeline is ahead`() {
-        #expect(isAhead(Seen(after: 9000), Seen(after: 50, requested: 9000, transactions: 3, confirmed: 9000)))
-        #expect(isAhead(Seen(after: 9000, requested: 9000, position: 8800)))
+    @Test func `a position that this server has not reached is ahead`() {
+        #expect(isAhead((9000, 8800), (9000, 8800)))
+        #expect(isAhead((nil, 8000), (9000, 8800), (nil, 8992)))
     }
 
-    @Test(arguments: [0, 7000, 8000, 8001] as [UInt64])
-    func `a client that continues from the common history is not ahead`(requested: UInt64) {
-        #expect(!isAhead(Seen(after: 50, requested: requested)))
+    @Test(arguments: [0, 7000, 8800, 9000, 9001] as [UInt64])
+    func `a position that this server may have sent proves nothing`(requested: UInt64) {
+        #expect(!isAhead((nil, 8000), (requested, 9000), (requested, 9000)))
     }
 
-    @Test func `a position that this server may have sent proves nothing`() {
-        let second = Seen(after: 50, requested: 9000)
-        #expect(!isAhead(Seen(after: 50, requested: 7000), second))
-        #expect(!isAhead(Seen(after: 50, transactions: 1), second))
-        #expect(!isAhead(Seen(after: 50, confirmed: 8800), second))
-        #expect(!isAhead(Seen(after: 9000, requested: 9000)))
+    @Test func `the server's position must have been read after the request`() {
+        #expect(!isAhead((9000, 8800)))
+        #expect(!isAhead((9000, 8800), (9000, 9000)))
+    }
+
+    @Test func `a slot without a warning is left alone`() {
+        #expect(!isAhead((9000, 8800), (9000, 8800), watched: []))
     }
 }

@@ -54,7 +54,6 @@ extension HAMachine {
         world.server.signalledPromotion()
         world.publication.become(.promoted)
         doomUnprovenSlots()
-        watchResumingClients()
         start(.promote(fence, from: world.sample?.timeline ?? timeline, to: timeline))
     }
 
