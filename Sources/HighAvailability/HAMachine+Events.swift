@@ -97,7 +97,9 @@ extension HAMachine {
             handle(answer, toRound: id, from: name)
             canvassAnswered(id, by: name, objection: answer.objection)
         case .persisted(let id, let succeeded): persisted(id, succeeded)
-        case .checkpointed(let id, let succeeded): checkpointed(id, succeeded)
+        case .checkpointed(let id, let succeeded):
+            checkpointed(id, succeeded)
+            checkpointedForTimeline(id, succeeded)
         case .hooksAnswered(let id, let refusal): hooksAnswered(id, refusal)
         case .upstreamExamined(let id, let answer): upstreamExamined(id, answer)
         case .serverAsked(let id, let isThere): world.leaderHealth.probeAnswered(id, isThere: isThere, at: world.now)

@@ -158,12 +158,13 @@ public struct HAMachine: Sendable {
         // What this member observes comes first, because the member key reports it.
         var deadlines = [keepHealth(), keepStateDisk(), keepMissingPrimary(), keepRecovery()]
         noteObstacles()
+        noteLeadersDisk()
 
         // A migration or a change of session decides where the writes below go, and whether they may be sent.
         deadlines += [keepSessionChange(), keepMigration(), keepReachable(), keepExpiry()]
 
         // The standby's stream and replay, and the positions for an election.
-        deadlines += [keepReceiver(), keepUpstreamCheck(), keepElection()]
+        deadlines += [keepReceiver(), keepUpstreamCheck(), keepTimelineProof(), keepElection()]
         keepReplay()
 
         // Writes to the store. The record of an unfenced leader precedes the other changes of the key `status`.

@@ -67,11 +67,43 @@ struct FailoverStories {
         #expect(cluster.violations.isEmpty)
     }
 
+    @Test func `a rewind that cannot connect does not count towards reinitializing`() throws {
+        let (cluster, old, _) = try calmCluster(ttl: .seconds(3))
+        cluster.killHost(cluster[old])
+        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(10)) != nil)
+        cluster[old].postgres.rewindEnd = .noSource("could not connect")
+        cluster.startHost(cluster[old])
+        cluster.run(for: .seconds(60))
+        let attempts = cluster[old].counts["startJob", default: 0]
+        cluster[old].postgres.rewindEnd = .failed("it failed")
+        cluster.run(until: { $0[old].counts["startJob", default: 0] > attempts + 1 }, within: .seconds(30))
+        cluster[old].postgres.rewindEnd = nil
+        #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(30)) != nil, "\(cluster.story())")
+        #expect(!cluster.said(old, "rejoin.giveUpRewind"), "\(cluster.story())")
+    }
+
+    @Test func `standbys whose control files lag keep running after a power cut, and elect`() throws {
+        let (cluster, old, others) = try calmCluster()
+        cluster.ask(old, .switchover(leader: old, candidate: others[0], scheduledAt: nil))
+        cluster.run(for: .seconds(10))
+        #expect(cluster.write() == others[0])
+        for member in cluster.all { cluster.killHost(member) }
+        let standbys = [old, others[1]]
+        for name in standbys {
+            #expect(cluster[name].postgres.control?.minimumRecoveryTimeline == Timeline(1))
+            cluster.startHost(cluster[name])
+        }
+        cluster.run(for: .seconds(2))
+        for name in standbys { #expect(cluster[name].machine?.world.lineage.marker?.timeline == Timeline(2)) }
+        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(60)) != nil, "\(cluster.story())")
+        #expect(!cluster.saidAnywhere("follow.diverged") && cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `a failed rewind is tried again before the data is copied`() throws {
         let (cluster, old, _) = try calmCluster(ttl: .seconds(3))
         cluster.killHost(cluster[old])
         try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(10)) != nil)
-        cluster[old].postgres.rewindEnd = .failed("could not connect")
+        cluster[old].postgres.rewindEnd = .failed("it failed")
         cluster.startHost(cluster[old])
         cluster.run(until: { $0[old].counts["startJob", default: 0] > 2 }, within: .seconds(20))
         cluster[old].postgres.rewindEnd = nil

@@ -40,6 +40,7 @@ FAILSAFE = "HighAvailability/Failsafe/HAMachine+Failsafe.swift"
 FAILSAFEFACTS = "HighAvailability/Failsafe/World+Failsafe.swift"
 FAILSAFERULES = "HighAvailability/Failsafe/FailsafeRules.swift"
 FOLLOW = "HighAvailability/Following/FollowRules.swift"
+TIMELINEPROOF = "HighAvailability/Following/TimelineProof.swift"
 FORMERSYNC = "HighAvailability/Promotion/HAMachine+FormerSync.swift"
 FORMERNAME = "HighAvailability/Identity/HAMachine+FormerName.swift"
 GRANTS = "HighAvailability/Failsafe/HAMachine+Grants.swift"
@@ -163,13 +164,18 @@ MUTATIONS = [
      "a standby keeps following whom it followed",
      Found(by="not healthy within")),
     ("running-diverged", FOLLOW,
-     "            (sample.replayLSN ?? sample.position) > end\n        {",
-     "            !@, (sample.replayLSN ?? sample.position) > end\n        {",
+     "            world.server.receiving.proof.shows(sample, beyond: end)\n        {",
+     "            !@, world.server.receiving.proof.shows(sample, beyond: end)\n        {",
      "a running standby beyond the switch of its timeline is left as it is",
      Found(by="not healthy within")),
+    ("lagging-timeline-is-proof", [TIMELINEPROOF, TIMELINEPROOF],
+     ["sample.takenAt > endedAt && position > end", "        sample.replayLSN ?? .zero > end && ("],
+     ["@ ? sample.position > end : sample.takenAt > endedAt && position > end", "        !@ && sample.replayLSN ?? .zero > end && ("],
+     "a standby whose control file still names the former timeline is stopped as diverged",
+     Found("schedules --only 'timeline: a power cut'", by="although its data is sound", at=0, ci=True)),
     ("failed-rewind-for-ever", JOBS,
-     "        case .failed(let why) where isRewind && world.jobs.failures >= 3:",
-     "        case .failed(let why) where !@ && isRewind && world.jobs.failures >= 3:",
+     "        case .failed(let why) where isRewind && world.jobs.ownFailures >= 3:",
+     "        case .failed(let why) where !@ && isRewind && world.jobs.ownFailures >= 3:",
      "a rewind that fails is tried for ever"),
     ("rewind-is-all", JOBS,
      "            giveUpRewinding(because: \"rewinding is impossible: \\(why)\")",

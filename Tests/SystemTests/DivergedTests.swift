@@ -52,6 +52,29 @@ import Testing
         }
     }
 
+    @Test("After a switchover and a power cut, the standbys know their timeline", .timeLimit(.minutes(5)))
+    func laggingControlFile() async throws {
+        try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
+            let old = try cluster.leader()
+            let result = try cluster.matriarch(["switchover", "--force"])
+            try check(result.status == 0, result.output)
+            let new = try cluster.waitForLeader(otherThan: old, within: 30)
+            let standbys = cluster.members.filter { $0 !== new }
+            _ = try cluster.query(new, "create table accounts (number int)")
+            for member in standbys {
+                try waitUntil("\(member.name) has the table", within: 60) {
+                    (try? cluster.query(member, "select count(*) from accounts")) == "0"
+                }
+            }
+            try cluster.killAll(cluster.members)
+            for member in standbys { try cluster.start(member) }
+            _ = try cluster.waitForLeader(otherThan: new, within: Double(cluster.ttl) * 3 + 30)
+            for member in standbys {
+                try check(!member.logText.contains("[follow.diverged]"), "\(member.name) was stopped as diverged")
+            }
+        }
+    }
+
     private static func run(
         _ cluster: TestCluster, _ member: TestCluster.Member, _ arguments: [String]
     ) throws -> CommandResult {

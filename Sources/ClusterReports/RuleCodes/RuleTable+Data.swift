@@ -204,7 +204,7 @@ extension RuleTable {
         Compare the client's position before it reconnected with the position in the message, and resynchronize the client if it was beyond it. Then run `matriarch flush slot-warning`.
 
         logical.ahead
-        After a failover, the client of a logical slot has requested a position that only the former primary can have sent. The leader disconnects it and drops the slot.
+        After a failover, the client of a logical slot has requested a position that the new primary has not reached. The leader disconnects it and drops the slot.
         Recreate the slot, and resynchronize the client.
 
         logical.lost
@@ -212,7 +212,8 @@ extension RuleTable {
         Recreate the slot, and resynchronize its client.
 
         logical.resumed
-        The client of a logical slot has connected for the first time since a failover. `requested` is the position at which it continues; 0/0 means the position of the slot.
+        The client of a logical slot has connected since a failover. `requested` is the position at which it continues; 0/0 means the position of the slot. The leader cannot tell whether this is the client's first session.
+        If `requested` is beyond `position`, look in the client's log. If this was its first session since the failover, resynchronize the client.
 
         logical.dismissed
         An operator has dismissed the warning about a logical slot.

@@ -97,18 +97,16 @@ enum FollowRules {
             let peer = world.peers.answer(of: leader.name, since: max(since, sample.takenAt)),
             peer.timeline == theirs,
             let position = peer.position, let replayed = sample.replayLSN,
-            replayed > position, !isContradictedByUpstream(replayed, leader, world)
+            replayed > position, !isContradictedByUpstream(leader, world)
         {
             return stop(
                 "this member's WAL goes beyond the leader's: stopping to rejoin", Fact("leader_position", position))
         }
-        // Only replayed WAL counts: the rest is dropped when the timeline changes. Right after its receiver has
-        // ended, a standby may be on a newer timeline than it reports; but if it cannot stream for this long, there
-        // is another reason.
+        // Only replayed WAL counts: the rest is dropped when the timeline changes.
         if sample.timeline < theirs, let since = world.server.receiving.notStreamingSince,
             world.now - since >= divergencePatience,
             let end = world.end(of: sample.timeline) ?? endAtUpstream(of: sample.timeline, world),
-            (sample.replayLSN ?? sample.position) > end
+            world.server.receiving.proof.shows(sample, beyond: end)
         {
             return stop(
                 "this member's WAL goes beyond the end of its timeline: stopping to rejoin", Fact("timeline_end", end))
@@ -118,23 +116,23 @@ enum FollowRules {
 
     /// While the leader's PostgreSQL does not answer, its agent reports the position of an old sample. So the server itself
     /// must confirm that it has less.
-    private static func isContradictedByUpstream(_ replayed: LSN, _ leader: ClusterView.Leader, _ world: World) -> Bool
-    {
+    private static func isContradictedByUpstream(_ leader: ClusterView.Leader, _ world: World) -> Bool {
         guard case .some(.some(let upstream)) = world.server.receiving.upstream, upstream.name == leader.name else {
             return false
         }
-        guard case .facts(let theirs)? = world.server.receiving.check.answer(of: upstream) else { return true }
-        return theirs.position >= replayed
+        let check = world.server.receiving.check
+        guard case .facts(let theirs)? = check.answer(of: upstream), let asked = check.asked else { return true }
+        return theirs.position >= asked.position
     }
 
     /// Where a timeline ended according to the upstream's own history file, because `max_timelines_history` may have removed
-    /// it from the store. Zero if the upstream does not descend from it; nil if that is not known.
+    /// it from the store.
     private static func endAtUpstream(of timeline: Timeline, _ world: World) -> LSN? {
         guard case .some(.some(let upstream)) = world.server.receiving.upstream,
             case .facts(let theirs)? = world.server.receiving.check.answer(of: upstream),
-            theirs.timeline == world.leaderTimeline, !theirs.history.rows.isEmpty
+            theirs.timeline == world.leaderTimeline
         else { return nil }
-        return theirs.history.rows.last { $0.timeline == timeline }?.switchLSN ?? .zero
+        return world.server.receiving.check.end(of: timeline)
     }
 
     /// What this standby should stream from, and does not.
@@ -214,6 +212,8 @@ enum FollowRules {
         _ world: World, _ sample: PostgresSample, _ upstream: UpstreamTarget, _ facts: [Fact]
     ) -> Verdict? {
         guard case .facts(let theirs)? = world.server.receiving.check.answer(of: upstream), theirs.hasWAL == false,
+            // An archive may have brought the WAL that the question was about.
+            world.server.receiving.check.asked?.position == sample.replayLSN,
             theirs.systemIdentifier == sample.systemIdentifier, theirs.position > sample.position,
             sample.receiver?.status != "streaming", sample.isWaitingForWAL, !sample.isReplayPaused
         else { return nil }

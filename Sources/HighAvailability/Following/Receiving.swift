@@ -18,6 +18,7 @@ package struct Receiving: Hashable, Sendable {
     private var avoidedUnder: Fence?
     var calls = ReceiverCalls()
     var check = UpstreamCheck()
+    var proof = TimelineProof()
 
     package init() {}
 
@@ -37,6 +38,7 @@ package struct Receiving: Hashable, Sendable {
     mutating func started() {
         notStreamingSince = nil
         streamingSince = nil
+        proof = TimelineProof()
     }
 
     mutating func forget() {

@@ -12,8 +12,10 @@ package struct UpstreamCheck: Hashable, Sendable {
     private(set) var target: UpstreamTarget?
     /// What was last heard from the target.
     private var answer: UpstreamAnswer?
-    /// Where this server was when the question was sent. By the time of a decision it may have gone on.
+    /// Where this server was before it got that answer. By the time of a decision it may have gone on.
     package private(set) var asked: Asked?
+    /// The same for the question in flight.
+    private var asking: Asked?
     private(set) var nextAt: Instant = .distantPast
     private var pauses = Backoff(first: .seconds(2), longest: .seconds(60))
 
@@ -22,6 +24,14 @@ package struct UpstreamCheck: Hashable, Sendable {
     /// What this server said when it was last asked; nil if it has not answered yet.
     package func answer(of target: UpstreamTarget) -> UpstreamAnswer? {
         self.target.map { FollowRules.isSame($0, target) } == true ? answer : nil
+    }
+
+    /// Where a timeline ended according to the last answer. Zero if the target does not descend from it; nil if that is not known.
+    func end(of timeline: Timeline) -> LSN? {
+        guard case .facts(let theirs)? = answer, theirs.timeline > timeline, !theirs.history.rows.isEmpty else {
+            return nil
+        }
+        return theirs.history.rows.last { $0.timeline == timeline }?.switchLSN ?? .zero
     }
 
     /// Ends the check, because there is no upstream to examine any more.
@@ -39,7 +49,7 @@ package struct UpstreamCheck: Hashable, Sendable {
     mutating func ask(_ id: EffectID, at sample: PostgresSample?) {
         inFlight = id
         // What was received and not replayed is dropped when the timeline changes.
-        asked = sample.map {
+        asking = sample.map {
             Asked(timeline: $0.timeline, position: $0.isInRecovery ? $0.replayLSN ?? .zero : $0.position)
         }
     }
@@ -52,7 +62,7 @@ package struct UpstreamCheck: Hashable, Sendable {
     ) -> Bool {
         guard inFlight == id else { return false }
         inFlight = nil
-        self.answer = answer
+        (self.answer, asked) = (answer, asking)
         nextAt = moment.now + min(pauses.pause(moment.random), longest)
         return true
     }

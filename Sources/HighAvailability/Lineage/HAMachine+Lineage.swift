@@ -29,7 +29,13 @@ extension HAMachine {
         else { return }
         // A marker that is being written replaces this one. It must not be cleared instead.
         if case .preparing(_, _, marker: .some, _) = world.promotion.phase { return }
-        if control.isStandby { clearMarker() }
+        guard control.isStandby else { return }
+        // After a crash, `pg_control` may not show a timeline that the standby has streamed. The store tells whose it is.
+        if control.state == .inArchiveRecovery, !world.isStandbyCluster {
+            if world.view == nil { return world.lineage.doubt() }
+            if world.isStreamed(marker) { return }
+        }
+        clearMarker()
     }
 
     /// PostgreSQL may have given the new timeline another number than expected.
@@ -111,6 +117,11 @@ extension HAMachine {
     mutating func keepLineage() {
         guard world.lineage.marker != nil || world.lineage.isUnexplained, let view = world.view else { return }
         explainPromotion(view)
+        if let marker = world.lineage.takeDoubted(), !world.isStreamed(marker),
+            world.dataTimeline ?? Timeline(0) < marker.timeline
+        {
+            clearMarker()
+        }
         if let marker = world.lineage.revised(by: view.promotions, me: world.me) { mark(marker) }
         guard world.isOnStrayTimeline, let timeline = world.dataTimeline else { return }
         // The leader has this timeline too, and no record of it: Patroni writes none.
@@ -140,6 +151,12 @@ extension HAMachine {
 }
 
 extension World {
+    /// Whether the marker is that of another member's promotion. Then this member got it by streaming that timeline.
+    fileprivate func isStreamed(_ marker: PromotionMarker) -> Bool {
+        guard let record = view?.promotions.records[marker.timeline] else { return false }
+        return record.origin == marker.origin && record.leader != me
+    }
+
     /// Whether the stream of this standby comes from the remote cluster, directly or through a leader that streams it.
     /// Another member in between may have another timeline than the leader.
     fileprivate func streamsRemoteWAL(on timeline: Timeline) -> Bool {

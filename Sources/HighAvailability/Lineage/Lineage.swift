@@ -20,6 +20,8 @@ package struct Lineage: Hashable, Sendable {
     private var isUsed = true
     /// Whether the server may have been promoted by hand while no agent ran.
     private(set) var isUnexplained = false
+    /// Whether the data may never have reached the timeline of the marker.
+    private var isDoubted = false
     /// The number in the marker, by term, where it is not the term's own. See ``name(in:)``.
     private var names: [Fence: Fence] = [:]
 
@@ -36,6 +38,17 @@ package struct Lineage: Hashable, Sendable {
     mutating func mark(_ marker: PromotionMarker?, isUsed: Bool) {
         self.marker = marker
         self.isUsed = isUsed
+        isDoubted = false
+    }
+
+    mutating func doubt() {
+        isDoubted = true
+    }
+
+    /// Ends the doubt. Returns the marker if there was one.
+    mutating func takeDoubted() -> PromotionMarker? {
+        defer { isDoubted = false }
+        return isDoubted ? marker : nil
     }
 
     mutating func signalled() {

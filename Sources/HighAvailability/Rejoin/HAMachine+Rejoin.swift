@@ -6,7 +6,7 @@ extension HAMachine {
     mutating func carryOutRejoin(_ intention: Intention) -> Bool {
         switch intention {
         case .stopDiverged(let fence):
-            world.rejoin.noteDiverged(from: fence)
+            world.rejoin.noteDiverged(from: fence, on: world.dataTimeline)
             start(.stop(.fast))
         case .copyAgain(let why, let isBehind):
             world.rejoin.copyAgain(because: why, isBehind: isBehind)
@@ -14,7 +14,8 @@ extension HAMachine {
         case .demote(let relation):
             switch relation {
             case .fits: break
-            case .diverged: if let term = world.term { world.rejoin.noteDiverged(from: term.fence) }
+            case .diverged:
+                if let term = world.term { world.rejoin.noteDiverged(from: term.fence, on: world.dataTimeline) }
             case .twin: noteTwin(world.sample?.timeline)
             }
             start(.demote)

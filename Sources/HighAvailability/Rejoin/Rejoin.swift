@@ -24,6 +24,8 @@ package struct Rejoin: Hashable, Sendable {
     private(set) var rewoundTo: Fence?
     /// The term of the leader from which the data has diverged.
     private(set) var divergedFrom: Fence?
+    /// The timeline that the data was believed to be on then.
+    private var divergedOn: Timeline?
     /// The timeline of our data, if the remote cluster of a standby cluster has made another one with this number.
     private(set) var twin: Timeline?
     /// Whether the data is a copy that has not streamed for a while yet. A backup may be of no use for this cluster, and
@@ -95,8 +97,13 @@ package struct Rejoin: Hashable, Sendable {
         twin = timeline
     }
 
-    mutating func noteDiverged(from fence: Fence) {
-        divergedFrom = fence
+    mutating func noteDiverged(from fence: Fence, on timeline: Timeline?) {
+        (divergedFrom, divergedOn) = (fence, timeline)
+    }
+
+    /// Takes the timeline of the stopped server. If the samples had an older one, the data is judged again.
+    mutating func stopped(on timeline: Timeline) {
+        if let divergedOn, timeline > divergedOn { divergedFrom = nil }
     }
 
     /// Counts an unexpected exit of a standby.
@@ -166,7 +173,7 @@ package struct Rejoin: Hashable, Sendable {
         if case .unusable(let reason) = condition, reason.isLastResort { condition = .usable }
     }
 
-    /// A rewind that failed without changing the data is no reason not to compete: the leader may only have been unreachable.
+    /// A rewind that failed without changing the data is no reason not to compete.
     mutating func forgetFailedRewind() {
         if case .unusable(.notRewound) = condition { condition = .usable }
     }

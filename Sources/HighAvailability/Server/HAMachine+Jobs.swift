@@ -62,6 +62,9 @@ extension HAMachine {
             record(
                 "job.overtaken", .action, "abandoned, because another program has started PostgreSQL: \(name)", [took])
         case .failed(let why), .needsClone(let why), .damaged(let why), .useless(let why): fail(why)
+        case .noSource(let why):
+            fail(why)
+            world.jobs.blameSource()
         case .noCopy(let failure): fail(failure.text)
         case .notStarted(let failure): fail(failure.text)
         }
@@ -199,9 +202,8 @@ extension HAMachine {
         case .needsClone(let why) where isRewind:
             giveUpRewinding(because: "rewinding is impossible: \(why)")
             world.jobs.wait(until: .distantPast)
-        case .failed(let why) where isRewind && world.jobs.failures >= 3:
-            // Before that, the leader may only be unreachable for a moment.
-            giveUpRewinding(because: "rewinding failed \(world.jobs.failures) times: \(why)")
+        case .failed(let why) where isRewind && world.jobs.ownFailures >= 3:
+            giveUpRewinding(because: "rewinding failed \(world.jobs.ownFailures) times: \(why)")
         case .noCopy(let failure):
             if failure.isDataGone { world.server.replaceData(.empty) }
             if failure.isUseless {
@@ -212,7 +214,8 @@ extension HAMachine {
                 world.rejoin.lacksRoom(
                     failure.text, isDataGone: failure.isDataGone, spaces: world.disks.spaces, at: world.now)
             }
-        case .done, .failed, .notStarted, .cancelled, .overtaken, .needsClone, .damaged, .useless, .sealed: break
+        case .done, .failed, .notStarted, .cancelled, .overtaken, .noSource, .needsClone, .damaged, .useless, .sealed:
+            break
         }
     }
 }
@@ -231,7 +234,7 @@ extension JobEnd {
         switch self {
         case .made, .done, .damaged: true
         case .noCopy(let failure): failure.isDataGone
-        case .failed, .notStarted, .cancelled, .overtaken, .needsClone, .useless, .sealed: false
+        case .failed, .notStarted, .cancelled, .overtaken, .noSource, .needsClone, .useless, .sealed: false
         }
     }
 
@@ -239,7 +242,7 @@ extension JobEnd {
         switch self {
         // An operator who asked for a restart has got one.
         case .done, .made, .overtaken, .sealed: true
-        case .failed, .notStarted, .cancelled, .noCopy, .needsClone, .damaged, .useless: false
+        case .failed, .notStarted, .cancelled, .noCopy, .noSource, .needsClone, .damaged, .useless: false
         }
     }
 }

@@ -58,7 +58,10 @@ extension HAMachine {
         // The job may hang, so the guard is asked to confirm that it starts nothing more.
         if mayReturn, case .ending = world.lease.phase, world.lease.endingMode == .immediate { emit(.endTerm) }
         world.promotion.forgetCheckpoint()
-        if case .initialized(let control) = data { dropMarker(ifUnusedIn: control) }
+        if case .initialized(let control) = data {
+            dropMarker(ifUnusedIn: control)
+            world.rejoin.stopped(on: world.timeline(of: control))
+        }
         if wasUp {
             let isByHand = !isPlanned && hadAnswered && world.control?.isShutDown == true
             if isPlanned, !isTold { tellStop(wasWritable: wasWritable) }
@@ -172,7 +175,6 @@ extension HAMachine {
         if before?.isInRecovery == true, !sample.isInRecovery { notePromotionByHand(to: sample.timeline) }
         world.synchrony.note(sample, at: world.now)
         noteStandbySlots(sample)
-        if !world.resumingClients.isIdle { world.resumingClients.note(sample) }
         let leader = world.term != nil && world.isSynchronous ? world.me : nil
         world.confirmations.note(sample, world.synchrony, leader: leader)
         if sample.isInRecovery { noteStandby(sample, before: before) } else { notePrimary() }

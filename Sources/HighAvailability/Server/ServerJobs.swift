@@ -26,6 +26,8 @@ package struct ServerJobs: Hashable, Sendable {
     package private(set) var running: RunningJob?
     /// How many jobs in a row failed.
     private(set) var failures = 0
+    /// How many of them did not fail only because they could not connect to their source.
+    private(set) var ownFailures = 0
     private(set) var lastFailure: String?
     /// No new job before this.
     private(set) var nextAt: Instant = .distantPast
@@ -66,15 +68,21 @@ package struct ServerJobs: Hashable, Sendable {
     }
 
     mutating func succeeded() {
-        failures = 0
+        (failures, ownFailures) = (0, 0)
         lastFailure = nil
         failedState = nil
     }
 
     mutating func failed(_ why: String, longestPause: Duration, _ moment: Moment) {
         failures += 1
+        ownFailures += 1
         lastFailure = why
         nextAt = moment.now + JobBackoff.pause(after: failures, longest: longestPause).spread(by: moment.random)
+    }
+
+    /// The last failure was not this member's.
+    mutating func blameSource() {
+        ownFailures -= 1
     }
 
     mutating func fail(as state: MemberState) {
@@ -96,7 +104,7 @@ package struct ServerJobs: Hashable, Sendable {
 
     /// Earlier failures do not count under a new leader, or against an operator's request.
     mutating func forgetFailures() {
-        failures = 0
+        (failures, ownFailures) = (0, 0)
         nextAt = .distantPast
         uselessBackup = nil
     }

@@ -181,6 +181,13 @@ enum StandbyClusterRules {
             let why = "a promotion in this cluster created this member's timeline \(asked.timeline)"
             return theirs.timeline < asked.timeline ? .diverged(why) : .twin(why)
         }
+        if let sample = world.sample, sample.isInRecovery, let end = check.end(of: asked.timeline),
+            asked.position > end,
+            sample.timeline != asked.timeline || !world.server.receiving.proof.shows(sample, beyond: end)
+        {
+            // That WAL may be of a newer timeline.
+            return nil
+        }
         let own = world.server.timelineFile.history.flatMap { $0.currentTimeline == asked.timeline ? $0 : nil }
         let isMadeHere = world.isRunningPrimary || world.lineage.isMadeHere(asked.timeline)
         return DataRelation(

@@ -16,6 +16,8 @@ public struct ConnectionTarget: Hashable, Sendable {
     var overridesSiteDefaults = false
     /// Whether messages have their SQLSTATE. libpq offers no other way to it if a login fails.
     var showsSQLState = false
+    /// Whether the session accepts replication commands too. `pg_hba.conf` treats it like any other in its database.
+    var isDatabaseReplication = false
 
     public init(
         endpoint: ServerEndpoint, database: String = "postgres", login: RoleLogin, applicationName: String,
@@ -65,6 +67,7 @@ public struct ConnectionTarget: Hashable, Sendable {
         pairs.append(("user", login.user))
         pairs.append(("dbname", isReplication ? "replication" : database))
         if isReplication { pairs.append(("replication", "true")) }
+        if isDatabaseReplication { pairs.append(("replication", "database")) }
         pairs.append(("application_name", applicationName))
         // Messages in English and texts in UTF-8, whatever the agent's locale is.
         pairs.append(("client_encoding", "UTF8"))

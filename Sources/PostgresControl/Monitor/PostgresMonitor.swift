@@ -105,6 +105,7 @@ public actor PostgresMonitor {
                         sample.pendingRestart, result["controlled"], isInRecovery: sample.isInRecovery)
                     if sample.isReplayPaused { sample.lowSettings = lowSettings(result["controlled"]) }
                     listening = Self.listening(result["controlled"])
+                    await askTimeline(&sample, until: until)
                     keepTimeline(&sample)
                     self.last = (result, version, sample)
                     return .success(sample)
@@ -147,9 +148,27 @@ public actor PostgresMonitor {
         return (made, true)
     }
 
-    /// A standby without a WAL receiver knows its timeline only from its control file, which is updated at the next
-    /// restart point. Right after the leader is lost, it would seem to be on an older timeline. A running server never
-    /// goes back.
+    /// In SQL, a standby without a WAL receiver shows its timeline only in its control file, which is updated at the next
+    /// restartpoint. Elections compare timelines, so the server is asked with the replication protocol whenever its replay has
+    /// moved. If it does not answer that, the sample keeps the timeline of the control file.
+    private func askTimeline(_ sample: inout PostgresSample, until: Instant) async {
+        guard sample.isInRecovery, sample.receiver == nil, var target,
+            last?.sample.replayLSN != sample.replayLSN || furthest?.start != sample.postmasterStartTime
+        else { return }
+        target.isDatabaseReplication = true
+        let end = min(until, SystemClock.now() + .milliseconds(500))
+        let identity = try? await PostgresConnection.with(target, within: end - SystemClock.now()) {
+            connection throws(PostgresError) in
+            try await connection.simpleQuery("IDENTIFY_SYSTEM", within: end - SystemClock.now())
+        }
+        // A promotion may have ended in between, so the answer must be about a position that the sample has too.
+        guard let number = identity?["timeline"].flatMap({ UInt32($0) }),
+            let position = identity?["xlogpos"].flatMap({ LSN(text: $0) }), position <= sample.position
+        else { return }
+        sample.timeline = max(sample.timeline, Timeline(number))
+    }
+
+    /// A running server never goes back to an older timeline.
     private func keepTimeline(_ sample: inout PostgresSample) {
         if let furthest, furthest.start == sample.postmasterStartTime, furthest.timeline > sample.timeline {
             sample.timeline = furthest.timeline
@@ -296,12 +315,11 @@ public actor PostgresMonitor {
         FROM here
         """
 
-    /// Adds how the logical slots are used. Before version 15, reading statistics may wait for the statistics collector.
+    /// Adds the positions that the clients of the logical slots have requested.
     private static let statementWithSlotUse = """
-        SELECT sample.*, (SELECT json_object_agg(l.slot_name, json_build_object(
-            'transactions', (pg_stat_get_replication_slot(l.slot_name)).total_txns,
-            'requested', (SELECT substring(a.query FROM '(?i)^ *START_REPLICATION +SLOT +[^ ]+ +LOGICAL +([0-9A-F]+/[0-9A-F]+)')
-              FROM pg_stat_get_activity(l.active_pid) a WHERE l.active)))
+        SELECT sample.*, (SELECT json_object_agg(l.slot_name,
+            (SELECT substring(a.query FROM '(?i)^ *START_REPLICATION +SLOT +[^ ]+ +LOGICAL +([0-9A-F]+/[0-9A-F]+)')
+              FROM pg_stat_get_activity(l.active_pid) a WHERE l.active))
           FROM pg_replication_slots l WHERE l.slot_type = 'logical' AND NOT l.temporary) AS slot_use
         FROM (\(statement)) AS sample
         """
@@ -351,8 +369,7 @@ public actor PostgresMonitor {
         sample.slots = (json("slots")?.array ?? []).compactMap(slot)
         let use = json("slot_use")
         for (index, slot) in sample.slots.enumerated() {
-            sample.slots[index].sentTransactions = use?[slot.name]?["transactions"]?.integer
-            sample.slots[index].requestedLSN = use?[slot.name]?["requested"]?.string.flatMap { LSN(text: $0) }
+            sample.slots[index].requestedLSN = use?[slot.name]?.string.flatMap { LSN(text: $0) }
         }
         // -1 means that there is none.
         sample.slotLimit = result["slot_limit"].flatMap { UInt64($0) }

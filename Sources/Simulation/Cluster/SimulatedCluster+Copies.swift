@@ -42,7 +42,10 @@ extension SimulatedCluster {
             guard let source = self.member(target.name), source.postgres.run?.isReady == true, !source.isServerFrozen,
                 source.takesConnections, !source.isDiskBroken, self.reachable(node, source),
                 !isRewind || source.postgres.isWritable
-            else { return self.end(node, id, .failed("\(target.name) does not answer")) }
+            else {
+                let why = "\(target.name) does not answer"
+                return self.end(node, id, isRewind ? .noSource(why) : .failed(why))
+            }
             if node.postgres.run != nil {
                 self.complain("\(node.name): \(isRewind ? "rewind" : "clone") while its server runs")
             }

@@ -108,6 +108,7 @@ extension SimulatedCluster {
             after(.milliseconds(20)) { [unowned node] in
                 guard isUp, node.postgres.run?.started == started else { return }
                 node.postgres.controlTimeline = node.postgres.branch.timeline
+                node.postgres.updateControlFile()
             }
             deliverInOrder(node, .checkpointed(id, succeeded: isUp), after: .milliseconds(21))
         case .askHooks(let id, _, let candidate, _):
@@ -280,7 +281,8 @@ extension SimulatedCluster {
                 if let sample = other.isServerFrozen ? nil : other.postgres.sample(at: self.now, upstream: nil) {
                     status.isInRecovery = sample.isInRecovery
                     status.position = sample.position
-                    status.timeline = sample.timeline
+                    // The monitor remembers the highest timeline of the running server.
+                    status.timeline = max(sample.timeline, other.machine?.world.sample?.timeline ?? sample.timeline)
                     status.receivedPosition = sample.receiveLSN
                     status.replayBacklog = sample.replayBacklog
                     status.replayWait = sample.replayWait

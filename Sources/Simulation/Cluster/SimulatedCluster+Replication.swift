@@ -65,6 +65,9 @@ extension SimulatedCluster {
         }
         if node.postgres.isReplicationHeld || node.isDiskBroken { return false }
         if node.postgres.lsn == source.postgres.lsn, node.postgres.branch == source.postgres.branch { return false }
+        if node.postgres.branch != source.postgres.branch, node.postgres.recoveryPoint == nil {
+            node.postgres.recoveryPoint = (node.postgres.branch.timeline, node.postgres.lsn)
+        }
         node.postgres.lsn = source.postgres.lsn
         node.postgres.branch = source.postgres.branch
         node.postgres.past = source.postgres.past

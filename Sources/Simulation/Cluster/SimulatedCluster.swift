@@ -308,7 +308,10 @@ package final class SimulatedCluster {
         member.handled += 1
         judgeHaste(member)
         observe(member, event, reaction)
-        for decision in reaction.decisions { note(member, decision) }
+        for decision in reaction.decisions {
+            note(member, decision)
+            judgeSoundData(member, decision)
+        }
         if let why = reaction.contradiction { complain("\(member.name): \(why)") }
         if reaction.wakeAt <= local { complain("\(member.name): asks to be woken in the past") }
         findLateWork(member, at: moment, wakeAt: reaction.wakeAt)

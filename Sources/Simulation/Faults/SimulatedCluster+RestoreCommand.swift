@@ -19,6 +19,7 @@ extension SimulatedCluster {
     package func seal(_ recovered: ModelPostgres, on node: SimulatedMember, for restore: RestoreRecord) {
         var data = recovered
         data.promote(branchNumber: newBranch(), to: restore.timeline)
+        data.updateControlFile()
         (data.checkpoint, data.controlTimeline) = (LSN(data.lsn.bytes + 120), restore.timeline)
         data.lsn = LSN(data.checkpoint.bytes + 120)
         judgeNumber(of: data.branch, madeOn: node)

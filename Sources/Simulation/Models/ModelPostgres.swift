@@ -83,6 +83,8 @@ package struct ModelPostgres {
     package var checkpoint = LSN(0x300_0000)
     /// The timeline that pg_control shows until the first checkpoint after a promotion.
     package var controlTimeline = Timeline(1)
+    /// Where a standby was when it left the timeline that its pg_control still shows; nil if that file is up to date.
+    var recoveryPoint: (timeline: Timeline, position: LSN)?
     package var run: Run?
     /// The latest run that has ended. Its files still say whom it followed.
     private(set) var lastRun: Run?
@@ -142,8 +144,16 @@ package struct ModelPostgres {
         guard let identifier else { return .empty }
         return .initialized(
             ControlData(
-                systemIdentifier: identifier, state: state, timeline: controlTimeline, checkpoint: checkpoint,
-                minimumRecoveryEnd: lsn, minimumRecoveryTimeline: branch.timeline))
+                systemIdentifier: identifier, state: state, timeline: min(controlTimeline, recordedTimeline),
+                checkpoint: checkpoint,
+                minimumRecoveryEnd: recoveryPoint?.position ?? lsn, minimumRecoveryTimeline: recordedTimeline))
+    }
+
+    private var recordedTimeline: Timeline { recoveryPoint?.timeline ?? branch.timeline }
+
+    /// A restartpoint, a clean stop and a promotion do that.
+    mutating func updateControlFile() {
+        recoveryPoint = nil
     }
 
     package var control: ControlData? {
@@ -154,7 +164,8 @@ package struct ModelPostgres {
     package func sample(at now: Instant, upstream: ModelPostgres?) -> PostgresSample? {
         guard let run, run.isReady else { return nil }
         var sample = PostgresSample(
-            takenAt: now, isInRecovery: !run.isPrimary, serverVersion: version, timeline: branch.timeline)
+            takenAt: now, isInRecovery: !run.isPrimary, serverVersion: version,
+            timeline: isStreaming ? branch.timeline : recordedTimeline)
         sample.systemIdentifier = identifier
         sample.synchronousCommit = synchronousCommit.rawValue
         sample.bypassesArchive = run.bypassesArchive
@@ -212,6 +223,7 @@ package struct ModelPostgres {
 
     package mutating func promote(branchNumber: Int, to timeline: Timeline? = nil) {
         past.append((branch, lsn))
+        updateControlFile()
         branch = Branch(timeline: timeline ?? branch.timeline.next, number: branchNumber)
         run?.isPrimary = true
         run?.replay = nil
@@ -245,6 +257,7 @@ package struct ModelPostgres {
     mutating func endCleanStop() {
         guard let run else { return }
         state = run.isPrimary ? .shutDown : .shutDownInRecovery
+        updateControlFile()
         lastRun = run
         self.run = nil
         isStreaming = false
@@ -269,6 +282,7 @@ package struct ModelPostgres {
         past = other.past
         checkpoint = other.checkpoint
         controlTimeline = other.controlTimeline
+        updateControlFile()
         isPrepared = other.isPrepared
         state = .inArchiveRecovery
         slots = [:]

@@ -270,13 +270,14 @@ extension FaultSchedule {
     }
 
     private static let unreachableRewindSource = FaultSchedule(
-        name: "host: a former primary cannot reach the leader to rewind, and that leader is lost", members: 2,
+        name: "host: a former primary can neither be rewound nor reach the leader, and that leader is lost", members: 2,
         mode: .off, placings: 1
     ) { stage in
         let (cluster, second) = (stage.cluster, stage.others[0])
         cluster.killHost(stage.old)
         stage.waitForService(otherThan: stage.old, within: 40_000)
         cluster.cut(second, from: [stage.old], oneWay: false)
+        stage.old.postgres.rewindEnd = .failed("it failed")
         cluster.startHost(stage.old)
         stage.wait("it gives up rewinding", within: .seconds(30)) { $0.said(stage.old.name, "rejoin.giveUpRewind") }
         cluster.killHost(second)

@@ -15,13 +15,22 @@ extension JobRunner {
         }
         if let obstacle = RewindCommand.obstacle(layout, control: control) { return .needsClone(obstacle) }
         try await writePassfile()
-        let (endpoint, facts) = try await inspect(source, within: .seconds(5))
+        let endpoint: ServerEndpoint
+        let facts: RemoteServer.Facts
+        do throws(PostgresError) {
+            (endpoint, facts) = try await inspect(source, within: .seconds(5))
+        } catch {
+            if error.kind == .cancelled { throw error }
+            return .noSource(error.description)
+        }
         let major = catalog?.majorVersion ?? 15
         guard facts.systemIdentifier == control.systemIdentifier else {
             return .failed("\(source.name) has another system identifier: \(facts.systemIdentifier)")
         }
         if facts.isInRecovery != false {
-            guard inForce.effective.standbyCluster != nil else { return .failed("\(source.name) is still in recovery") }
+            guard inForce.effective.standbyCluster != nil else {
+                return .noSource("\(source.name) is still in recovery")
+            }
             if major < 14 { return .needsClone("before PostgreSQL 14, pg_rewind needs a primary as its source") }
         }
         let directory = DataDirectory(layout.dataDirectory)
@@ -98,7 +107,9 @@ extension JobRunner {
                 // The second is what libpq 13 says.
                 $0.contains("connection to server") || $0.contains("could not connect to server")
             }
-            return isUnreachable ? .failed(why) : .needsClone(why)
+            if isUnreachable { return .noSource(why) }
+            // It may have ended while pg_rewind was connected.
+            return (try? await inspect(source, within: .seconds(5))) == nil ? .noSource(why) : .needsClone(why)
         }
         do throws(PostgresError) {
             return try await finishRewind(source, facts, before: control)

@@ -1,0 +1,28 @@
+import ClusterModel
+import HighAvailability
+
+/// Data that could follow the leader as it is must not be stopped as diverged, rewound or reinitialized.
+extension SimulatedCluster {
+    func judgeSoundData(_ node: SimulatedMember, _ decision: Decision) {
+        var source = store.leader?.value.name
+        switch decision.rule {
+        case "follow.diverged", "follow.twin", "rejoin.rewind", "rejoin.clone":
+            // The agent's decision is about the leader that it knows.
+            guard node.machine?.world.view?.leader?.name == source else { return }
+        case "standbyLeader.diverged", "standbyLeader.rewind", "standbyLeader.clone": source = remote?.name
+        default: return
+        }
+        // An order, missing WAL and a server that keeps exiting are other reasons than the data's history.
+        if let why = node.machine?.world.rejoin.needsClone, !why.hasPrefix("rewinding") { return }
+        guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs) else { return }
+        complain("\(node.name): \(decision.rule) although its data is sound: \(decision.text)")
+    }
+}
+
+extension ModelPostgres {
+    /// Whether this data is an earlier state of the other's. A primary that has crashed is not: its recovery writes WAL.
+    fileprivate func canFollow(_ other: ModelPostgres) -> Bool {
+        identifier != nil && identifier == other.identifier && state != .inProduction && isPast(of: other)
+            && !isTwin(of: other)
+    }
+}
