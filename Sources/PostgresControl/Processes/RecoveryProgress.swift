@@ -6,7 +6,7 @@ public struct RecoveryProgress: Hashable, Sendable {
     public private(set) var file: String?
     /// Grows as long as a process of the server does anything.
     public private(set) var work: UInt64 = 0
-    /// The part of it that the startup process and the checkpointer have done. Sessions of a standby work regardless.
+    /// The same for the startup process and the checkpointer alone. Sessions of a standby work regardless.
     public private(set) var replayWork: UInt64 = 0
     /// The process of `restore_command` or, at the end of the recovery, `recovery_end_command`, if one runs.
     public private(set) var restoreCommand: Int32?
@@ -26,11 +26,13 @@ public struct RecoveryProgress: Hashable, Sendable {
                 continue
             }
             // Bytes read and written, from the disk or not.
-            let work = facts.ticks &+ ProcessFacts.sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
-            result.work &+= work
+            result.work &+= facts.ticks &+ ProcessFacts.sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
             guard let title = try? Files.readText("/proc/\(pid)/cmdline") else { continue }
             if isStartup(title) { startup = pid }
-            if isStartup(title) || title.contains(": checkpointer") { result.replayWork &+= work }
+            if isStartup(title) || title.contains(": checkpointer") {
+                // Only reads from the disk count, because each signal and each reload reads something too.
+                result.replayWork &+= facts.ticks &+ ProcessFacts.sum(["read_bytes", "wchar"], in: "/proc/\(pid)/io")
+            }
             if let file = replayed(title) { result.file = file }
             isCheckpointing = isCheckpointing || title.contains("end-of-recovery checkpoint")
         }
