@@ -28,7 +28,7 @@ struct HTTPListener: Sendable {
             .childChannelOption(ChannelOptions.allowRemoteHalfClosure, value: true)
             // Whatever is read is parsed at once, while the other connections wait.
             .childChannelOption(ChannelOptions.maxMessagesPerRead, value: 1)
-            .childChannelOption(ChannelOptions.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 2048))
+            .childChannelOption(ChannelOptions.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 512))
         var quiet = logger
         quiet.logLevel = max(quiet.logLevel, .warning)
         let setup: @Sendable (any Channel) -> EventLoopFuture<RESTChannel.Value> = { [quiet] in
