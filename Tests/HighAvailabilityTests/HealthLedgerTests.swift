@@ -71,7 +71,8 @@ struct HealthLedgerTests {
     }
 
     @Test(arguments: [
-        (SessionCheck.refused, -500), (.noAnswer, -500), (.recovering, -500), (.shuttingDown(flushed: nil), -500),
+        (SessionCheck.refused, Int64(-500)), (.noAnswer, -500), (.recovering, -500),
+        (.shuttingDown(flushed: nil), -500),
         (.shuttingDown(flushed: LSN(300)), 0), (.answered(flushed: LSN(100), isAwaited: false), 0),
     ])
     func `the flush position is as old as the last check that has shown it`(result: SessionCheck, since: Int64) {

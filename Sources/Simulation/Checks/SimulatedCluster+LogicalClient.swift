@@ -142,13 +142,15 @@ extension SimulatedCluster {
         let term = store.leaderTerm
         clientsWrite(100)
         let position = leader.postgres.lsn
+        // If commits wait for several standbys, their number is lowered first, in a step of its own.
+        let limit = Self.longestClientDelay + .seconds(leader.settings.synchronous.count > 1 ? 2 : 0)
         let took = run(
             until: { $0.logicalClient?.has(position, of: leader.postgres) == true || !$0.violations.isEmpty },
-            within: Self.longestClientDelay)
+            within: limit)
         guard took == nil, !isExcused(.leaderChangedLate, if: store.leaderTerm != term) else { return }
         let mayWait =
             leader.settings.synchronous.isStrict || leader.settings.synchronous.isZoneStrict || !standby.isHostDown
         if isExcused(.clientWaitsWithCommits, if: mayWait && !isAcknowledged(by: leader)) { return }
-        complain("the logical client still waits for \(standby.name) after \(Self.longestClientDelay.milliseconds) ms")
+        complain("the logical client still waits for \(standby.name) after \(limit.milliseconds) ms")
     }
 }

@@ -4,6 +4,7 @@ import HighAvailability
 /// Data that could follow the leader as it is must not be stopped as diverged, rewound or reinitialized.
 extension SimulatedCluster {
     func judgeSoundData(_ node: SimulatedMember, _ decision: Decision) {
+        if decision.rule == "follow.streaming" { node.isEndUnknown = false }
         var source = store.leader?.value.name
         switch decision.rule {
         case "follow.diverged", "follow.twin", "rejoin.rewind", "rejoin.clone":
@@ -13,8 +14,15 @@ extension SimulatedCluster {
         default: return
         }
         // An order, missing WAL and a server that keeps exiting are other reasons than the data's history.
-        if let why = node.machine?.world.rejoin.needsClone, !why.hasPrefix("rewinding") { return }
-        guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs) else { return }
+        let why = node.machine?.world.rejoin.needsClone
+        if why?.hasPrefix("rewinding") == false { return }
+        guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs),
+            // The leader of a standby cluster may have diverged itself.
+            node.postgres.canFollow(remote?.postgres ?? theirs)
+        else { return }
+        if decision["why"]?.string?.hasPrefix("it is unknown where") == true { node.isEndUnknown = true }
+        if isExcused(.unknownEndOfTimeline, if: node.isEndUnknown && decision.rule != "follow.diverged") { return }
+        if isExcused(.rewindUnderFormerLeader, if: why != nil) { return }
         complain("\(node.name): \(decision.rule) although its data is sound: \(decision.text)")
     }
 }

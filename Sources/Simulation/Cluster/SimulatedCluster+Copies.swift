@@ -41,11 +41,13 @@ extension SimulatedCluster {
             }
             guard let source = self.member(target.name), source.postgres.run?.isReady == true, !source.isServerFrozen,
                 source.takesConnections, !source.isDiskBroken, self.reachable(node, source),
-                !isRewind || source.postgres.isWritable
+                !isRewind || source.postgres.isWritable || self.remote != nil
             else {
                 let why = "\(target.name) does not answer"
                 return self.end(node, id, isRewind ? .noSource(why) : .failed(why))
             }
+            // As before PostgreSQL 14.
+            if isRewind, !source.postgres.isWritable { return self.end(node, id, .failed("the source is a standby")) }
             if node.postgres.run != nil {
                 self.complain("\(node.name): \(isRewind ? "rewind" : "clone") while its server runs")
             }

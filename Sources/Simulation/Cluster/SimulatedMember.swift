@@ -115,6 +115,8 @@ package final class SimulatedMember {
     var healthChecks: ModelHealthChecks?
     /// When its agent has last checked a healthy server, and how much WAL that had; nil: a moment ago.
     var lastChecked: (at: Instant, flushed: LSN)?
+    /// Its agent has found no record of where its timeline ended, and it has not streamed since.
+    var isEndUnknown = false
     /// Jobs of this kind do nothing, and do not end when they are cancelled.
     var hangingJobs: ((Job) -> Bool)?
     /// The whole machine is stopped, including its timers.
