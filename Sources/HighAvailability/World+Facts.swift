@@ -135,16 +135,22 @@ extension World {
 
     /// The leader's timeline, as the leader itself reports it over its connection or in its member key.
     package var leaderTimeline: Timeline? {
-        guard let leader = view?.leader else { return nil }
-        func leads(_ role: MemberRole?) -> Bool { role == .primary || role == .standbyLeader }
-        if let peer = peers[leader.name], leads(peer.role), peer.askedAt >= memory.leaderSince,
-            let timeline = peer.timeline
-        {
-            return timeline
+        if let reported = reportedLeaderTimeline { return reported }
+        guard let leader = view?.leader, let member = view?.member(leader.name), Self.leads(member.role) else {
+            return nil
         }
-        if let member = view?.member(leader.name), leads(member.role) { return member.timeline }
-        return nil
+        return member.timeline
     }
+
+    /// The leader's timeline, if it has reported that over its connection in this term.
+    var reportedLeaderTimeline: Timeline? {
+        guard let leader = view?.leader, let peer = peers[leader.name], Self.leads(peer.role),
+            peer.askedAt >= memory.leaderSince
+        else { return nil }
+        return peer.timeline
+    }
+
+    private static func leads(_ role: MemberRole?) -> Bool { role == .primary || role == .standbyLeader }
 
     /// The timeline that a member reports; nil if it reports none, or one that cannot exist.
     func timeline(of peer: PeerStatus) -> Timeline? {

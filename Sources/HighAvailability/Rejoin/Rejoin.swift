@@ -173,7 +173,7 @@ package struct Rejoin: Hashable, Sendable {
         if case .unusable(let reason) = condition, reason.isLastResort { condition = .usable }
     }
 
-    /// A rewind that failed without changing the data is no reason not to compete.
+    /// A rewind that failed without changing the data is no reason not to compete, and says nothing about another leader.
     mutating func forgetFailedRewind() {
         if case .unusable(.notRewound) = condition { condition = .usable }
     }

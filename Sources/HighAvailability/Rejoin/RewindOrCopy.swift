@@ -42,8 +42,11 @@ enum RewindOrCopy {
             return diverged(world, "this member's data has diverged from the leader's", facts)
         }
         if timeline > theirs {
-            // In a standby cluster both follow the remote cluster, and the leader only has not got so far.
-            if world.isStandbyCluster, !wasPrimary { return start(world, "rejoin.start", facts) }
+            // In a standby cluster both follow the remote cluster, and the leader only has not got so far. A member key
+            // may be from before the leader's last promotion.
+            if world.isStandbyCluster || world.reportedLeaderTimeline == nil, !wasPrimary {
+                return start(world, "rejoin.start", facts)
+            }
             return diverged(
                 world, "the leader's timeline does not descend from this member's timeline \(timeline)", facts)
         }

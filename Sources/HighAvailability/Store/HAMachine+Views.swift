@@ -137,6 +137,7 @@ extension HAMachine {
             world.jobs.forgetFailures()
             world.rejoin.looksForRoomAgain()
             world.rejoin.forgetEnd()
+            if before?.leader != nil, !world.isStandbyCluster { world.rejoin.forgetFailedRewind() }
         }
         let member = view.member(leader.name)
         var guardCoverage = world.peers[leader.name]?.guardCoverage ?? member?.guardCoverage
