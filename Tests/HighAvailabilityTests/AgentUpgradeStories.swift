@@ -29,8 +29,10 @@ struct AgentUpgradeStories {
         var finding = HealthReport.Finding(.writeHangs("/data/pg_tblspc/1"), since: cluster.now, checkedAt: cluster.now)
         finding.isOfTablespace = true
         cluster.deliver(cluster[leader], .health(HealthReport([finding])))
+        cluster.run(for: .milliseconds(10))
         #expect(obstacle(cluster, leader)?.contains("/data/pg_tblspc/1") == true)
         cluster.deliver(cluster[leader], .health(HealthReport()))
+        cluster.run(for: .milliseconds(10))
         #expect(obstacle(cluster, leader) == nil)
     }
 }

@@ -85,6 +85,8 @@ package struct ModelPostgres {
     package var controlTimeline = Timeline(1)
     /// Where a standby was when it left the timeline that its pg_control still shows; nil if that file is up to date.
     var recoveryPoint: (timeline: Timeline, position: LSN)?
+    /// It has crashed with such a file. The monitor then has no earlier sample, and its own question may go unanswered.
+    private var hasCrashedLate = false
     package var run: Run?
     /// The latest run that has ended. Its files still say whom it followed.
     private(set) var lastRun: Run?
@@ -153,7 +155,7 @@ package struct ModelPostgres {
 
     /// A restartpoint, a clean stop and a promotion do that.
     mutating func updateControlFile() {
-        recoveryPoint = nil
+        (recoveryPoint, hasCrashedLate) = (nil, false)
     }
 
     package var control: ControlData? {
@@ -165,7 +167,7 @@ package struct ModelPostgres {
         guard let run, run.isReady else { return nil }
         var sample = PostgresSample(
             takenAt: now, isInRecovery: !run.isPrimary, serverVersion: version,
-            timeline: isStreaming ? branch.timeline : recordedTimeline)
+            timeline: isStreaming || !hasCrashedLate ? branch.timeline : recordedTimeline)
         sample.systemIdentifier = identifier
         sample.synchronousCommit = synchronousCommit.rawValue
         sample.bypassesArchive = run.bypassesArchive
@@ -232,6 +234,7 @@ package struct ModelPostgres {
     }
 
     mutating func crash() {
+        hasCrashedLate = recoveryPoint != nil
         guard let run else { return }
         if !run.hasShutDown { state = run.isPrimary ? .inProduction : .inArchiveRecovery }
         lastRun = run
