@@ -717,7 +717,7 @@ MUTATIONS = [
     ("candidate-skips-comparison", ELECTION,
      "{ isOrderedToLead || hasAllWALOfLeader", "{ @ || isOrderedToLead || hasAllWALOfLeader",
      "the candidate of a switchover leads without a comparison although the leader was lost",
-     Found("schedules --only 'candidate of a switchover lags'", by="beyond the configured loss", at=0, ci=True)),
+     Found("schedules --only 'candidate of a switchover lags'", by="although another member is ahead", at=1, ci=True)),
     ("empty-store-ends-pause", GUARD,
      "        if world.view != nil, world.isPaused {", "        if world.view != nil, @ ? world.view?.isPaused == true : world.isPaused {",
      "the guard is resumed when the store loses the configuration during a pause",

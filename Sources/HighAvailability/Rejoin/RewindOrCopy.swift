@@ -47,6 +47,11 @@ enum RewindOrCopy {
             if world.isStandbyCluster || world.reportedLeaderTimeline == nil, !wasPrimary {
                 return start(world, "rejoin.start", facts)
             }
+            if world.reportedLeaderTimeline == nil, world.now < world.historyDueAt {
+                return .wait(
+                    "rejoin.wait", "waiting for the timeline of \(leader.name) before rejoining", facts,
+                    until: world.historyDueAt)
+            }
             return diverged(
                 world, "the leader's timeline does not descend from this member's timeline \(timeline)", facts)
         }
