@@ -34,8 +34,10 @@ extension HAMachine {
     /// Requests a checkpoint on a standby that seems to be beyond the end of its timeline. Returns the next deadline.
     mutating func keepTimelineProof() -> Instant? {
         let (receiving, proof) = (world.server.receiving, world.server.receiving.proof)
-        guard receiving.notStreamingSince != nil, proof.inFlight == nil, world.isRunningStandby, world.job == nil,
-            !world.isPaused, !world.stopping.isAsked, let sample = world.sample,
+        // A new standby leader may still stream from a member while it compares its data with the remote cluster's.
+        guard receiving.notStreamingSince != nil || world.isStandbyLeader, proof.inFlight == nil,
+            world.isRunningStandby, world.job == nil, !world.isPaused, !world.stopping.isAsked,
+            let sample = world.sample,
             [world.end(of: sample.timeline), receiving.check.end(of: sample.timeline)].contains(where: { end in
                 end.map { proof.isNeeded(sample, beyond: $0) } == true
             })
