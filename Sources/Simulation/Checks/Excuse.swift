@@ -51,8 +51,8 @@ package enum Excuse: String, CaseIterable, Sendable {
     case unattendedStandby = "a standby on a timeline from a promotion by hand had no agent to disconnect it"
     case noRoomAnywhere = "no member that may lead a standby cluster had room for a copy, so an operator made room"
     case noRoomOnAwaitedStandby = "a standby for which commits wait had no room for a copy, so an operator made room"
-    case unknownEndOfTimeline = "sound data was rewound or replaced, because the store lacked the end of its timeline"
-    case rewindUnderFormerLeader = "sound data was replaced, because a rewind had been given up earlier"
+    case possibleTwin =
+        "sound data was copied again, because its member may have created another timeline with that number"
     case neededMember = "the member that was to stay broken was repaired, because the others may need its data"
     case noHeir = "the primary was not killed at the end, because no other member may lead"
 

@@ -4,25 +4,25 @@ import HighAvailability
 /// Data that could follow the leader as it is must not be stopped as diverged, rewound or reinitialized.
 extension SimulatedCluster {
     func judgeSoundData(_ node: SimulatedMember, _ decision: Decision) {
-        if decision.rule == "follow.streaming" { node.isEndUnknown = false }
         var source = store.leader?.value.name
         switch decision.rule {
         case "follow.diverged", "follow.twin", "rejoin.rewind", "rejoin.clone":
             // The agent's decision is about the leader that it knows.
             guard node.machine?.world.view?.leader?.name == source else { return }
         case "standbyLeader.diverged", "standbyLeader.rewind", "standbyLeader.clone": source = remote?.name
+        case "promote.prepare":
+            return node.doubtfulTimelines.formUnion(decision["new_timeline"]?.integer.map { [$0] } ?? [])
+        case "promote.done": return node.doubtfulTimelines.subtract([Int64(node.postgres.branch.timeline.number)])
         default: return
         }
         // An order, missing WAL and a server that keeps exiting are other reasons than the data's history.
-        let why = node.machine?.world.rejoin.needsClone
-        if why?.hasPrefix("rewinding") == false { return }
+        if node.machine?.world.rejoin.needsClone?.hasPrefix("rewinding") == false { return }
         guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs),
             // The leader of a standby cluster may have diverged itself.
             node.postgres.canFollow(remote?.postgres ?? theirs)
         else { return }
-        if decision["why"]?.string?.hasPrefix("it is unknown where") == true { node.isEndUnknown = true }
-        if isExcused(.unknownEndOfTimeline, if: node.isEndUnknown && decision.rule != "follow.diverged") { return }
-        if isExcused(.rewindUnderFormerLeader, if: why != nil) { return }
+        let isDoubtful = node.marker.map { node.doubtfulTimelines.contains(Int64($0.timeline.number)) } == true
+        if isExcused(.possibleTwin, if: isDoubtful && decision.text.contains("another promotion")) { return }
         complain("\(node.name): \(decision.rule) although its data is sound: \(decision.text)")
     }
 }

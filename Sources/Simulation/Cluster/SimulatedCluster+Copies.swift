@@ -89,6 +89,7 @@ extension SimulatedCluster {
             node.postgres.removeData()
             later(.milliseconds(500)) {
                 guard source.postgres.run?.isReady == true, self.reachable(node, source) else {
+                    failure = CopyFailure("\(source.name) does not answer")
                     failure.isDataGone = true
                     return self.end(node, id, .noCopy(failure))
                 }

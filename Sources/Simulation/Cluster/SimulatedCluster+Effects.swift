@@ -232,7 +232,7 @@ extension SimulatedCluster {
     private func sample(_ node: SimulatedMember, _ fault: Mishap?) {
         var delay: Duration = .milliseconds(2)
         if case .late(let more)? = fault { delay = more }
-        guard !node.isServerFrozen else {
+        guard !node.isServerFrozen, node.hasServerSession else {
             deliver(node, .sampleFailed("it does not answer"), after: .seconds(1))
             return
         }

@@ -63,7 +63,7 @@ extension SimulatedCluster {
         guard arrives(from: node, at: holder), wordsLost == 0 || !random.perMille(wordsLost) else { return }
         if case .granted = answer { judgeAgreement(of: node, to: question.event) }
         if case .granted(let lasts?, _) = answer, lasts > .zero, holder.round?.id == question.effect {
-            if isTakingLeaderKey(node) {
+            if isTakingLeaderKey(node), node.local(now) < node.local(question.at) + lasts {
                 complain("\(node.name): agrees that \(holder.name) stays the leader, but takes the leader key itself")
             }
             // The record on this member's disk binds it until this instant. There is one record for all leaders, so it

@@ -74,7 +74,8 @@ extension SimulatedCluster {
         let position = node.postgres.run?.isPrimary == true ? flushed : nil
         switch node.sickness {
         case .recoveryHangs?: return .recovering
-        case .smartShutdown?: return .shuttingDown(flushed: position)
+        case .smartShutdown?: return .shuttingDown(flushed: node.hasServerSession ? position : nil)
+        case _ where !node.hasServerSession: return .noAnswer
         case .postmasterStopped?: return .answered(flushed: position, isAwaited: false)
         default: break
         }

@@ -113,10 +113,12 @@ package final class SimulatedMember {
     var blockedByDisk: [() -> Void] = []
     /// Its agent's health checks, while they are simulated.
     var healthChecks: ModelHealthChecks?
+    /// The instance of the agent that ran when the sickness began.
+    var sickenedInstance = 0
+    /// The timelines that an operator has created here, or whose promotion the agent has begun without seeing it end.
+    var doubtfulTimelines: Set<Int64> = []
     /// When its agent has last checked a healthy server, and how much WAL that had; nil: a moment ago.
     var lastChecked: (at: Instant, flushed: LSN)?
-    /// Its agent has found no record of where its timeline ended, and it has not streamed since.
-    var isEndUnknown = false
     /// Jobs of this kind do nothing, and do not end when they are cancelled.
     var hangingJobs: ((Job) -> Bool)?
     /// The whole machine is stopped, including its timers.

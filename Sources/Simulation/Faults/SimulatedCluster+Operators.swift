@@ -106,6 +106,7 @@ extension SimulatedCluster {
             if node.isServerFrozen || node.isHostPaused { return self.promoteByHand(node) }
             node.postgres.promote(branchNumber: self.newBranch())
             node.postgres.branchByHand = node.postgres.branch
+            node.doubtfulTimelines.insert(Int64(node.postgres.branch.timeline.number))
             self.branchesByHand.insert(node.postgres.branch.number)
             self.tally["standbys promoted by hand", default: 0] += 1
             self.onLine?(

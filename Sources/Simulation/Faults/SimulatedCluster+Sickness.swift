@@ -35,6 +35,9 @@ extension SimulatedMember {
         sickness != .postmasterStopped && sickness != .smartShutdown && sickness != .loginsFail
     }
 
+    /// Whether the agent has a session with PostgreSQL, or can open one.
+    var hasServerSession: Bool { takesConnections || sickenedInstance == instance }
+
     /// Whether the agent can see that sessions go on committing, although no new one is accepted.
     var servesOldSessions: Bool { canAcknowledge && !takesConnections }
 
@@ -47,7 +50,7 @@ extension SimulatedCluster {
     package func sicken(_ node: SimulatedMember, _ sickness: Sickness) {
         guard !sickness.isOfServer || node.postgres.run?.isReady == true else { return }
         watchHealth(node)
-        node.sickness = sickness
+        (node.sickness, node.sickenedInstance) = (sickness, node.instance)
         switch sickness {
         case .serverFrozen: freezeServer(node)
         case .recoveryHangs:

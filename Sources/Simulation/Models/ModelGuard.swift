@@ -58,6 +58,7 @@ package struct ModelGuard {
     /// It lets a primary run without a deadline, because of a pause.
     var isSuspended: Bool {
         rules.mode == MG_MODE_PAUSED || rules.mode == MG_MODE_RESUMED && !rules.lease.armed
+            || rules.mode == MG_MODE_STOPPING && !rules.lease.armed && rules.grace_until == .max
     }
 
     /// When the kernel ends a guard that does not run any more; nil: never.

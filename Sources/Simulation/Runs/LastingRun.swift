@@ -31,7 +31,9 @@ final class LastingRun {
 
     private var stallLimit: Duration {
         guard scenario.lasting?.kind.sickness != nil else { return .zero }
-        return scenario.tuning.stallTimeout ?? MachineSettings.defaultStallTimeout
+        // After a pause, the guard gives a primary without a lease 30 s to get one, and a stalled one cannot.
+        let grace: Duration = scenario.lasting?.trigger == .pausedUpgrade ? .seconds(30) : .zero
+        return (scenario.tuning.stallTimeout ?? MachineSettings.defaultStallTimeout) + grace
     }
 
     /// Writes have returned once they have succeeded for this long. That is longer than a lease, so a leader that is
