@@ -74,6 +74,16 @@ struct PauseStories {
         #expect(cluster.violations.isEmpty)
     }
 
+    @Test func `an agent that restarts during a pause and cannot reach the store leaves the primary running`() throws {
+        let (cluster, leader, _) = try paused(.seconds(10))
+        let run = cluster[leader].postgres.run
+        cluster.cutStore(cluster[leader])
+        cluster.restartAgent(cluster[leader])
+        cluster.run(for: .seconds(60))
+        #expect(cluster[leader].postgres.run == run, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty)
+    }
+
     @Test func `the session expires during a pause: the running primary takes the leader key again`() throws {
         let (cluster, leader, _) = try paused()
         let run = cluster[leader].postgres.run

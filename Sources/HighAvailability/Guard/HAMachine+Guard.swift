@@ -32,6 +32,8 @@ extension HAMachine {
     private var wantedPosture: GuardPosture? {
         // The stop of the handover has told it.
         if world.handover?.isSilencing == true || world.server.shutDown != nil || world.server.isKilled { return nil }
+        // An agent that starts during a pause does not end it before it has read the store.
+        if world.view == nil, world.isPaused, world.guardian.posture == .paused { return nil }
         if world.view != nil, world.isPaused {
             // A promotion or a start is enforced to its end, in a pause too.
             if world.isBecomingPrimary || world.promotion.phase != .none { return nil }

@@ -130,6 +130,8 @@ extension World {
         }
     }
 
+    var isRecoveringFromCrash: Bool { sample == nil && health.report.findings.contains { $0.trouble == .recovering } }
+
     var isShuttingDownByHand: Bool { isShuttingDown && shouldServe }
 
     /// Whether the disks are checked. The check keeps a file open, which would prevent an unmount while PostgreSQL is down.

@@ -51,7 +51,9 @@ enum StoppingRules {
                     .beginHandover(candidate: nil, isLeaving: true, request: nil))
             }
             if let verdict = SynchronyRules.leaving(world) { return verdict }
-            return Verdict("stop.stop", .action, "stopping PostgreSQL", [], .startJob(.stop(.fast)))
+            // During crash recovery a fast shutdown writes no checkpoint either, and it waits for a recovery that may hang.
+            let mode: StopMode = world.term != nil && world.isRecoveringFromCrash ? .immediate : .fast
+            return Verdict("stop.stop", .action, "stopping PostgreSQL", [], .startJob(.stop(mode)))
         case .unknown: return nil
         case .down:
             switch world.lease.phase {

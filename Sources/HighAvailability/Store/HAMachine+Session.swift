@@ -35,6 +35,7 @@ extension HAMachine {
         case .connected:
             // A renewal that was lost with the last connection would delay the next term until it times out.
             if world.term == nil, world.store.trouble != nil { world.store.renewals.forget() }
+            world.store.reads.forgetFailures()
             world.store.reads.want(at: world.now)
             world.store.renewals.due(at: world.now)
             world.publication.due(at: world.now)
