@@ -21,7 +21,7 @@ public struct ReplicationSlot: Hashable, Sendable {
     public var isFailover = false
     /// Whether this is such a copy.
     public var isSynced = false
-    /// How many transactions this server has decoded for the clients of the logical slot; nil before version 15.
+    /// No longer read from PostgreSQL: always nil.
     public var sentTransactions: Int64?
     /// The position that the connected client specified in `START_REPLICATION`; nil before version 15.
     public var requestedLSN: LSN?

@@ -143,11 +143,16 @@ extension World {
     }
 
     /// The leader's timeline, if it has reported that over its connection in this term.
-    var reportedLeaderTimeline: Timeline? {
+    private var reportedLeaderTimeline: Timeline? {
         guard let leader = view?.leader, let peer = peers[leader.name], Self.leads(peer.role),
             peer.askedAt >= memory.leaderSince
         else { return nil }
         return peer.timeline
+    }
+
+    /// Whether the leader has confirmed its timeline since then. What it said earlier may be from before its last promotion.
+    func isLeaderTimelineTold(since: Instant) -> Bool {
+        reportedLeaderTimeline != nil && view?.leader.flatMap { peers.answer(of: $0.name, since: since) } != nil
     }
 
     private static func leads(_ role: MemberRole?) -> Bool { role == .primary || role == .standbyLeader }

@@ -297,7 +297,37 @@ struct FailoverStories {
 }
 
 extension FailoverStories {
-    @Test func `the data of a standby that keeps ending without ever streaming is copied again`() throws {
+    @Test(arguments: [false, true])
+    func `a former primary whose timeline has left the store's history is copied only if it has diverged`(
+        hasDiverged: Bool
+    ) throws {
+        let (cluster, old, others) = try calmCluster(4, ttl: .seconds(3)) { settings, _ in
+            (settings.maxTimelinesHistory, settings.usesRewind) = (1, false)
+        }
+        if hasDiverged {
+            for other in others { cluster[other].postgres.isReplicationHeld = true }
+            cluster.write()
+            cluster.killHost(cluster[old])
+            for other in others { cluster[other].postgres.isReplicationHeld = false }
+        } else {
+            cluster.deliver(cluster[old], .stopAsked)
+        }
+        try #require(cluster.run(until: { ($0.primary ?? old) != old }, within: .seconds(10)) != nil)
+        cluster.run(for: .seconds(5))
+        cluster.killHost(cluster[try #require(cluster.primary)])
+        cluster.run(for: .seconds(15))
+        try #require(cluster.store.history?.value.rows.map(\.timeline) == [Timeline(2)])
+        cluster.killHost(cluster[old])
+        cluster.startHost(cluster[old])
+        #expect(cluster.run(until: { $0[old].postgres.isStreaming }, within: .seconds(60)) != nil, "\(cluster.story())")
+        #expect(cluster.said(old, "rejoin.clone") == hasDiverged, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
+    @Test(arguments: [("exited with status 1", "rejoin.clone"), ("ended by signal 9", "rejoin.start")])
+    func `a standby that keeps exiting before it streams is copied again, unless it was killed`(
+        exit: String, last: String
+    ) throws {
         let (cluster, _, others) = try calmCluster()
         var machine = try #require(cluster[others[0]].machine)
         var data = try #require(cluster[others[0]].postgres.control)
@@ -306,15 +336,16 @@ extension FailoverStories {
         for round in 1...4 {
             let moment = Moment(
                 now: cluster.now + .seconds(round * 2), wall: WallTime(seconds: 1_700_000_000), random: 7)
-            let reaction = machine.handle(.server(.down(.initialized(data), exit: "exited with status 1")), at: moment)
+            let reaction = machine.handle(.server(.down(.initialized(data), exit: exit)), at: moment)
             rules += reaction.decisions.map { "\($0.rule)" }.filter { $0.hasPrefix("rejoin.") }
             for case .startJob(let id, _) in reaction.effects {
                 _ = machine.handle(.server(.running(pid: 7, isAdopted: false)), at: moment)
                 _ = machine.handle(.jobEnded(id, .done), at: moment)
             }
         }
-        #expect(rules == ["rejoin.start", "rejoin.start", "rejoin.start", "rejoin.clone"])
+        #expect(rules == ["rejoin.start", "rejoin.start", "rejoin.start", last])
     }
+
     @Test func `the timeline of the data is known while the server starts, and a restart does not lower it`() throws {
         let (cluster, _, others) = try calmCluster()
         var machine = try #require(cluster[others[0]].machine)

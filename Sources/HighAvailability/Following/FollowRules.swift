@@ -82,7 +82,7 @@ enum FollowRules {
         }
         if let verdict = UnverifiedTimeline.diverged(world, leader, facts) { return verdict }
         guard let theirs = world.leaderTimeline else { return nil }
-        if sample.timeline > theirs, isLeaderAhead(world, leader.name), isTimelineTold(by: leader, world) {
+        if sample.timeline > theirs, isLeaderAhead(world, leader.name), isTimelineTold(by: leader, sample, world) {
             return stop("this member's timeline has diverged from the leader's: stopping to rejoin")
         }
         if world.isHistoryDifferent {
@@ -114,9 +114,10 @@ enum FollowRules {
         return world.later(world.server.receiving.notStreamingSince.map { $0 + divergencePatience })
     }
 
-    /// Whether the leader's agent or its server has confirmed its timeline. Its member key may be from before its last promotion.
-    private static func isTimelineTold(by leader: ClusterView.Leader, _ world: World) -> Bool {
-        if world.reportedLeaderTimeline != nil { return true }
+    /// Whether the leader's agent or its server has confirmed its timeline after this standby's was read.
+    private static func isTimelineTold(by leader: ClusterView.Leader, _ sample: PostgresSample, _ world: World) -> Bool
+    {
+        if world.isLeaderTimelineTold(since: sample.takenAt) { return true }
         let check = world.server.receiving.check
         guard case .some(.some(let upstream)) = world.server.receiving.upstream, upstream.name == leader.name,
             case .facts(let theirs)? = check.answer(of: upstream), let asked = check.asked

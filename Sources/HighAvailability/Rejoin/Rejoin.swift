@@ -111,9 +111,11 @@ package struct Rejoin: Hashable, Sendable {
     /// PostgreSQL exits each time if it has received only a part of the WAL of a newer timeline: "according to history
     /// file, WAL location ... belongs to timeline".
     mutating func noteExit(_ exit: String?, hasLeader: Bool) {
+        // A signal comes from outside, for example from the OOM killer, and says nothing about the data.
+        guard let exit, exit.hasPrefix("exited") else { return }
         exits += 1
         guard exits >= exitsBeforeClone, hasLeader, needsClone == nil else { return }
-        copy(because: .exits("PostgreSQL exited \(exits) times without streaming in between (\(exit ?? "no status"))"))
+        copy(because: .exits("PostgreSQL exited \(exits) times without streaming in between (\(exit))"))
         exits = 0
         exitsBeforeClone = min(exitsBeforeClone * 2, 64)
     }

@@ -42,16 +42,17 @@ enum RewindOrCopy {
             return diverged(world, "this member's data has diverged from the leader's", facts)
         }
         if timeline > theirs {
-            // In a standby cluster both follow the remote cluster, and the leader only has not got so far. A member key
-            // may be from before the leader's last promotion.
-            if world.isStandbyCluster || world.reportedLeaderTimeline == nil, !wasPrimary {
-                return start(world, "rejoin.start", facts)
-            }
-            if world.reportedLeaderTimeline == nil, world.now < world.historyDueAt {
+            // Without the leader's own answer, a running standby asks the leader's server.
+            let since = world.server.downSince ?? world.now
+            let (isTold, dueAt) = (
+                world.isLeaderTimelineTold(since: since), max(world.historyDueAt, since + .seconds(5))
+            )
+            if !isTold, wasPrimary, world.now < dueAt {
                 return .wait(
-                    "rejoin.wait", "waiting for the timeline of \(leader.name) before rejoining", facts,
-                    until: world.historyDueAt)
+                    "rejoin.wait", "waiting for the timeline of \(leader.name) before rejoining", facts, until: dueAt)
             }
+            // In a standby cluster both follow the remote cluster, and the leader only has not got so far.
+            if !isTold || world.isStandbyCluster && !wasPrimary { return start(world, "rejoin.start", facts) }
             return diverged(
                 world, "the leader's timeline does not descend from this member's timeline \(timeline)", facts)
         }
@@ -62,14 +63,16 @@ enum RewindOrCopy {
         }
         guard let end = world.end(of: timeline) else {
             if !wasPrimary && world.missedRestore == nil || isRewound { return start(world, "rejoin.start", facts) }
-            // The leader writes the history right after its promotion. Without it only pg_rewind can tell.
+            // The leader writes the history right after its promotion.
             if world.now < world.historyDueAt {
                 return .wait(
                     "rejoin.waitHistory",
                     "waiting until \(leader.name) has recorded where this member's timeline ended", facts,
                     until: world.historyDueAt)
             }
-            return diverged(world, "it is unknown where this member's timeline ended", facts)
+            // A running standby reads it from the leader's server.
+            if world.missedRestore == nil { return start(world, "rejoin.start", facts) }
+            return diverged(world, "the cluster was restored after this member's timeline \(timeline)", facts)
         }
         if wasPrimary {
             if isRewound { return start(world, "rejoin.start", facts) }
