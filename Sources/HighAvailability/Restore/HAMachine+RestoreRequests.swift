@@ -124,7 +124,9 @@ extension RestoreRequest {
     /// Why a member cannot become the leader for a cut-over now; nil if it can.
     private static func obstacle(to member: String, _ world: World, _ view: ClusterView) -> String? {
         guard let leader = view.leader, let timeline = view.currentTimeline,
-            timeline == (leader.name == world.me ? world.sample?.timeline : world.leaderTimeline)
+            timeline == (leader.name == world.me ? world.sample?.timeline : world.leaderTimeline),
+            // A leader that is still a standby is about to choose a timeline of its own.
+            leader.name != world.me || world.isRunningPrimary
         else { return "the cluster has no running primary, or a promotion has only just ended" }
         if view.failover != nil { return "a switchover or failover is requested or scheduled" }
         if member == leader.name { return nil }
