@@ -85,7 +85,8 @@ extension SimulatedCluster {
             member.local(now) >= witness.grantedUntil,
             // The only member of a cluster has no other member to ask.
             witness.grants?.leadership?.lists.contains(where: { $0.members.count == 1 }) != true,
-            !isExcused(.paused, if: witness.isPaused)
+            // The agent does not believe every view that ends a pause. `judgeFences` checks that it ends.
+            !isExcused(.paused, if: witness.isPaused || member.isUnfenced)
         else { return }
         complain("\(member.name): stays the leader although the store has lost its lease and no member agreed")
     }

@@ -17,6 +17,8 @@ extension SimulatedCluster {
         }
         // An order, missing WAL and a server that keeps exiting are other reasons than the data's history.
         if node.machine?.world.rejoin.needsClone?.hasPrefix("rewinding") == false { return }
+        // So is a restore, if the store no longer shows whether it has abandoned this data.
+        if lacksRestore(node), decision.text.contains("the cluster was restored after") { return }
         guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs),
             // The leader of a standby cluster may have diverged itself.
             node.postgres.canFollow(remote?.postgres ?? theirs)

@@ -12,8 +12,6 @@ struct Witness {
     private(set) var newestTerm = Fence.none
     /// Whether the last configuration that it has read pauses the cluster.
     private(set) var isPaused = false
-    /// The revision of the last view.
-    private var revision: StoreRevision?
     /// Whether the leader's member key said that it is paused, when this member last read it.
     private(set) var isLeaderPaused = false
     /// Whether it has read the cluster's system identifier in the store.
@@ -62,11 +60,7 @@ struct Witness {
     }
 
     private mutating func note(_ view: ClusterView) {
-        // An agent believes that the store has gone back only when a second view confirms it.
-        if view.configuration != nil, view.isPaused || view.revision >= revision ?? view.revision {
-            isPaused = view.isPaused
-        }
-        revision = view.revision
+        if view.configuration != nil { isPaused = view.isPaused }
         if view.systemIdentifier != nil, view.requestedAt >= disconnectedAt { hasSeenCluster = true }
         guard let leader = view.leader else { return }
         newestTerm = max(newestTerm, leader.fence)

@@ -33,6 +33,8 @@ extension SimulatedCluster {
         node.machine = HAMachine(
             identity: identity, settings: node.settings,
             at: Moment(now: node.local(now), wall: wall + node.wallOffset, random: random.next()))
+        // A new guard has to be told of a server that outlived the last one.
+        if !node.guardian.isUp, node.postgres.run?.isForeign == true { node.postgres.run?.isAdopted = false }
         node.guardian.isUp = !node.cannotStartGuard
         node.guardian.connect()
         ask(node, MG_EVENT_AGENT, lasting: .seconds(3600))
