@@ -135,13 +135,7 @@ package struct Lineage: Hashable, Sendable {
             }
             if isBeside { return true }
         }
-        guard let record = view.promotions.records[marker.timeline] else {
-            // Two promotions by hand at the same position have the same history. The cluster has gone on from the other one.
-            guard isStray(timeline, in: cluster), cluster.isLedByOther, let rows = view.history?.rows,
-                let index = rows.firstIndex(where: { $0.timeline == timeline })
-            else { return false }
-            return index == 0 || rows[index - 1].newLeader != cluster.me
-        }
+        guard let record = view.promotions.records[marker.timeline] else { return isPassedBy(timeline, in: cluster) }
         if record.origin == origin { return false }
         // The remote cluster may not have used the number yet. Then a rewind is enough.
         if origin == .byHand, record.origin == .remote, !record.isMade { return false }
@@ -154,7 +148,16 @@ package struct Lineage: Hashable, Sendable {
         let isNewest = marker.timeline == view.promotions.records.keys.max()
         if isNewest, !record.isMade, record.leader == view.leader?.name { return true }
         guard let row = view.history?.rows.last(where: { $0.timeline < marker.timeline }) else { return true }
-        return row.newLeader == record.leader
+        return row.newLeader == record.leader || isPassedBy(timeline, in: cluster)
+    }
+
+    /// Whether this timeline was created by hand, and the cluster has gone on from one with its number that this member did
+    /// not lead. Two promotions at the same position have the same history.
+    private func isPassedBy(_ timeline: Timeline, in cluster: Cluster) -> Bool {
+        guard isStray(timeline, in: cluster), cluster.isLedByOther, let rows = cluster.view.history?.rows,
+            let index = rows.firstIndex(where: { $0.timeline == timeline })
+        else { return false }
+        return index == 0 || rows[index - 1].newLeader != cluster.me
     }
 
     /// Whether this timeline was created by hand in a cluster with a primary, which has not gone on with it.
@@ -195,11 +198,12 @@ extension World {
     /// By when a new leader should have recorded the history.
     var historyDueAt: Instant { memory.leaderSince + .seconds(10) }
 
-    /// A new leader records its timeline within a moment, unless it is a Patroni.
+    /// A new leader records its timeline within a moment, unless it is a Patroni. A view whose history lacks the leader's
+    /// timeline may lack that record too.
     var mayBeTwin: Bool {
-        guard now < historyDueAt, let timeline = dataTimeline, let cluster else {
-            return false
-        }
+        guard let timeline = dataTimeline, let cluster,
+            now < historyDueAt || cluster.view.currentTimeline ?? Timeline(1) < leaderTimeline ?? Timeline(1)
+        else { return false }
         return lineage.mayBeTwin(on: timeline, in: cluster)
     }
 }

@@ -97,8 +97,7 @@ enum RewindOrCopy {
         return .wait(
             "rejoin.wait",
             "waiting for the timeline of \(leader.name), because another program has promoted this member to a new timeline",
-            facts,
-            until: world.historyDueAt)
+            facts, until: world.earliest(world.historyDueAt))
     }
 
     private static func start(_ world: World, _ rule: RuleCode, _ facts: [Fact]) -> Verdict {
