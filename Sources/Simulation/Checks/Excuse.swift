@@ -13,6 +13,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     case unreachableSincePause = "a primary from a pause was unreachable when another leader was elected"
     case replacedLeader = "the standbys had ended the leader's term, and its lease had not expired yet"
     case replacedPromotion = "a promotion completed after the standbys had ended its term"
+    case sessionShortened = "the store had shortened a session, and the guard of a stopped server had not been told"
     case storeStopped = "the store was stopped, so it showed no leader"
     case leaderKeyDeleted = "an operator had deleted the leader key"
 

@@ -96,7 +96,9 @@ extension SimulatedCluster {
     /// When a lease expires, its holder has stopped, and no later deadline allows it to write.
     func judgeExpiry(_ name: String, _ fence: Fence) {
         guard let member = member(name), let deadlines = member.guardian.deadlines, member.guardian.term == fence,
-            member.global(deadlines.end) > max(now, member.backedUntil), !isExcusedFromLease(member)
+            member.global(deadlines.end) > max(now, member.backedUntil), !isExcusedFromLease(member),
+            !isExcused(
+                .sessionShortened, if: hasLimitedSessions && member.postgres.run == nil && member.witness.term == nil)
         else { return }
         complain(
             "\(name): the deadline of \(fence) outlives the store's expiry by "

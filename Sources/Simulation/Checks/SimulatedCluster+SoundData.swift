@@ -20,6 +20,8 @@ extension SimulatedCluster {
         // So is a restore, if the store no longer shows whether it has abandoned this data.
         if lacksRestore(node), decision.text.contains("the cluster was restored after") { return }
         guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs),
+            // The leader's data may have gone back a moment ago.
+            Int64(theirs.branch.timeline.number) >= decision["leader_timeline"]?.integer ?? 0,
             // The leader of a standby cluster may have diverged itself.
             node.postgres.canFollow(remote?.postgres ?? theirs)
         else { return }

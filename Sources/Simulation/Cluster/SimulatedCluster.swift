@@ -132,6 +132,8 @@ package final class SimulatedCluster {
     var shutdownEnds: Set<LSN> = []
     /// No more faults happen.
     var isHealed = false
+    /// Whether an administrator has ever limited the length of sessions.
+    var hasLimitedSessions = false
 
     /// The branch that each timeline number belongs to. No number is used twice.
     var makers: [Timeline: Int] = [:]

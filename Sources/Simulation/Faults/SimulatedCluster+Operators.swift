@@ -120,6 +120,7 @@ extension SimulatedCluster {
 
     /// The guard watches a server that it has not started. Without a lease, a primary is stopped after one lease's time.
     func adopt(_ node: SimulatedMember) {
+        if node.hasUnseenServer { allowForStop(node) }
         node.postgres.run?.isAdopted = true
         guard ask(node, MG_EVENT_ASK_ADOPTION, MG_MODE_ADOPTED, lasting: ttl) == nil else { return }
         ask(node, MG_EVENT_ADOPTED, MG_MODE_ADOPTED, lasting: ttl)

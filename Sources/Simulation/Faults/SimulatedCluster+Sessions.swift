@@ -36,6 +36,7 @@ extension SimulatedCluster {
     /// The store's servers are restarted one after another with another limit, and their clients connect again.
     package func limitSessions(to longest: Duration) {
         onLine?("ADMINISTRATOR: sessions of \(longest.milliseconds) ms at most")
+        hasLimitedSessions = true
         for number in stores.indices { stores[number].longest = longest }
         for member in all {
             after(random.duration(upTo: .seconds(1))) { [unowned self, unowned member] in self.reconnect(member) }
