@@ -324,6 +324,30 @@ extension FailoverStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test(arguments: [true, false], [true, false])
+    func `a query that blocks replay is cancelled only if an election waits for this standby's WAL`(
+        hasLeader: Bool, hasReadOwnWAL: Bool
+    ) throws {
+        let (cluster, old, others) = try calmCluster(ttl: .seconds(3)) { settings, _ in settings.takeoverAfter = nil }
+        let standby = cluster[others[0]]
+        if !hasLeader {
+            cluster.killHost(cluster[old])
+            try #require(
+                cluster.run(until: { _ in standby.machine?.world.view?.leader == nil }, within: .seconds(5)) != nil)
+        }
+        var machine = try #require(standby.machine)
+        var sample = try #require(machine.world.sample)
+        (sample.hasReadOwnWAL, sample.receiver) = (hasReadOwnWAL, nil)
+        sample.replayWait = ReplayWait(.lock, backends: [Backend(pid: 2, isActive: true)])
+        var rules: [String] = []
+        for _ in 1...2 {
+            sample.takenAt = machine.world.now + .milliseconds(30)
+            let moment = Moment(now: sample.takenAt, wall: machine.world.wall, random: 7)
+            rules += machine.handle(.sample(sample), at: moment).decisions.map { "\($0.rule)" }
+        }
+        #expect(rules.contains("replay.cancel") == (!hasLeader && !hasReadOwnWAL), "\(rules)")
+    }
+
     @Test(arguments: [("exited with status 1", "rejoin.clone"), ("ended by signal 9", "rejoin.start")])
     func `a standby that keeps exiting before it streams is copied again, unless it was killed`(
         exit: String, last: String

@@ -3,7 +3,8 @@ import ClusterModel
 /// Replay on the member that is to lead.
 ///
 /// A promotion replays all received WAL first. A query can block that for `max_standby_streaming_delay`, which may be unlimited,
-/// and PostgreSQL does not reread that setting while it waits. So the agent ends such queries, on no other member.
+/// and PostgreSQL does not reread that setting while it waits. So the agent ends such queries. On other members it does so only
+/// if an election waits for them.
 enum ReplayRules {
     /// A candidate with no more WAL to replay is ready.
     static let smallBacklog: UInt64 = 1 << 20
@@ -51,12 +52,18 @@ extension World {
         guard isServerUp, sample?.isInRecovery == true, !isStandbyCluster else { return false }
         return isCandidate || term != nil && promotion.phase != .none
     }
+
+    /// Whether queries keep this standby out of an election. After a start, only replay shows how much WAL it has.
+    fileprivate var holdsUpElection: Bool {
+        guard isServerUp, let view, view.leader == nil, !isPaused, !isStandbyCluster, let sample else { return false }
+        return !sample.hasReadOwnWAL && sample.replayWait?.backends.isEmpty == false
+    }
 }
 
 extension HAMachine {
-    /// Keeps replay going on a standby that is to lead.
+    /// Keeps replay going on a standby that is to lead, or for which an election waits.
     mutating func keepReplay() {
-        guard world.isToLead, let sample = world.sample else {
+        guard world.isToLead || world.holdsUpElection, let sample = world.sample else {
             if world.job?.job.stopsServer != true, world.blockers != Blockers() { world.blockers = Blockers() }
             return
         }
@@ -73,12 +80,9 @@ extension HAMachine {
                 "replay.slotWorker", "the promotion waits for the slot synchronization worker: terminating it",
                 terminate)
         } else {
-            report(
-                "replay.cancel", "cancelling queries that block replay, because this member is about to be promoted",
-                cancel)
-            report(
-                "replay.terminate",
-                "terminating sessions that block replay, because this member is about to be promoted", terminate)
+            let why = world.isToLead ? "this member is about to be promoted" : "an election waits for this member"
+            report("replay.cancel", "cancelling queries that block replay, because \(why)", cancel)
+            report("replay.terminate", "terminating sessions that block replay, because \(why)", terminate)
         }
         signal(cancel: cancel, terminate: terminate, waking: sample.replayWait?.startup)
     }
