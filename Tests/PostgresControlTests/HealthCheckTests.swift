@@ -65,7 +65,7 @@ struct HealthCheckTests {
         }
     }
 
-    @Test func `a login fails only for a fault of the server, and only while no other client gets in`() async throws {
+    @Test func `a login fails only for a fault of the server, not for a setting of a role`() async throws {
         try await withServers(["a"]) { servers in
             let server = servers[0]
             try await server.initialize()
@@ -77,10 +77,14 @@ struct HealthCheckTests {
             let refused = PostgresMonitor(layout: stranger, logger: Logger(label: "test"))
             #expect(await refused.checkLogin(within: .seconds(30)) == .refused)
             _ = try await server.sql("ALTER ROLE ALL SET session_preload_libraries = 'missing'")
-            guard case .failed(let why) = await monitor.checkLogin(within: .seconds(30)) else {
-                throw TestFailure("the login does not fail")
-            }
-            #expect(why == "could not access file \"missing\": No such file or directory")
+            #expect(await monitor.checkLogin(within: .seconds(30)) == .refused)
+            // Every backend reads this file, a WAL sender too.
+            let map = server.layout.dataDirectory + "/global/pg_filenode.map"
+            try #require(rename(map, map + ".moved") == 0)
+            let result = await monitor.checkLogin(within: .seconds(30))
+            try #require(rename(map + ".moved", map) == 0)
+            guard case .failed(let why) = result else { throw TestFailure("the login does not fail") }
+            #expect(why.hasPrefix("could not open file \"global/pg_filenode.map\""))
         }
     }
 

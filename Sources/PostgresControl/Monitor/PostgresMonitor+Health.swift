@@ -29,18 +29,24 @@ extension PostgresMonitor {
 
     /// Logs in and out. A server can fail to start sessions although its postmaster responds and older sessions work.
     package func checkLogin(within time: Duration) async -> LoginCheck {
-        var target = ConnectionTarget(local: here, scope: scope)
+        let layout = here
+        let first = await Self.logIn(ConnectionTarget(local: layout, scope: scope), within: time)
+        guard case .failed = first else { return first }
+        // The cause may be a setting of the agent's role or database. A replication connection has neither.
+        let second = ConnectionTarget(layout.endpoint(scope), of: layout, isReplication: true)
+        guard case .failed = await Self.logIn(second, within: time) else { return .refused }
+        return first
+    }
+
+    private static func logIn(_ target: ConnectionTarget, within time: Duration) async -> LoginCheck {
+        var target = target
         target.showsSQLState = true
         do throws(PostgresError) {
             try await PostgresConnection.connect(target, within: time).close()
             return .passed
         } catch {
-            guard let fault = Self.faultOfServer(in: error.message) else {
-                return error.kind == .notAuthorized ? .refused : .passed
-            }
-            // The cause may be a setting of the agent's role or database.
-            let others = try? await connection?.query(Self.recentLoginStatement, within: time)
-            return others?.value == "t" ? .refused : .failed(fault)
+            return faultOfServer(in: error.message).map(LoginCheck.failed)
+                ?? (error.kind == .notAuthorized ? .refused : .passed)
         }
     }
 
@@ -79,11 +85,6 @@ extension PostgresMonitor {
         resolved = (postmaster, named, all)
         return all
     }
-
-    private static let recentLoginStatement = """
-        SELECT EXISTS (SELECT 1 FROM pg_stat_get_activity(NULL) a WHERE a.backend_type = 'client backend'
-          AND a.query_start IS NOT NULL AND a.backend_start > now() - interval '2 s' AND a.pid <> pg_backend_pid())
-        """
 
     private static let othersStatement = """
         SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()::text END AS flushed,
