@@ -41,18 +41,17 @@ enum RewindOrCopy {
         if world.rejoin.divergedFrom == leader.fence {
             return diverged(world, "this member's data has diverged from the leader's", facts)
         }
+        let server = world.leaderServer
         if timeline > theirs {
-            // Without the leader's own answer, a running standby asks the leader's server.
-            let since = world.server.downSince ?? world.now
-            let (isTold, dueAt) = (
-                world.isLeaderTimelineTold(since: since), max(world.historyDueAt, since + .seconds(5))
-            )
-            if !isTold, wasPrimary, world.now < dueAt {
-                return .wait(
-                    "rejoin.wait", "waiting for the timeline of \(leader.name) before rejoining", facts, until: dueAt)
-            }
+            // A member key, or an earlier answer, may be from before the leader's last promotion.
+            let isTold = server != nil || world.isLeaderTimelineTold(since: world.server.downSince ?? world.now)
             // In a standby cluster both follow the remote cluster, and the leader only has not got so far.
-            if !isTold || world.isStandbyCluster && !wasPrimary { return start(world, "rejoin.start", facts) }
+            if !isTold || world.isStandbyCluster, !wasPrimary { return start(world, "rejoin.start", facts) }
+            guard isTold else {
+                return .wait(
+                    "rejoin.wait", "waiting for the timeline of \(leader.name) before rejoining", facts,
+                    until: world.earliest(world.historyDueAt))
+            }
             return diverged(
                 world, "the leader's timeline does not descend from this member's timeline \(timeline)", facts)
         }
@@ -61,18 +60,16 @@ enum RewindOrCopy {
         if world.isOrphan(timeline), !isRewound {
             return diverged(world, "this member's timeline \(timeline) is not in the leader's history", facts)
         }
-        guard let end = world.end(of: timeline) else {
+        // `max_timelines_history` may have removed the end from the store.
+        guard
+            let end = world.end(of: timeline) ?? server.flatMap({ _ in world.server.receiving.check.end(of: timeline) })
+        else {
             if !wasPrimary && world.missedRestore == nil || isRewound { return start(world, "rejoin.start", facts) }
-            // The leader writes the history right after its promotion.
-            if world.now < world.historyDueAt {
-                return .wait(
-                    "rejoin.waitHistory",
-                    "waiting until \(leader.name) has recorded where this member's timeline ended", facts,
-                    until: world.historyDueAt)
-            }
-            // A running standby reads it from the leader's server.
-            if world.missedRestore == nil { return start(world, "rejoin.start", facts) }
-            return diverged(world, "the cluster was restored after this member's timeline \(timeline)", facts)
+            // A standby would serve reads from WAL that may be abandoned, and an archive can hide that from the agent.
+            let trouble = world.leaderTarget.flatMap(world.server.receiving.check.answer(of:))?.trouble
+            return .wait(
+                "rejoin.waitHistory", "waiting until \(leader.name) has recorded where this member's timeline ended",
+                facts + (trouble.map { [Fact("trouble", $0)] } ?? []), until: world.earliest(world.historyDueAt))
         }
         if wasPrimary {
             if isRewound { return start(world, "rejoin.start", facts) }
@@ -145,5 +142,24 @@ enum RewindOrCopy {
             "rejoin.clone", .warning,
             "reinitializing this member from \(target.name), next to the old data directory: \(why)", told,
             .startJob(.clone(target, removesOld: removesOld)))
+    }
+}
+
+extension World {
+    /// The leader, if its server must be asked for its history before this member's stopped data can be judged.
+    var leaderToExamine: UpstreamTarget? {
+        guard !isServerUp, job == nil, !stopping.isAsked, now >= historyDueAt, let control,
+            !control.isStandby || missedRestore != nil, let theirs = leaderTimeline
+        else { return nil }
+        let own = timeline(of: control)
+        return own > theirs || own < theirs && end(of: own) == nil ? leaderTarget : nil
+    }
+
+    /// What that server has answered, if it is on the leader's timeline.
+    fileprivate var leaderServer: UpstreamFacts? {
+        guard case .facts(let facts)? = leaderToExamine.flatMap(server.receiving.check.answer(of:)),
+            facts.systemIdentifier == systemIdentifier, facts.timeline == leaderTimeline
+        else { return nil }
+        return facts
     }
 }

@@ -17,8 +17,6 @@ extension SimulatedCluster {
         }
         // An order, missing WAL and a server that keeps exiting are other reasons than the data's history.
         if node.machine?.world.rejoin.needsClone?.hasPrefix("rewinding") == false { return }
-        // So is a restore, if the store no longer shows whether it has abandoned this data.
-        if lacksRestore(node), decision.text.contains("the cluster was restored after") { return }
         guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs),
             // The leader's data may have gone back a moment ago.
             Int64(theirs.branch.timeline.number) >= decision["leader_timeline"]?.integer ?? 0,
