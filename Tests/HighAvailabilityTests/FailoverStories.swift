@@ -348,14 +348,23 @@ extension FailoverStories {
         #expect(rules.contains("replay.cancel") == (!hasLeader && !hasReadOwnWAL), "\(rules)")
     }
 
-    @Test(arguments: [("exited with status 1", "rejoin.clone"), ("ended by signal 9", "rejoin.start")])
-    func `a standby that keeps exiting before it streams is copied again, unless it was killed`(
-        exit: String, last: String
+    @Test(arguments: [
+        ("exited with status 1", true, "rejoin.clone"), ("exited with status 1", false, "rejoin.start"),
+        ("ended by signal 9", true, "rejoin.start"),
+    ])
+    func `a standby is copied again only if it keeps exiting by itself before the leader's timeline`(
+        exit: String, isBehind: Bool, last: String
     ) throws {
-        let (cluster, _, others) = try calmCluster()
-        var machine = try #require(cluster[others[0]].machine)
+        let (cluster, leader, others) = try calmCluster()
         var data = try #require(cluster[others[0]].postgres.control)
         data.state = .inArchiveRecovery
+        if isBehind {
+            cluster.killHost(cluster[leader])
+            try #require(cluster.run(until: { $0.isHealthy(2) }, within: .seconds(90)) != nil, "\(cluster.story())")
+            cluster.run(for: .seconds(15))
+        }
+        let standby = try #require(others.first { $0 != cluster.leader })
+        var machine = try #require(cluster[standby].machine)
         var rules: [String] = []
         for round in 1...4 {
             let moment = Moment(

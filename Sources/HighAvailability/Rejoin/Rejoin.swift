@@ -106,15 +106,15 @@ package struct Rejoin: Hashable, Sendable {
         if let divergedOn, timeline > divergedOn { divergedFrom = nil }
     }
 
-    /// Counts an unexpected exit of a standby.
+    /// Counts an unexpected exit of a standby that has not reached the leader's timeline.
     ///
     /// PostgreSQL exits each time if it has received only a part of the WAL of a newer timeline: "according to history
     /// file, WAL location ... belongs to timeline".
-    mutating func noteExit(_ exit: String?, hasLeader: Bool) {
+    mutating func noteExit(_ exit: String?) {
         // A signal comes from outside, for example from the OOM killer, and says nothing about the data.
         guard let exit, exit.hasPrefix("exited") else { return }
         exits += 1
-        guard exits >= exitsBeforeClone, hasLeader, needsClone == nil else { return }
+        guard exits >= exitsBeforeClone, needsClone == nil else { return }
         copy(because: .exits("PostgreSQL exited \(exits) times without streaming in between (\(exit))"))
         exits = 0
         exitsBeforeClone = min(exitsBeforeClone * 2, 64)

@@ -111,7 +111,10 @@ extension HAMachine {
         if isPlanned { return }
         if wasWritable { return world.server.noteCrash(at: world.now) }
         if case .start? = world.job?.job { return }
-        world.rejoin.noteExit(exit, hasLeader: world.isLedByOther)
+        guard case .initialized(let control) = data, world.isLedByOther, let theirs = world.leaderTimeline,
+            world.timeline(of: control) < theirs
+        else { return }
+        world.rejoin.noteExit(exit)
     }
 
     /// How long another program that has shut PostgreSQL down has to start it again. If the agent were faster, a
