@@ -129,7 +129,7 @@ extension World {
         let member = view?.member(leader.name) ?? memory.lastLedView?.member(leader.name)
         guard let member, let url = member.connURL else { return nil }
         var target = UpstreamTarget(name: leader.name, connURL: url, slot: slot(on: member), fence: leader.fence)
-        target.login = login(at: member)
+        target.login = login(knownAtUpstream: member.knowsLogins)
         return target
     }
 

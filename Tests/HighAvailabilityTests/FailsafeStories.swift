@@ -30,6 +30,27 @@ struct FailsafeStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test(arguments: [("on", 2, true), ("quorum", 2, true), ("quorum", 1, false)])
+    func `a standby that restarts after the leader's member key has expired streams again, unless its vote counts`(
+        mode: String, needed: Int64, streams: Bool
+    ) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(10)) { settings, _ in
+            settings.bootstrapConfiguration?["failsafe_mode"] = true
+            settings.bootstrapConfiguration?["synchronous_mode"] = mode == "on" ? true : "quorum"
+            settings.bootstrapConfiguration?["synchronous_node_count"] = .integer(needed)
+        }
+        cluster.cutStore(cluster[leader])
+        cluster.run(for: .seconds(40))
+        try #require(cluster.store.leader == nil && cluster.write() == leader, "\(cluster.story())")
+        let standby = cluster[others[0]]
+        cluster.killHost(standby)
+        cluster.startHost(standby)
+        cluster.run(for: .seconds(30))
+        #expect(standby.postgres.isStreaming == streams, "\(cluster.story())")
+        #expect(cluster.write() == leader, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `the store is away for ten minutes: no member is demoted, disconnected or competes`() throws {
         let (cluster, leader, others) = try failsafeCluster()
         let run = cluster[leader].postgres.run

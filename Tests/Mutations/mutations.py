@@ -435,8 +435,8 @@ MUTATIONS = [
      Found("--faults renameMember", by="not healthy within")),
     # The end of a silent leader's term.
     ("takeover-stream-kept", [VOTING, VOTING],
-     ["($0.quorum > 0 || $0.ended != nil)", "            if world.hasLetGo ||"],
-     ["($0.quorum > 0 || !@ && $0.ended != nil)", "            if @ || world.hasLetGo ||"],
+     ["(quorum > 0 || ended != nil) && hasVoter", "            if world.hasLetGo ||"],
+     ["(quorum > 0 || !@ && ended != nil) && hasVoter", "            if @ || world.hasLetGo ||"],
      "the only standby leads while it still streams from the leader whose term it has ended",
      Found("schedules --only 'thaws during the race, mode on'", by="still receives what", at=1, ci=True)),
     ("takeover-lease-ignored", VOTING,

@@ -37,7 +37,7 @@ extension RuleTable {
         The leader key is free, but the last leader still holds a failsafe grant. This member takes part in no election until the grant expires.
 
         failsafe.follow
-        PostgreSQL starts as a standby while the leader runs in failsafe mode.
+        PostgreSQL starts as a standby, or connects to the leader, while the leader runs in failsafe mode.
 
         failsafe.sitOut
         This member has no record of the failsafe grants that it may have given, so it takes part in no election for one `ttl`.

@@ -23,7 +23,7 @@ enum VotingRules {
         // A candidate that has started since the store went back goes by what the store shows now.
         let states = [world.syncInForce, world.isSynchronous ? world.view?.sync ?? SyncState() : SyncState()]
         // A deposed leader may be alive, so even a candidate that needs no votes leaves it first.
-        guard states.contains(where: { ($0.quorum > 0 || $0.ended != nil) && $0.hasVoter(world.me) }),
+        guard states.contains(where: { $0.needsVote(of: world.me) }),
             world.isRunningStandby, !world.hasLetGo, world.job == nil, world.server.receiving.upstream != .some(nil)
         else { return nil }
         // A leader that lost its key during a pause is not replaced while it answers as the primary. Its commits need the
@@ -105,9 +105,14 @@ extension SyncState {
         let name = SynchronousNames.fold(name)
         return standbys.contains { SynchronousNames.fold($0) == name }
     }
+
+    func needsVote(of name: String) -> Bool { (quorum > 0 || ended != nil) && hasVoter(name) }
 }
 
 extension World {
+    /// Whether an election counts this standby's vote.
+    var isVoteNeeded: Bool { syncInForce.needsVote(of: me) }
+
     /// Whether this standby has disconnected from the last primary. Only then is its WAL position final, so that it can vote.
     var hasLetGo: Bool {
         guard isRunningStandby, view?.leader == nil, let sample, sample.receiver == nil, sample.hasReadOwnWAL,

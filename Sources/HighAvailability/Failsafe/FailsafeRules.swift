@@ -16,7 +16,7 @@ enum FailsafeRules {
         guard let until = grant?.until ?? world.sitsOutLostGrants else { return nil }
         let holder = grant?.holder ?? ""
         let facts = [Fact("holder", holder), Fact("for_ms", milliseconds: until - world.now)]
-        if let verdict = startMeanwhile(world, holder, facts) { return verdict }
+        if let verdict = followMeanwhile(world, holder, facts) { return verdict }
         let next = world.earliest(until, world.jobs.nextAt)
         if holder.isEmpty {
             return .wait(
@@ -40,7 +40,7 @@ enum FailsafeRules {
             !world.isAskedForGrants, let heard = world.heardGrant
         else { return nil }
         let facts = [Fact("grantor", heard.grantor), Fact("holder", heard.grant.holder)]
-        if let verdict = startMeanwhile(world, heard.grant.holder, facts) { return verdict }
+        if let verdict = followMeanwhile(world, heard.grant.holder, facts) { return verdict }
         return .wait(
             "failsafe.grantedElsewhere",
             "not taking part in the election: \(heard.grantor) has agreed that \(heard.grant.holder) stays the leader in failsafe mode",
@@ -48,23 +48,44 @@ enum FailsafeRules {
             until: world.earliest(heard.grant.until, world.jobs.nextAt))
     }
 
-    /// Meanwhile a server that is down can serve reads, and stream from the leader that has the grant.
-    private static func startMeanwhile(_ world: World, _ holder: String, _ facts: [Fact]) -> Verdict? {
-        guard let control = world.control, world.job == nil, world.guardian.isReady, !world.isPaused,
-            world.rejoin.needsClone == nil, !world.isTwin(on: world.timeline(of: control)),
-            world.now >= world.jobs.nextAt, control.isStandby
+    /// Meanwhile a server that is down can serve reads, and stream from the leader that has the grant. That leader's commits
+    /// may be waiting for it.
+    private static func followMeanwhile(_ world: World, _ holder: String, _ facts: [Fact]) -> Verdict? {
+        guard world.job == nil, world.guardian.isReady, !world.isPaused, world.rejoin.needsClone == nil,
+            world.now >= world.jobs.nextAt
         else { return nil }
-        let member = world.view?.member(holder) ?? world.memory.lastLedView?.member(holder)
-        var target = member?.connURL.map { UpstreamTarget(name: holder, connURL: $0) }
-        target?.login = member.flatMap(world.login(at:))
-        // It may have voted while a majority kept that leader in office, and must acknowledge nothing after its vote.
-        let sync = world.syncInForce
-        if !world.listsToCanvass.isEmpty, sync.quorum > 0 || sync.ended != nil, sync.hasVoter(world.me) {
-            target = nil
+        let target = upstream(world, holder).flatMap { world.mayFollow($0) ? $0 : nil }
+        if let control = world.control {
+            guard control.isStandby, !world.isTwin(on: world.timeline(of: control)) else { return nil }
+            return Verdict(
+                "failsafe.follow", .action, "starting as a standby while the leader is running in failsafe mode", facts,
+                .startJob(.start(.standby(target))))
         }
+        guard let target, world.isRunningStandby, world.server.receiving.upstream == .some(nil), !world.isVoteNeeded,
+            world.namedGrant?.holder == holder, !world.mayBeTwin, world.dataTimeline.map(world.isTwin(on:)) == false
+        else { return nil }
         return Verdict(
-            "failsafe.follow", .action, "starting as a standby while the leader is running in failsafe mode", facts,
-            .startJob(.start(.standby(target.flatMap { world.mayFollow($0) ? $0 : nil }))))
+            "failsafe.follow", .action, "following \(holder), which is running in failsafe mode", facts,
+            .startJob(.follow(target)))
+    }
+
+    /// The leader that has the grant, as an upstream; nil if its address is not known, or this member must not stream from it.
+    private static func upstream(_ world: World, _ holder: String) -> UpstreamTarget? {
+        // It may have voted while a majority kept that leader in office, and must acknowledge nothing after its vote.
+        if world.settings.tags.isNoStream || world.isVoteNeeded && !world.listsToCanvass.isEmpty { return nil }
+        if let member = world.view?.member(holder) ?? world.memory.lastLedView?.member(holder) {
+            var target = member.connURL.map { UpstreamTarget(name: holder, connURL: $0) }
+            target?.login = world.login(knownAtUpstream: member.knowsLogins)
+            return target
+        }
+        // This agent has started after the leader's member key expired. Until the leader asked for a grant, its standby had
+        // no upstream, which counts as a vote.
+        guard let url = world.grants.holderURL, world.namedGrant?.holder == holder,
+            world.view?.failsafe?[holder] != nil, !world.isVoteNeeded
+        else { return nil }
+        var target = UpstreamTarget(name: holder, connURL: url)
+        target.login = world.login(knownAtUpstream: world.marksLogins)
+        return target
     }
 
     /// A member that the key `failsafe` does not list was not asked for a grant, and must not lead.

@@ -52,6 +52,8 @@ package struct Grants: Hashable, Sendable {
 
     /// What the slots of the leader in failsafe mode keep. The store cannot tell it then.
     package private(set) var slots: [String: LSN] = [:]
+    /// The address of that leader's PostgreSQL. Its member key expires with its lease.
+    private(set) var holderURL: String?
 
     // MARK: - Our own grant
 
@@ -85,6 +87,7 @@ package struct Grants: Hashable, Sendable {
         record.round = request.round
         record.instance = request.instance
         slots = request.slots
+        holderURL = request.connURL.isEmpty ? nil : request.connURL
     }
 
     /// The leader gives its grant back. Returns whether another leader's still binds this member.
@@ -105,7 +108,7 @@ package struct Grants: Hashable, Sendable {
 
     mutating func forget() {
         refusePending()
-        slots = [:]
+        (slots, holderURL) = ([:], nil)
         (record.holder, record.until, record.lasts, record.round, record.instance) = ("", .distantPast, .zero, 0, 0)
     }
 

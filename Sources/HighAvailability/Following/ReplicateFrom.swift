@@ -37,7 +37,7 @@ extension World {
             let url = member.connURL, member.state == .running
         {
             var target = UpstreamTarget(name: name, connURL: url, slot: slot(on: member), fence: view?.leader?.fence)
-            target.login = login(at: member)
+            target.login = login(knownAtUpstream: member.knowsLogins)
             return target
         }
         return leaderTarget

@@ -35,9 +35,9 @@ extension World {
     }
 
     /// The name under which this member streams from another one; nil: its own.
-    func login(at upstream: Member) -> String? {
+    func login(knownAtUpstream: Bool) -> String? {
         // Without the mode, the administrator may have named members for which commits wait.
-        guard upstream.knowsLogins, isSynchronous || view?.sync.isEmpty == false else { return nil }
+        guard knownAtUpstream, isSynchronous || view?.sync.isEmpty == false else { return nil }
         return StandbyLogin.member(me)
     }
 
