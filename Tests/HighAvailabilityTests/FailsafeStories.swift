@@ -30,15 +30,16 @@ struct FailsafeStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
-    @Test(arguments: [("on", 2, true), ("quorum", 2, true), ("quorum", 1, false)])
+    @Test(arguments: [(SynchronousSettings.Mode.on, 2, true), (.quorum, 2, true), (.quorum, 1, false)])
     func `a standby that restarts after the leader's member key has expired streams again, unless its vote counts`(
-        mode: String, needed: Int64, streams: Bool
+        mode: SynchronousSettings.Mode, needed: Int, streams: Bool
     ) throws {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(10)) { settings, _ in
             settings.bootstrapConfiguration?["failsafe_mode"] = true
-            settings.bootstrapConfiguration?["synchronous_mode"] = mode == "on" ? true : "quorum"
-            settings.bootstrapConfiguration?["synchronous_node_count"] = .integer(needed)
+            settings.bootstrapConfiguration?["synchronous_mode"] = mode == .on ? true : "quorum"
+            settings.synchronous = SynchronousSettings(mode: mode, isStrict: false, count: needed)
         }
+        try #require(cluster.store.sync?.value.standbys.count == 2, "\(cluster.story())")
         cluster.cutStore(cluster[leader])
         cluster.run(for: .seconds(40))
         try #require(cluster.store.leader == nil && cluster.write() == leader, "\(cluster.story())")
