@@ -76,8 +76,22 @@ struct HealthCheckTests {
             stranger.superuser.user = "nobody"
             let refused = PostgresMonitor(layout: stranger, logger: Logger(label: "test"))
             #expect(await refused.checkLogin(within: .seconds(30)) == .refused)
-            _ = try await server.sql("ALTER ROLE ALL SET session_preload_libraries = 'missing'")
-            #expect(await monitor.checkLogin(within: .seconds(30)) == .refused)
+            let session = try await PostgresConnection.connect(
+                ConnectionTarget(local: server.layout), within: .seconds(30))
+            func run(_ sql: String) async throws { _ = try await session.query(sql, within: .seconds(30)) }
+            try await run("CREATE ROLE replicator LOGIN REPLICATION PASSWORD 'repl:secret'")
+            let missing = "SET session_preload_libraries = 'missing'"
+            for owner in ["ROLE CURRENT_USER", "DATABASE postgres"] {
+                try await run("ALTER \(owner) \(missing)")
+                #expect(await monitor.checkLogin(within: .seconds(30)) == .refused)
+                try await run("ALTER \(owner) RESET ALL")
+            }
+            try await run("ALTER ROLE ALL \(missing)")
+            #expect(
+                await monitor.checkLogin(within: .seconds(30))
+                    == .failed("could not access file \"missing\": No such file or directory"))
+            try await run("ALTER ROLE ALL RESET ALL")
+            await session.close()
             // Every backend reads this file, a WAL sender too.
             let map = server.layout.dataDirectory + "/global/pg_filenode.map"
             try #require(rename(map, map + ".moved") == 0)

@@ -33,8 +33,13 @@ extension PostgresMonitor {
         let first = await Self.logIn(ConnectionTarget(local: layout, scope: scope), within: time)
         guard case .failed = first else { return first }
         // The cause may be a setting of the agent's role or database. A replication connection has neither.
-        let second = ConnectionTarget(layout.endpoint(scope), of: layout, isReplication: true)
-        guard case .failed = await Self.logIn(second, within: time) else { return .refused }
+        var other = ConnectionTarget(layout.endpoint(scope), of: layout, isReplication: true)
+        if case .failed = await Self.logIn(other, within: time) { return first }
+        // But it skips a part of a session's start, such as `session_preload_libraries`.
+        (other.isReplication, other.database) = (false, layout.database == "template1" ? "postgres" : "template1")
+        guard other.login.user != layout.superuser.user, case .failed = await Self.logIn(other, within: time) else {
+            return .refused
+        }
         return first
     }
 
