@@ -77,11 +77,12 @@ struct RecoveryStories {
         cluster.run(for: .seconds(1))
         for member in [cluster[old], standby] { cluster.killHost(member) }
         for name in others.dropFirst() { cluster.startHost(cluster[name]) }
-        try #require(cluster.run(until: { $0.isHealthy(2) }, within: .seconds(60)) != nil, "\(cluster.story())")
-        let second = cluster[try #require(cluster.leader)]
-        cluster.killHost(second)
+        cluster.run(for: .seconds(20))
+        cluster.killHost(cluster[try #require(cluster.primary)])
         cluster.run(for: .seconds(20))
         let third = cluster[try #require(cluster.primary)]
+        let isEndKept = cluster.store.history?.value.rows.first?.timeline == Timeline(1)
+        try #require(isEndKept == (historyRows == 0), "\(cluster.story())")
         // The standby starts while there is no leader.
         cluster.killHost(third)
         cluster.run(for: .seconds(5))

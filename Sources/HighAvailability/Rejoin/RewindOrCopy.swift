@@ -166,7 +166,7 @@ extension World {
     /// What that server has answered, if it is on the leader's timeline.
     fileprivate var leaderServer: UpstreamFacts? {
         guard case .facts(let facts)? = leaderToExamine.flatMap(server.receiving.check.answer(of:)),
-            facts.systemIdentifier == systemIdentifier, facts.timeline == leaderTimeline
+            facts.systemIdentifier == (control ?? unansweredStandby)?.systemIdentifier, facts.timeline == leaderTimeline
         else { return nil }
         return facts
     }
