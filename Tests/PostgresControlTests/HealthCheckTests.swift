@@ -80,17 +80,17 @@ struct HealthCheckTests {
                 ConnectionTarget(local: server.layout), within: .seconds(30))
             func run(_ sql: String) async throws { _ = try await session.query(sql, within: .seconds(30)) }
             try await run("CREATE ROLE replicator LOGIN REPLICATION PASSWORD 'repl:secret'")
+            _ = await monitor.checkSession(within: .seconds(30))
             let missing = "SET session_preload_libraries = 'missing'"
-            for owner in ["ROLE CURRENT_USER", "DATABASE postgres"] {
+            for owner in ["ROLE CURRENT_USER", "DATABASE postgres", "ROLE ALL"] {
                 try await run("ALTER \(owner) \(missing)")
                 #expect(await monitor.checkLogin(within: .seconds(30)) == .refused)
                 try await run("ALTER \(owner) RESET ALL")
             }
-            try await run("ALTER ROLE ALL \(missing)")
-            #expect(
-                await monitor.checkLogin(within: .seconds(30))
-                    == .failed("could not access file \"missing\": No such file or directory"))
-            try await run("ALTER ROLE ALL RESET ALL")
+            try await run("ALTER SYSTEM \(missing)")
+            try await run("SELECT pg_reload_conf()")
+            let fault = LoginCheck.failed("could not access file \"missing\": No such file or directory")
+            #expect(await eventually(within: .seconds(30)) { await monitor.checkLogin(within: .seconds(30)) == fault })
             await session.close()
             // Every backend reads this file, a WAL sender too.
             let map = server.layout.dataDirectory + "/global/pg_filenode.map"

@@ -40,7 +40,9 @@ extension PostgresMonitor {
         guard other.login.user != layout.superuser.user, case .failed = await Self.logIn(other, within: time) else {
             return .refused
         }
-        return first
+        // A setting in the catalog is replicated, so a successor would fail too. Only an open session can still reset it.
+        let replicated = try? await connection?.query(Self.replicatedLibrariesStatement, within: time)
+        return replicated?.value == "f" ? first : .refused
     }
 
     private static func logIn(_ target: ConnectionTarget, within time: Duration) async -> LoginCheck {
@@ -90,6 +92,10 @@ extension PostgresMonitor {
         resolved = (postmaster, named, all)
         return all
     }
+
+    private static let replicatedLibrariesStatement = """
+        SELECT EXISTS (SELECT 1 FROM pg_db_role_setting, unnest(setconfig) s WHERE s ~ '^(session|local)_preload_libraries=')
+        """
 
     private static let othersStatement = """
         SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()::text END AS flushed,
