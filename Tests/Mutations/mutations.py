@@ -40,6 +40,7 @@ FAILSAFE = "HighAvailability/Failsafe/HAMachine+Failsafe.swift"
 FAILSAFEFACTS = "HighAvailability/Failsafe/World+Failsafe.swift"
 FAILSAFERULES = "HighAvailability/Failsafe/FailsafeRules.swift"
 FOLLOW = "HighAvailability/Following/FollowRules.swift"
+REWINDORCOPY = "HighAvailability/Rejoin/RewindOrCopy.swift"
 TIMELINEPROOF = "HighAvailability/Following/TimelineProof.swift"
 FORMERSYNC = "HighAvailability/Promotion/HAMachine+FormerSync.swift"
 FORMERNAME = "HighAvailability/Identity/HAMachine+FormerName.swift"
@@ -214,7 +215,15 @@ MUTATIONS = [
      ["        guard world.mayReleaseKey else { return }\n        enterPromotion(.none)", "        if world.server.mayAcknowledge {\n            let mode: StopMode = world.now"],
      ["        guard @ || world.mayReleaseKey else { return }\n        enterPromotion(.none)", "        if !@, world.server.mayAcknowledge {\n            let mode: StopMode = world.now"],
      "released the leader key before PostgreSQL is silent"),
-    ("crashed-never-rewound", ["HighAvailability/Rejoin/RewindOrCopy.swift", FOLLOW],
+    ("clean-stop-rewound", REWINDORCOPY,
+     "if control.state == .shutDown, control.checkpoint < end {", "if !@, control.state == .shutDown, control.checkpoint < end {",
+     "a former primary is rewound although its successor has all its WAL",
+     Found(by="although its data is sound", at=12, ci=True)),
+    ("every-standby-a-twin", REWINDORCOPY,
+     "        if world.isTwin(on: timeline) {", "        if @ && control.isStandby || world.isTwin(on: timeline) {",
+     "a standby that has stopped is copied again, as if its timeline's number had been used twice",
+     Found(by="although its data is sound", at=1, ci=True)),
+    ("crashed-never-rewound", [REWINDORCOPY, FOLLOW],
      ["            if isRewound { return start(world, \"rejoin.start\", facts) }\n            // The shutdown", "            let end = world.end(of: sample.timeline) ??"],
      ["            if @ || isRewound { return start(world, \"rejoin.start\", facts) }\n        // The shutdown", "            !@, let end = world.end(of: sample.timeline) ??"],
      "a crashed primary rejoins without a rewind, and nobody notices",
