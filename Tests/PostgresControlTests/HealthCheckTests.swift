@@ -87,6 +87,8 @@ struct HealthCheckTests {
                 #expect(await monitor.checkLogin(within: .seconds(30)) == .refused)
                 try await run("ALTER \(owner) RESET ALL")
             }
+            try await run("CREATE ROLE app")
+            try await run("ALTER ROLE app \(missing)")
             try await run("ALTER SYSTEM \(missing)")
             try await run("SELECT pg_reload_conf()")
             let fault = LoginCheck.failed("could not access file \"missing\": No such file or directory")

@@ -41,7 +41,8 @@ extension PostgresMonitor {
             return .refused
         }
         // A setting in the catalog is replicated, so a successor would fail too. Only an open session can still reset it.
-        let replicated = try? await connection?.query(Self.replicatedLibrariesStatement, within: time)
+        let replicated = try? await connection?.query(
+            Self.replicatedLibrariesStatement, [other.login.user, other.database], within: time)
         return replicated?.value == "f" ? first : .refused
     }
 
@@ -94,7 +95,10 @@ extension PostgresMonitor {
     }
 
     private static let replicatedLibrariesStatement = """
-        SELECT EXISTS (SELECT 1 FROM pg_db_role_setting, unnest(setconfig) s WHERE s ~ '^(session|local)_preload_libraries=')
+        SELECT EXISTS (SELECT 1 FROM pg_db_role_setting, unnest(setconfig) s
+          WHERE s ~ '^((session|local)_preload_libraries|dynamic_library_path)='
+            AND (setrole = 0 OR setrole IN (SELECT oid FROM pg_roles WHERE rolname = $1))
+            AND (setdatabase = 0 OR setdatabase IN (SELECT oid FROM pg_database WHERE datname = $2)))
         """
 
     private static let othersStatement = """
