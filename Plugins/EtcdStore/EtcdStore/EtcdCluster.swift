@@ -185,7 +185,9 @@
                     running.insert(index)
                     group.addTask {
                         do throws(GatewayFailure) {
-                            return .answered(index, try await ask(endpoint))
+                            // In one expression, the optimizer of Swift 6.3 loses the index if the value is `Void`.
+                            let value = try await ask(endpoint)
+                            return .answered(index, value)
                         } catch {
                             return .failed(index, error)
                         }
