@@ -16,7 +16,6 @@ enum FollowRules {
                 [Fact("why", world.rejoin.needsClone)], .startJob(.stop(.fast)))
         }
         guard let sample = world.sample else {
-            if let verdict = divergedBeforeStart(world, leader) { return verdict }
             // A standby that lacks WAL which it had replayed before answers only once it has received that from the
             // leader.
             if !world.isPaused, !world.server.mayAcknowledge, world.server.receiving.upstream != nil,
@@ -64,22 +63,6 @@ enum FollowRules {
                 [Fact("leader", leader.name)])
         }
         return notStreaming(world, sample, leader.name, prefix)
-    }
-
-    /// A standby that was started before the end of its timeline was known. If it had replayed beyond that end, it may never
-    /// accept connections, because the archive replaces its last segment with that of the next timeline.
-    private static func divergedBeforeStart(_ world: World, _ leader: ClusterView.Leader) -> Verdict? {
-        guard let control = world.unansweredStandby, let theirs = world.leaderTimeline else { return nil }
-        let timeline = world.timeline(of: control)
-        guard timeline < theirs, let end = world.endAtLeader(of: timeline), control.minimumRecoveryEnd > end else {
-            return nil
-        }
-        return Verdict(
-            "follow.diverged", .warning, "this member's WAL goes beyond the end of its timeline: stopping to rejoin",
-            [
-                Fact("leader", leader.name), Fact("leader_timeline", theirs), Fact("timeline", timeline),
-                Fact("position", control.minimumRecoveryEnd), Fact("timeline_end", end),
-            ], .stopDiverged(leader.fence))
     }
 
     /// This standby has something that the leader does not have.

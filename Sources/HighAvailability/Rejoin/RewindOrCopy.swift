@@ -41,10 +41,10 @@ enum RewindOrCopy {
         if world.rejoin.divergedFrom == leader.fence {
             return diverged(world, "this member's data has diverged from the leader's", facts)
         }
+        let server = world.leaderServer
         if timeline > theirs {
             // A member key, or an earlier answer, may be from before the leader's last promotion.
-            let isTold =
-                world.leaderServer != nil || world.isLeaderTimelineTold(since: world.server.downSince ?? world.now)
+            let isTold = server != nil || world.isLeaderTimelineTold(since: world.server.downSince ?? world.now)
             // In a standby cluster both follow the remote cluster, and the leader only has not got so far.
             if !isTold || world.isStandbyCluster, !wasPrimary { return start(world, "rejoin.start", facts) }
             guard isTold else {
@@ -60,7 +60,10 @@ enum RewindOrCopy {
         if world.isOrphan(timeline), !isRewound {
             return diverged(world, "this member's timeline \(timeline) is not in the leader's history", facts)
         }
-        guard let end = world.endAtLeader(of: timeline) else {
+        // `max_timelines_history` may have removed the end from the store.
+        guard
+            let end = world.end(of: timeline) ?? server.flatMap({ _ in world.server.receiving.check.end(of: timeline) })
+        else {
             if !wasPrimary && world.missedRestore == nil || isRewound { return start(world, "rejoin.start", facts) }
             // A standby would serve reads from WAL that may be abandoned, and an archive can hide that from the agent.
             let trouble = world.leaderTarget.flatMap(world.server.receiving.check.answer(of:))?.trouble
@@ -143,30 +146,19 @@ enum RewindOrCopy {
 }
 
 extension World {
-    /// The leader, if its server must be asked for its history before this member's control file can be judged.
+    /// The leader, if its server must be asked for its history before this member's stopped data can be judged.
     var leaderToExamine: UpstreamTarget? {
-        guard job == nil, !stopping.isAsked, now >= historyDueAt, let control = control ?? unansweredStandby,
-            isServerUp || !control.isStandby || missedRestore != nil, let theirs = leaderTimeline
+        guard !isServerUp, job == nil, !stopping.isAsked, now >= historyDueAt, let control,
+            !control.isStandby || missedRestore != nil, let theirs = leaderTimeline
         else { return nil }
         let own = timeline(of: control)
         return own > theirs || own < theirs && end(of: own) == nil ? leaderTarget : nil
     }
 
-    /// The control file with which this standby was started, as long as it has not accepted a connection.
-    var unansweredStandby: ControlData? {
-        guard isServerUp, !isPaused, let control = server.controlBeforeStart, control.isStandby else { return nil }
-        return control
-    }
-
-    /// Where a timeline ended according to the store, or to that server if `max_timelines_history` has removed the entry.
-    func endAtLeader(of timeline: Timeline) -> LSN? {
-        end(of: timeline) ?? leaderServer.flatMap { _ in server.receiving.check.end(of: timeline) }
-    }
-
     /// What that server has answered, if it is on the leader's timeline.
     fileprivate var leaderServer: UpstreamFacts? {
         guard case .facts(let facts)? = leaderToExamine.flatMap(server.receiving.check.answer(of:)),
-            facts.systemIdentifier == (control ?? unansweredStandby)?.systemIdentifier, facts.timeline == leaderTimeline
+            facts.systemIdentifier == systemIdentifier, facts.timeline == leaderTimeline
         else { return nil }
         return facts
     }
