@@ -90,6 +90,13 @@ def alerts(hosts):
     fires("ConfigurationNotInEffect")  # The manual has changed max_connections.
     leader = hosts.healthy()
     replicas = [number for number in MEMBERS if number != leader]
+    segments = []
+    for _ in range(4):
+        hosts.sql("insert into orders values (1)")
+        segments.append(hosts.sql("select pg_walfile_name(pg_switch_wal())"))
+    wait("the last segment is archived", lambda: list(pathlib.Path("wal").rglob(f"{segments[-1]}.zst")))
+    next(pathlib.Path("wal").rglob(f"{segments[1]}.zst")).unlink()
+    fires("ArchiveIncomplete")
     hosts.shell("matriarch pause --wait")
     fires("LongPause")
     postmaster = int(pathlib.Path(f"pg{replicas[0]}/demo/postmaster.pid").read_text().split()[0])
