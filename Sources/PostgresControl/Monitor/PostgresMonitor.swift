@@ -361,6 +361,13 @@ public actor PostgresMonitor {
                 status: receiver["status"]?.string ?? "", receivedTimeline: Timeline(timeline),
                 host: receiver["host"]?.string, port: receiver["port"]?.integer.map { Int($0) },
                 slotName: receiver["slot"]?.string, latestEndLSN: position("end"))
+            // A standby that has diverged fetches the last segment of its timeline again and again, which looks like streaming on
+            // a slow link. At a segment's end, the archive may only have been ahead of the upstream's last message.
+            if let end = position("end"), let replayed = sample.replayLSN, end < replayed,
+                !replayed.bytes.isMultiple(of: 1 << 20), sample.receiver?.status == "streaming"
+            {
+                sample.receiver?.status = "restarting"
+            }
             sample.receiveLSN = [sample.receiveLSN, position("written"), position("flushed")].compactMap { $0 }.max()
         }
         sample.upstream = result["conninfo"].flatMap { ConnectionTarget.upstream(in: $0) }
