@@ -36,6 +36,9 @@ public struct ControlledParameters: Sendable, Equatable {
         ("max_worker_processes", "8", .integer(2...most)),
         ("wal_log_hints", "on", .boolean),
     ]
+
+    /// The value of a parameter that the dynamic configuration does not set.
+    package static func standard(of name: String) -> String? { table.first { $0.name == name }?.default }
     private static let derived = ["listen_addresses", "port", "cluster_name"]
     private static let walKeepNames = ["wal_keep_size", "wal_keep_segments"]
     private static let defaultWALKeepSize = 128

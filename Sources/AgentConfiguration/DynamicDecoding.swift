@@ -79,6 +79,7 @@ struct DynamicDecoding {
         settings.failsafeMajority = reader.flag("failsafe_majority")
         settings.pause = reader.flag("pause")
         settings.standbyCluster = standbyCluster()
+        checkPartner()
         settings.backups = backups()
         (settings.slots, settings.reservedSlots) = slots(inStandbyCluster: settings.isStandbyCluster)
         settings.ignoreSlots = reader.list("ignore_slots")?.map(\.json) ?? []
@@ -171,6 +172,15 @@ struct DynamicDecoding {
         result.archiveCleanupCommand = section.string("archive_cleanup_command", allowEmpty: true)
         result.recoveryMinApplyDelay = section.string("recovery_min_apply_delay", allowEmpty: true)
         return result
+    }
+
+    /// The state machine reads this section from the stored document, so that it means the same to all members.
+    private func checkPartner() {
+        guard let section = reader.givenSection("partner") else { return }
+        for url in section.stringList("urls") ?? [] where ServiceURL.apiBase(of: url) == nil {
+            section.complain("urls", "'\(url)' is not an address such as http://10.0.0.1:8008")
+        }
+        _ = (section.flag("wait_at_start", isStrict: true), section.word("accept"), section.map("state"))
     }
 
     private func number(_ key: String) -> Int {

@@ -40,6 +40,9 @@ extension Agent {
                     }
                 }
             }
+        case .askSite(let url, let askedAt, let limit):
+            let peers = self.peers
+            Task { yield(.siteAnswered(url, askedAt: askedAt, await peers.site(at: url, within: limit))) }
         case .askServer(let id, let target, let limit):
             guard let address = ServiceURL(target.connURL)?.address else {
                 return yield(.serverAsked(id, isThere: true))

@@ -76,4 +76,13 @@ public struct ServiceURL: Hashable, Sendable {
 
     /// Whether this is the URL of a REST API.
     public var isHTTP: Bool { scheme == "http" || scheme == "https" }
+
+    /// `http://host:port` from an address that a user typed or a member published (`http://host:port/patroni`).
+    package static func apiBase(of url: String) -> String? {
+        let words = url.split(whereSeparator: \.isWhitespace).map(String.init)
+        guard words.count == 1, let url = ServiceURL(words[0].contains("://") ? words[0] : "http://" + words[0]),
+            url.isHTTP
+        else { return nil }
+        return "\(url.scheme)://\(url.address)"
+    }
 }

@@ -100,7 +100,11 @@ extension HAMachine {
         case .checkpointed(let id, let succeeded):
             checkpointed(id, succeeded)
             checkpointedForTimeline(id, succeeded)
-        case .hooksAnswered(let id, let refusal): hooksAnswered(id, refusal)
+            checkpointedForSiteChange(id)
+        case .hooksAnswered(let id, let refusal):
+            hooksAnswered(id, refusal)
+            hooksAnsweredForSiteChange(id, refusal)
+        case .siteAnswered(let url, let askedAt, let answer): siteAnswered(url, askedAt: askedAt, answer)
         case .upstreamExamined(let id, let answer): upstreamExamined(id, answer)
         case .serverAsked(let id, let isThere): world.leaderHealth.probeAnswered(id, isThere: isThere, at: world.now)
         case .slotsChanged(let id, let failure): slotsChanged(id, failure)

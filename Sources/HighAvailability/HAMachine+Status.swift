@@ -90,6 +90,8 @@ extension HAMachine {
         if world.restore.cutOver != nil || world.restoreInForce?.state == .committed {
             status.restoreStep = world.jobs.lastFailure.map { "retrying after a failure: \($0)" } ?? lastVerdict?.text
         }
+        status.partner = world.term != nil && world.partner.exists ? world.sites.watch.status : nil
+        (status.endOfWAL, status.upstreamTrouble) = (world.endOfWAL, world.upstreamTrouble)
         status.budget = world.budget
         status.disks = world.disks
         status.archive = world.archive

@@ -65,6 +65,9 @@ public struct HAMachine: Sendable {
         // One job at a time. The rules below may start one, because they are not asked while one runs.
         Rule(ask: JobRules.running),
 
+        // A site that was replaced stops, whatever else its leader has begun.
+        Rule(ask: PartnerRules.stop),
+
         // An in-place restore decides which data may run. It precedes every rule that would start the other data.
         Rule(ask: RestoreRules.install),
         Rule(ask: RestoreRules.leaveOldHistory),
@@ -162,6 +165,9 @@ public struct HAMachine: Sendable {
 
         // A migration or a change of session decides where the writes below go, and whether they may be sent.
         deadlines += [keepSessionChange(), keepMigration(), keepReachable(), keepExpiry()]
+
+        // A change of sites decides which servers and agents of the other site are asked.
+        deadlines += [keepSiteChange(), keepSites()]
 
         // The standby's stream and replay, and the positions for an election.
         deadlines += [keepReceiver(), keepUpstreamCheck(), keepTimelineProof(), keepElection()]

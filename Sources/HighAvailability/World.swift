@@ -24,6 +24,7 @@ package struct World: Sendable {
     @Shared package internal(set) var grants = Grants()
     @Shared package internal(set) var leaderHealth = LeaderHealth()
     @Shared package internal(set) var restore = RestoreState()
+    @Shared var sites = Sites()
     var zoneReturn = ZoneReturn()
     var missingPrimary = MissingPrimary()
 

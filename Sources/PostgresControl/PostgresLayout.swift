@@ -93,6 +93,9 @@ public struct PostgresLayout: Hashable, Sendable {
     /// The scope, which becomes `cluster_name`.
     public var clusterName: String
     public var memberName: String
+    /// The agent's REST API. The server reports it as a setting, so that another site can find this one's agents.
+    public var apiURL: String?
+    static let apiSetting = "matriarch.api_url"
     public var stateDirectory: String
     /// libpq's password file, in which this module keeps the passwords of its roles.
     public var passfile: String

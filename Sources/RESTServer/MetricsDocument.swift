@@ -78,7 +78,24 @@ public enum MetricsDocument {
             String(status.tags.failoverPriority))
         addOwn(&page, live, callbacks, now)
         addHealth(&page, live)
+        if let partner = status.partner { add(partner, &page) }
         return page.text
+    }
+
+    private static func add(_ partner: PartnerStatus, _ page: inout Page) {
+        page.flag("matriarch_partner_reachable", "1 if the partner site responds.", partner.isReachable)
+        page.flag("matriarch_partner_healthy", "1 if one site follows the other as it should.", partner.problem == nil)
+        page.series(
+            "matriarch_partner_role", "The role that the partner site last reported.", ["role"],
+            [([partner.role?.rawValue ?? "unknown"], "1")])
+        if let bytes = partner.bytesAtRisk {
+            page.gauge("matriarch_partner_at_risk_bytes", "WAL that only the primary site has.", String(bytes))
+        }
+        if let time = partner.timeAtRisk {
+            page.gauge(
+                "matriarch_partner_at_risk_seconds", "Age of the oldest WAL that only the primary site has.",
+                String(Double(time.milliseconds) / 1000))
+        }
     }
 
     private static func addHealth(_ page: inout Page, _ live: LiveStatus) {

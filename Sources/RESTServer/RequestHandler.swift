@@ -129,7 +129,8 @@ struct RequestHandler: Sendable {
     /// Answers from memory if `SampleAge` allows it. Otherwise concurrent callers share one new sample of PostgreSQL.
     private func patroni(_ request: RESTRequest) async -> RESTAnswer {
         func document(_ status: AgentStatus) -> RESTAnswer {
-            var document = StatusDocument.make(status: status, now: now())
+            var document = StatusDocument.make(
+                LiveStatus(status, now: now()), withSite: request.query["site"] == "true")
             if request.query["details"] == "true" { document["details"] = StatusDocument.details(status, now: now()) }
             return .json(.object(document))
         }
@@ -210,7 +211,9 @@ struct RequestHandler: Sendable {
         switch endpoint {
         case "PATCH config":
             let body = try await body(of: request)
-            return await perform(.patchConfiguration(body), request, within: patience.configuration)
+            // A demotion or a promotion of the site responds after its checks.
+            let limit = body["standby_cluster"] == nil ? patience.configuration : patience.restart
+            return await perform(.patchConfiguration(body), request, within: limit)
         case "PUT config":
             let body = try await body(of: request)
             return await perform(.replaceConfiguration(body), request, within: patience.configuration)

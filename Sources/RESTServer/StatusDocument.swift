@@ -7,7 +7,7 @@ public enum StatusDocument {
         make(LiveStatus(status, now: now))
     }
 
-    static func make(_ live: LiveStatus) -> JSONObject {
+    static func make(_ live: LiveStatus, withSite: Bool = false) -> JSONObject {
         let status = live.status
         var document: JSONObject = ["state": .string(live.state.rawValue)]
         if let sample = live.sample, !sample.postmasterStartTime.isEmpty {
@@ -37,7 +37,10 @@ public enum StatusDocument {
             scheduled["postmaster_start_time"] = nil
             document["scheduled_restart"] = .object(scheduled)
         }
-        document[Member.ownField] = .object(own(live))
+        var own = own(live)
+        // A member that has lost its store may remember a promotion that has been reversed since.
+        if withSite, live.view != nil || live.sample?.isInRecovery == false { own["site"] = SiteReport(status)?.json }
+        document[Member.ownField] = .object(own)
         return document
     }
 
@@ -124,6 +127,7 @@ public enum StatusDocument {
         if !status.configurationRemarks.isEmpty {
             own["configuration_warnings"] = .array(status.configurationRemarks.map(JSONValue.string))
         }
+        own["partner"] = status.partner?.json
         if let job = status.job { own["job"] = .string(job) }
         if let progress = status.progress { own["progress"] = .object(progress) }
         return own

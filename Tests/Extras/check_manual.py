@@ -97,6 +97,8 @@ def alerts(hosts):
     wait("the last segment is archived", lambda: list(pathlib.Path("wal").rglob(f"{segments[-1]}.zst")))
     next(pathlib.Path("wal").rglob(f"{segments[1]}.zst")).unlink()
     fires("ArchiveIncomplete")
+    hosts.shell("matriarch edit-config -s partner.urls=http://127.0.0.9:8008")
+    fires("PartnerSite")
     hosts.shell("matriarch pause --wait")
     fires("LongPause")
     postmaster = int(pathlib.Path(f"pg{replicas[0]}/demo/postmaster.pid").read_text().split()[0])

@@ -29,6 +29,15 @@ struct SlotPlanTests {
         ReplicationSlot(name: name, isActive: isActive, restartLSN: LSN(segments * segment))
     }
 
+    @Test func `the slot of a partner that is the primary site retains no WAL`() {
+        func changes(resting: String?) -> [SlotChange] {
+            let slots = [Self.slot("pg2"), Self.slot("pg3"), Self.slot("west", at: 50)]
+            return SlotPlan(Self.situation(slots: slots) { $0.resting = resting }).changes
+        }
+        #expect(changes(resting: "west") == [.advance("west", to: LSN(100 * Self.segment))])
+        #expect(changes(resting: nil).isEmpty)
+    }
+
     struct Row: Sendable, CustomTestStringConvertible {
         var testDescription: String
         var situation: SlotPlan.Situation

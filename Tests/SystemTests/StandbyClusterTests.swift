@@ -106,7 +106,8 @@ import Testing
             try Self.move(from: east, to: west)
             try Self.write(west, "4")
             try Self.waitForAll(east, 4)
-            try Self.move(from: west, to: east)
+            let swapped = try west.matriarch(["swap-sites", "--force"], within: 120)
+            try check(swapped.status == 0, "swap-sites: \(swapped.output)")
             try Self.write(east, "5")
             try Self.waitForAll(west, 5)
             try east.auditIfRewound()
@@ -114,7 +115,30 @@ import Testing
                 let rules = try cluster.explain().map(\.rule)
                 try check(!rules.contains("standbyLeader.diverged"), "a site was rewound")
             }
+            try Self.replace(east, by: west)
         }
+    }
+
+    /// The sites are partners, so the old one accepts no writes when it returns.
+    private static func replace(_ old: TestCluster, by new: TestCluster) throws {
+        let refused = try new.matriarch(["promote-cluster", "--force"])
+        try check(refused.status == 1 && refused.output.contains("accepts writes"), "promoted: \(refused.output)")
+        try old.killAll(old.members)
+        let promoted = try new.matriarch(["promote-cluster", "--force"], within: 120)
+        try check(promoted.status == 0, "promote-cluster: \(promoted.output)")
+        try write(new, "6")
+        let since = wallNow()
+        for member in old.members { try old.start(member) }
+        try waitUntil("the old site reports that it was replaced", within: 60) {
+            try old.matriarch(["list"]).output.contains("this site was replaced")
+        }
+        let rules = try old.explain(since: since).map(\.rule)
+        try check(!rules.contains("promote.begin") && !rules.contains("primary.restartInPlace"), "it has led: \(rules)")
+        let demoted = try old.matriarch(["demote-cluster", "--force"], within: 120)
+        try check(demoted.status == 0, "demote-cluster: \(demoted.output)")
+        try waitUntilFollowing(old)
+        try waitForAll(old, 6)
+        try new.audit()
     }
 
     private static func move(from old: TestCluster, to new: TestCluster) throws {

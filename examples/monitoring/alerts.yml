@@ -98,6 +98,14 @@ groups:
           summary: "{{ $labels.scope }} has been paused for hours"
           description: Automatic failover is disabled until you run matriarch resume.
 
+      - alert: MatriarchPartnerSite
+        expr: matriarch_partner_healthy == 0 or matriarch_partner_at_risk_seconds > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby site of {{ $labels.scope }} does not follow the primary site, or lags behind it"
+          description: Run matriarch list at both sites to see the details.
+
       - alert: MatriarchCertificateEnds
         expr: matriarch_certificate_end_seconds - time() < 14 * 86400
         for: 1h

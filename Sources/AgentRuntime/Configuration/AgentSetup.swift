@@ -45,13 +45,14 @@ public struct AgentSetup: Sendable {
         }
     }
 
+    var apiURL: String { "\(settings.restAPI.usesTLS ? "https" : "http")://\(settings.restAPI.connectAddress)/patroni" }
+
     var identity: MemberIdentity {
         let postgres = settings.postgresql
-        let scheme = settings.restAPI.usesTLS ? "https" : "http"
         var identity = MemberIdentity(
             name: settings.name, scope: settings.scope,
             connURL: "postgres://\(postgres.connectAddress)/\(postgres.database)",
-            apiURL: "\(scheme)://\(settings.restAPI.connectAddress)/patroni",
+            apiURL: apiURL,
             proxyURL: postgres.proxyAddress.map { "postgres://\($0)/\(postgres.database)" },
             nonce: UInt64.random(in: 1 ... .max), instance: String(UInt64.random(in: 1 ... .max), radix: 16))
         identity.place = ListeningPlace(
@@ -151,6 +152,7 @@ struct SettingsInForce: Sendable {
         var layout = PostgresLayout(
             dataDirectory: local.dataDirectory, stateDirectory: setup.settings.stateDirectory,
             clusterName: setup.settings.scope, memberName: setup.settings.name)
+        layout.apiURL = setup.apiURL
         if !local.configDirectory.isEmpty { layout.configDirectory = local.configDirectory }
         layout.binDirectory = local.binDirectory
         layout.binaryNames = Dictionary(uniqueKeysWithValues: local.binaryNames.map { ($0.key.rawValue, $0.value) })

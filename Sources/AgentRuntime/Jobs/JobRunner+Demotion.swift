@@ -15,14 +15,7 @@ extension JobRunner {
     /// Stops the primary, and archives what its own archiver leaves: a standby archives nothing, and the remote cluster
     /// may get its WAL only from the archive.
     func demote() async throws(PostgresError) -> JobEnd {
-        let operations = PostgresOperations(layout: layout, logger: logger)
-        do throws(PostgresError) {
-            try await operations.checkpoint(within: .seconds(300))
-        } catch {
-            if Task.isCancelled { return .cancelled }
-            logger.warning("the checkpoint before the demotion failed: \(error)")
-        }
-        let archiving = try await operations.archiving(within: .seconds(10))
+        let archiving = try await PostgresOperations(layout: layout, logger: logger).archiving(within: .seconds(10))
         var command: String?
         switch archiving {
         case .off, .paused: break

@@ -36,7 +36,7 @@ extension JobRunner {
             if remote.servers.count > 1 {
                 settings.upstream?.host = remote.servers.map(\.host).joined(separator: ",")
                 settings.upstream?.ports = remote.servers.map { String($0.port) }.joined(separator: ",")
-                settings.requiresWritableUpstream = true
+                settings.requiresWritableUpstream = !remote.acceptsStandby
             }
         }
         return settings
@@ -91,12 +91,13 @@ extension JobRunner {
             var answer = UpstreamFacts(
                 systemIdentifier: facts.systemIdentifier, timeline: facts.timeline, position: facts.position,
                 isInRecovery: facts.isInRecovery, history: TimelineHistory(facts.ancestry))
+            let server = RemoteServer(endpoint: endpoint, layout: layout)
             if target.remote != nil {
-                answer.startTime = await RemoteServer(endpoint: endpoint, layout: layout).startTime(within: .seconds(3))
+                answer.startTime = await server.startTime(within: .seconds(3))
+                answer.apiURL = try await server.apiURL(within: .seconds(3))
             }
             if let position, position < facts.position {
-                answer.hasWAL = await RemoteServer(endpoint: endpoint, layout: layout).hasWAL(
-                    from: position, within: .seconds(3))
+                answer.hasWAL = await server.hasWAL(from: position, within: .seconds(3))
             }
             return .facts(answer)
         } catch {

@@ -133,6 +133,20 @@ extension SettingsTable {
         SettingRow(
             "standby_cluster.create_replica_methods", .list, "How the first member copies the other cluster."),
 
+        // The other site.
+        SettingRow(
+            "partner.urls", .list, ours: true,
+            "The REST APIs of the members of the partner site. A swap of two sites makes them partners without this setting."
+        ),
+        SettingRow(
+            "partner.wait_at_start", .flag, default: false, ours: true,
+            "After all members of this site were down, accept no writes until the partner site has responded."),
+        SettingRow(
+            "partner.accept", .word(["nothing", "loss", "replacement", "independence"]), ours: true,
+            "What is accepted for the change of standby_cluster in the same request. The leader removes it afterwards."),
+        SettingRow(
+            "partner.state", .mapping, ours: true, "The agents' record of the two sites. Do not change it."),
+
         // Backups into `wal_archive`.
         SettingRow(
             "backup.schedule", .text, ours: true,

@@ -72,12 +72,3 @@ extension ClusterAPI {
         }
     }
 }
-
-extension ServiceURL {
-    /// `http://host:port` from an address that a user typed or a member published (`http://host:port/patroni`).
-    package static func apiBase(of url: String) -> String? {
-        let text = url.trimmed
-        guard let url = ServiceURL(text.contains("://") ? text : "http://" + text), url.isHTTP else { return nil }
-        return "\(url.scheme)://\(url.address)"
-    }
-}

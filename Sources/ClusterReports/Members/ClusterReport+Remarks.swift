@@ -11,6 +11,7 @@ extension ClusterReport {
         if isFailsafeActive {
             text += " Failsafe mode: active (the store is unreachable; the table may be out of date)\n"
         }
+        if let partner, !partner.isHealthy { text += " \(partner.text)\n" }
         if let remark = restore?.remark { text += " \(remark)\n" }
         for member in missingMembers { text += " \(member.warning): \(member.remedy)\n" }
         for warning in healthWarnings { text += " \(warning)\n" }
@@ -44,7 +45,18 @@ extension ClusterReport {
     }
 
     /// The remarks that need no attention.
-    var notes: String { healthNotes.map { " \($0)\n" }.joined() + silences }
+    var notes: String {
+        let site = partner.flatMap { $0.isHealthy ? [$0.text] : nil } ?? []
+        return (site + healthNotes).map { " \($0)\n" }.joined() + silences
+    }
+
+    /// What the leader reports about the partner site.
+    package var partner: (text: String, isHealthy: Bool)? {
+        guard let status = leader?.status?["x_matriarch"]?["partner"], let text = status["text"]?.string else {
+            return nil
+        }
+        return (text, status["healthy"]?.bool == true)
+    }
 
     /// Statistics for choosing `takeover_after`, from the member that would have replaced a leader most often.
     private var silences: String {

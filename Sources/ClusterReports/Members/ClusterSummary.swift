@@ -76,6 +76,7 @@ package struct ClusterSummary: Sendable {
         } else {
             found.append("the leader has no member key")
         }
+        if Partnership.isReplaced(view.configuration) { found.append("replaced by its partner site") }
         return found
     }
 

@@ -69,7 +69,7 @@ extension RuleTable {
         `standby_cluster` is set, so the primary is demoted to a standby of the remote cluster.
 
         demote.itself demote.otherCluster
-        `standby_cluster` specifies this server itself, or a server of another cluster. The primary is not demoted.
+        `standby_cluster` specifies this server itself, or a server of another cluster. The demotion is refused.
         Correct `host` and `port` in `standby_cluster`.
 
         state.unwritable

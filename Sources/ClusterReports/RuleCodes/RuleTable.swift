@@ -10,7 +10,7 @@ package enum RuleTable {
         var group: Substring { codes.first?.prefix { $0 != "." } ?? "" }
     }
 
-    private static let texts = [leading, data, requests, stalls, blockers, restore, rollingRestarts]
+    private static let texts = [leading, data, requests, stalls, blockers, restore, rollingRestarts, sites]
 
     static let rows: [Row] = texts.flatMap { $0.split(separator: "\n\n") }.map { paragraph in
         let lines = paragraph.split(separator: "\n").map(String.init)

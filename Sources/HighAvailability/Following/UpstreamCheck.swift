@@ -104,8 +104,11 @@ extension HAMachine {
             world.memory.heardUnfenced(
                 asked.name, isHarmless: world.isForeign(answer) ? true : nil, at: world.now)
         }
+        if let asked, asked.remote != nil { remoteExamined(asked, answer) }
         // PostgreSQL may be waiting before its next attempt, or for a host that was down.
-        if case .facts = answer, world.isRunningStandby, world.isStandbyLeader { emit(.wakeReceiver) }
+        if case .facts = answer, world.isStandbyLeader, world.server.receiving.notStreamingSince != nil {
+            emit(.wakeReceiver)
+        }
     }
 }
 
@@ -115,10 +118,8 @@ extension World {
         if let leader = leaderToExamine { return leader }
         guard isServerUp, job == nil, !isPaused, !stopping.isAsked, let sample else { return nil }
         if sample.isInRecovery, let server = unfencedServer { return server }
-        guard sample.isInRecovery else {
-            guard term != nil, let target = remoteTarget, target.remote?.servers.isEmpty == false else { return nil }
-            return target
-        }
+        if let target = remoteToExamine { return target }
+        guard sample.isInRecovery else { return nil }
         if isStandbyLeader && remoteTarget?.remote?.servers.isEmpty == false || unverifiedTimeline != nil,
             let target = isStandbyLeader ? remoteTarget : assignedUpstream,
             !FollowRules.isSame(server.receiving.upstream, target)

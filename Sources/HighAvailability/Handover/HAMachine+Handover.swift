@@ -157,10 +157,13 @@ extension HAMachine {
 
     /// PostgreSQL has written its shutdown checkpoint, so the handover need not wait for its last processes.
     mutating func shutDown(_ id: EffectID, _ control: ControlData) {
-        guard let job = world.job, job.id == id, case .stopping? = world.handover?.phase, !world.isPaused,
+        guard let job = world.job, job.id == id, !world.isPaused,
             // Another program may have started the next server already.
             case .up(_, let since) = world.server.phase, since <= job.since
         else { return }
+        // The site that takes over waits for the final position too.
+        if job.job == .demote { return world.server.noteShutDown(control, at: world.now) }
+        guard case .stopping? = world.handover?.phase else { return }
         world.server.noteShutDown(control, at: world.now)
         // Before the next leader's scripts hear anything: they may move an address.
         tellScripts(.primary, because: world.callbacks.cause) { $0.stopped() }

@@ -105,6 +105,11 @@ public struct AgentStatus: Sendable {
     public var storeMigration = StoreMigrationStatus()
     /// What this member is doing for the cut-over of an in-place restore, in words.
     public var restoreStep: String?
+    /// The partner site, if this member is the leader.
+    package var partner: PartnerStatus?
+    /// See ``SiteReport``.
+    var endOfWAL: LSN?
+    var upstreamTrouble: String?
     public var budget = WALBudget()
     public var disks = DiskWatch()
     public var archive = ArchiveWatch()

@@ -48,6 +48,11 @@ public struct UpstreamTarget: Hashable, Sendable {
         self.slot = slot
         self.fence = fence
     }
+
+    init(_ remote: RemoteCluster) {
+        self.init(name: RemoteCluster.name, connURL: "", slot: remote.slot)
+        self.remote = remote
+    }
 }
 
 /// A long job. A member has one at a time.
@@ -201,6 +206,8 @@ public enum Effect: Hashable, Sendable {
     case askServer(EffectID, UpstreamTarget, within: Duration)
     /// Asks each of these members once.
     case queryPeers([PeerAddress], within: Duration)
+    /// Asks the member of another site that has this REST API; answered with `siteAnswered`.
+    case askSite(String, askedAt: Instant, within: Duration)
     /// Keeps one connection to each of these members.
     case watchPeers([PeerAddress])
     case persistMarker(EffectID, PromotionMarker)

@@ -334,6 +334,7 @@ public enum Event: Hashable, Sendable {
     /// The hooks before a planned change of leader have ended. `refusal`: the reason if `pre_switchover` refused it.
     case hooksAnswered(EffectID, refusal: String?)
     case upstreamExamined(EffectID, UpstreamAnswer)
+    case siteAnswered(String, askedAt: Instant, SiteAnswer)
     /// Whether a server is there: it has taken a connection, or refused it with a reason.
     case serverAsked(EffectID, isThere: Bool)
     /// The replication slots were changed. `failure`: why not all of them.

@@ -12,6 +12,8 @@ public struct RemoteCluster: Hashable, Sendable {
     public var servers: [Server]
     /// The replication slot that our leader uses there; nil: none.
     public var slot: String?
+    /// Whether to stream from any of the servers, instead of the one that accepts writes.
+    package var acceptsStandby = false
 
     /// Reads hosts and ports as libpq does: both are lists, separated by commas, and one port is enough for all hosts.
     /// A port without a host means this host.
@@ -48,6 +50,8 @@ public struct UpstreamFacts: Hashable, Sendable {
     public var history: TimelineHistory
     /// `pg_postmaster_start_time()`, as its own agent would read it.
     public var startTime: String?
+    /// The REST API of its agent; nil if it has none that reports it.
+    public var apiURL: String?
     /// Whether it still has the WAL that the standby needs next; nil: unknown.
     public var hasWAL: Bool?
 

@@ -60,7 +60,7 @@ extension HAMachine {
                 return OperatorAnswer(.done, "", document: .object(configuration))
             }
             if let refusal = refusal(from: configuration, to: merged) { return refusal }
-            write(.putConfiguration(merged), if: [.configurationVersion(view.configurationVersion)], for: request, id)
+            return store(merged, for: request, id)
         case .prepareMigration(let next):
             let answer = MigrationRules.preparation(world, next)
             if !answer.isSuccess { record("migration.notPrepared", .action, answer.text, [Fact("migration", next.id)]) }
@@ -77,9 +77,7 @@ extension HAMachine {
                 return OperatorAnswer(.badRequest, ConfigurationSize.refusal)
             }
             if let refusal = refusal(from: world.view?.configuration, to: document) { return refusal }
-            let unchanged: [ClusterCondition] =
-                world.view.map { [.configurationVersion($0.configurationVersion)] } ?? []
-            write(.putConfiguration(document), if: unchanged, for: request, id)
+            return store(document, for: request, id)
         }
         return nil
     }

@@ -28,6 +28,7 @@ enum PromotionRules {
         if world.isStandbyCluster {
             return .wait("promote.standbyCluster", "not promoting: standby_cluster is set", [Fact("fence", term.fence)])
         }
+        if let verdict = PartnerRules.beforeWrites(world) { return verdict }
         if let obstacle = world.strictObstacle {
             return Verdict(
                 "promote.obstacle", .warning, "releasing the leader key instead of promoting: \(obstacle.text)",

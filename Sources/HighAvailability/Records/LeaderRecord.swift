@@ -68,6 +68,14 @@ package enum LeaderRecord: Hashable, Sendable {
                 because: Verdict(
                     "majority.needsMode", .action, "turning failsafe_mode on, because failsafe_majority is on"))
         }
+        if let stored = now.view.configuration, world.sites.change == nil, !world.store.isCommitting(.request),
+            now.sample.isInRecovery == ClusterMode.isStandbyCluster(stored),
+            stored["partner"] != nil || now.sample.isInRecovery
+        {
+            let configuration = PartnerRules.state(world, stored).stored(in: stored)
+            if configuration == stored { return .upToDate }
+            return .write(ClusterChange(if: unchanged, [.putConfiguration(configuration)]), because: nil)
+        }
         guard now.view.configuration == nil, let configuration = world.firstConfiguration else { return .upToDate }
         return .write(ClusterChange(if: unchanged, [.putConfiguration(configuration)]), because: nil)
     }

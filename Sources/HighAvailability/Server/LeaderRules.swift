@@ -65,6 +65,7 @@ enum LeaderRules {
         }
         let isCurrent = timeline >= current && !world.isTwin(on: timeline)
         if wasPrimary, isCurrent, !world.server.isDemoted, AcknowledgedRules.mayStartAsPrimary(world, control) {
+            if let verdict = PartnerRules.beforeWrites(world) { return verdict }
             if term.deadlines.finish <= world.now {
                 return .wait("lease.tooShort", "waiting for a lease renewal before PostgreSQL is started", facts)
             }

@@ -53,7 +53,8 @@ extension HAMachine {
             members: members, slots: sample.slots, position: sample.writeLSN ?? sample.replayLSN ?? .zero,
             lastSeen: world.memberSlots.lastSeen, permanent: world.memberSlots.permanent,
             published: world.publishedSlots, retained: Set(view.status?.retainSlots ?? []),
-            archive: world.archiveRetention?.position, settings: world.settings.slots, now: world.now)
+            archive: world.archiveRetention?.position, resting: world.restingSlot, settings: world.settings.slots,
+            now: world.now)
     }
 
     /// Records what people may look for. Slots move forward all the time, so that is not recorded.

@@ -37,6 +37,8 @@ struct SlotPlan: Hashable, Sendable {
         var retained: Set<String> = []
         /// From where WAL is retained for the archive; nil if none is.
         var archive: LSN?
+        /// The slot of a partner site that does not need it now.
+        var resting: String?
         var settings = SlotSettings()
         var now: Instant
     }
@@ -77,6 +79,10 @@ struct SlotPlan: Hashable, Sendable {
                     creations.append(slot.name)
                 } else if let target = situation.target(of: slot, for: member) {
                     advances.append(.advance(slot.name, to: target))
+                }
+            } else if slot.name == situation.resting {
+                if situation.position.bytes(aheadOf: slot.restartLSN ?? .last) >= Self.segment {
+                    advances.append(.advance(slot.name, to: situation.position))
                 }
             } else if permanent.contains(slot.name) {
                 if !situation.isPaused, slot.isLost || slot.restartLSN == nil {

@@ -7,7 +7,7 @@ import ClusterModel
 enum StandbyClusterRules {
     static func lead(_ world: World, _ term: Term) -> Verdict? {
         guard world.isStandbyCluster, world.isServerUp, let sample = world.sample else { return nil }
-        if !sample.isInRecovery { return demote(world, term, sample) }
+        if !sample.isInRecovery { return demote(world, term) }
         // The promote signal was given before the section was there. The primary is demoted afterwards.
         if world.server.isPromoteSignalled { return nil }
         if world.rejoin.stopsForClone, let why = world.rejoin.needsClone {
@@ -37,41 +37,20 @@ enum StandbyClusterRules {
 
     // MARK: - The cluster becomes a standby cluster
 
-    private static func demote(_ world: World, _ term: Term, _ sample: PostgresSample) -> Verdict? {
-        guard let target = world.remoteTarget, let remote = target.remote, !world.isMakingCluster else { return nil }
+    /// The checks are those of a ``SiteChange``.
+    private static func demote(_ world: World, _ term: Term) -> Verdict? {
+        guard let remote = world.remoteTarget?.remote, !world.isMakingCluster else { return nil }
         var facts = [Fact("fence", term.fence), Fact("remote", remote.text)]
-        if let verdict = JobRules.backoff(world) { return verdict }
-        if !remote.servers.isEmpty {
-            switch world.server.receiving.check.answer(of: target) {
-            case nil:
-                return .wait(
-                    "demote.asking",
-                    "standby_cluster is set: checking the remote cluster before this primary is stopped",
-                    facts)
-            case .facts(let theirs)? where theirs.systemIdentifier != sample.systemIdentifier:
-                return Verdict(
-                    "demote.otherCluster", .warning,
-                    "staying the primary although standby_cluster is set: \(remote.text) belongs to another cluster. "
-                        + "Correct the host, or remove the section",
-                    facts + [
-                        Fact("system_identifier", sample.systemIdentifier),
-                        Fact("its_system_identifier", theirs.systemIdentifier),
-                    ])
-            case .facts(let theirs)? where theirs.startTime == sample.postmasterStartTime:
-                return Verdict(
-                    "demote.itself", .warning,
-                    "staying the primary although standby_cluster is set: its host \(remote.text) is this server. "
-                        + "Correct the host, or remove the section", facts)
-            case .facts?: break
-            // Whoever orders this may know that the other site has taken over.
-            case .silent(let why)?, .refuses(let why)?: facts.append(Fact("trouble", why))
-            }
+        guard let approval = world.sites.approval, approval.servers == remote.servers else {
+            return .wait(
+                "demote.asking", "standby_cluster is set: checking the remote cluster before this primary is stopped",
+                facts)
         }
-        let relation = relation(world, target) ?? .fits
-        if relation != .fits { facts.append(Fact("diverged", .string(relation.text))) }
-        return Verdict(
-            "demote.begin", .action, "standby_cluster is set: stopping this primary, to follow \(remote.text)", facts,
-            .demote(relation))
+        if approval.relation != .fits { facts.append(Fact("diverged", .string(approval.relation.text))) }
+        return JobRules.backoff(world)
+            ?? Verdict(
+                "demote.begin", .action, "standby_cluster is set: stopping this primary, to follow \(remote.text)",
+                facts, .demote(approval.relation))
     }
 
     // MARK: - The running standby
@@ -122,6 +101,7 @@ enum StandbyClusterRules {
     private static func leading(
         _ world: World, _ term: Term, _ sample: PostgresSample, _ wanted: UpstreamTarget, _ remote: RemoteCluster
     ) -> Verdict {
+        if world.isReplaced { return Verdict("site.replaced", .warning, PartnerRules.replacedText) }
         if sample.receiver?.status == "streaming" || remote.servers.isEmpty {
             return .wait(
                 "standbyLeader.leading", "no action. I am (\(world.me)), the standby leader with the lock",
@@ -335,11 +315,10 @@ extension World {
 
     /// The remote cluster as an upstream; nil unless both the configuration and the settings in effect name one.
     var remoteTarget: UpstreamTarget? {
-        guard let remote = settings.standbyCluster, ClusterMode.isStandbyCluster(configurationInForce) else {
+        guard var remote = settings.standbyCluster, ClusterMode.isStandbyCluster(configurationInForce) else {
             return nil
         }
-        var target = UpstreamTarget(name: RemoteCluster.name, connURL: "", slot: remote.slot)
-        target.remote = remote
-        return target
+        remote.acceptsStandby = sites.fetchesRest
+        return UpstreamTarget(remote)
     }
 }

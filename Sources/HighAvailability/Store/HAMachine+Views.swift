@@ -32,6 +32,8 @@ extension HAMachine {
             emit(.applyConfiguration(configuration, isMixed: view.members.contains { !$0.isMatriarch }))
         }
         world.memory.see(view)
+        let configuration = world.configurationInForce
+        if configuration?["partner"] != nil || world.partner.exists { world.sites.see(configuration) }
         world.memory.members.see(view, at: world.wall)
         noteBootstrap(view)
         notePause()

@@ -4,6 +4,7 @@ import ChildProcesses
 import ClusterModel
 import ClusterReports
 import Dispatch
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 
@@ -15,7 +16,8 @@ public struct DivergedCommand: AsyncParsableCommand {
         discussion: """
             A former primary may have transactions that no other member received. Before pg_rewind runs, the agent \
             keeps the WAL of those transactions. Before the member is reinitialized, the agent keeps the whole data \
-            directory. `diverged_data` in the configuration file limits how much is kept.
+            directory. `diverged_data` in the configuration file limits how much is kept. In a site that its partner \
+            has replaced, the name `current` stands for the member's data directory.
 
             Run it on the member's host as the user that runs the agent.
 
@@ -43,6 +45,45 @@ private struct DivergedHost {
         }
     }
 
+    /// The name of the data directory of a replaced site, which is not rewound until an operator demotes the site.
+    static let current = "current"
+
+    /// The WAL that the partner site lacks, if that has replaced this site.
+    func current() async throws -> DivergedWAL? {
+        let data = settings.postgresql.dataDirectory
+        let text = try? CommandEnvironment.current.readFile(data + "/patroni.dynamic.json")
+        let configuration = text.flatMap { try? JSONValue.parse($0) }?.object
+        guard Partnership.isReplaced(configuration) else { return nil }
+        var trouble = "none of its servers is a primary"
+        for server in Partnership(configuration).servers {
+            do throws(PostgresError) {
+                let theirs = try await SiteLook.server(server, settings).inspect(within: .seconds(3))
+                guard theirs.isInRecovery == false else { continue }
+                // If both sites were promoted to the same number, these are two timelines.
+                return try DivergedWAL.find(dataDirectory: data, leader: theirs.ancestry, twin: theirs.timeline)
+            } catch {
+                trouble = error.description
+            }
+        }
+        CommandEnvironment.current.complain("warning: this site cannot be compared with its partner: \(trouble)")
+        return nil
+    }
+
+    func transactions(in wal: String, _ history: TimelineAncestry, fork: LSN, end: LSN?, limit: Int, timeout: Int)
+        async throws -> CommittedTransactions
+    {
+        do throws(PostgresError) {
+            return try await CommittedTransactions.read(
+                wal: wal, history: history, fork: fork, last: end, program: settings.postgresql.executable(.pgWaldump),
+                limit: limit, within: .seconds(timeout)
+            ) { command, onLine in await ChildProcess.run(command, onLine: { _, line in onLine(line) }) }
+        } catch {
+            throw CommandFailure("cannot read the WAL in \(wal): \(error)")
+        }
+    }
+
+    var currentWAL: String { settings.postgresql.dataDirectory + "/pg_wal" }
+
     func data(named name: String) throws -> DivergedData {
         if let found = all.first(where: { $0.name == name }) { return found }
         let names = all.isEmpty ? "nothing is kept" : "there are " + all.map(\.name).joined(separator: ", ")
@@ -62,7 +103,19 @@ struct DivergedListCommand: AsyncParsableCommand {
     func run() async throws {
         let environment = CommandEnvironment.current
         let host = try DivergedHost(file)
-        if host.all.isEmpty, format.isTable {
+        var current: [[JSONValue]] = []
+        if let wal = try await host.current() {
+            let lost = try await host.transactions(
+                in: host.currentWAL, wal.history, fork: wal.fork, end: wal.end, limit: 0, timeout: 600)
+            current = [
+                [
+                    .string(DivergedHost.current), "", .integer(Int64(wal.history.timeline.number)),
+                    .string(wal.fork.description), .string(wal.end.description), .integer(Int64(lost.count)),
+                    .integer(Int64(clamping: wal.size >> 20)), .string(host.settings.postgresql.dataDirectory),
+                ]
+            ]
+        }
+        if host.all.isEmpty, current.isEmpty, format.isTable {
             return environment.writeLine("no diverged data is kept on this host")
         }
         let listing = Listing(
@@ -82,7 +135,7 @@ struct DivergedListCommand: AsyncParsableCommand {
                     .integer(Int64(clamping: data.size >> 20)),
                     .string(host.directory.place(of: data)),
                 ]
-            })
+            } + current)
         environment.write(listing.text(format, width: environment.width()))
     }
 }
@@ -115,21 +168,20 @@ struct DivergedShowCommand: AsyncParsableCommand {
     func run() async throws {
         let environment = CommandEnvironment.current
         let host = try DivergedHost(file)
-        let data = try host.data(named: name)
-        guard let fork = data.fork else {
-            throw CommandFailure(
-                "\(name): it is not known where the data left the leader's history; read \(host.directory.wal(of: data)) with pg_waldump"
-            )
-        }
         let found: CommittedTransactions
-        do throws(PostgresError) {
-            found = try await CommittedTransactions.read(
-                wal: host.directory.wal(of: data), history: try host.directory.history(of: data), fork: fork,
-                last: data.end,
-                program: host.settings.postgresql.executable(.pgWaldump), limit: limit, within: .seconds(timeout)
-            ) { command, onLine in await ChildProcess.run(command, onLine: { _, line in onLine(line) }) }
-        } catch {
-            throw CommandFailure("cannot read the WAL of \(name): \(error)")
+        if name == DivergedHost.current, let wal = try await host.current() {
+            found = try await host.transactions(
+                in: host.currentWAL, wal.history, fork: wal.fork, end: wal.end, limit: limit, timeout: timeout)
+        } else {
+            let data = try host.data(named: name)
+            guard let fork = data.fork else {
+                throw CommandFailure(
+                    "\(name): it is not known where the data left the leader's history; read \(host.directory.wal(of: data)) with pg_waldump"
+                )
+            }
+            found = try await host.transactions(
+                in: host.directory.wal(of: data), host.directory.history(of: data), fork: fork, end: data.end,
+                limit: limit, timeout: timeout)
         }
         let files = Set(found.first.flatMap(\.changes.keys)).subtracting(found.newFiles)
         var names: [RelationFile: RelationName] = [:]

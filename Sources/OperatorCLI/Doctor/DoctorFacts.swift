@@ -126,6 +126,9 @@ struct ZoneFacts: Hashable, Sendable {
     var unplaced: [String] = []
     var preferred: String?
     var isStrict = false
+    /// The numeric addresses of each store server in the configuration, and of the members in each zone.
+    var storeAddresses: [[String]] = []
+    var addresses: [String: [String]] = [:]
 }
 
 /// The facts about the store, as this host sees it.
@@ -154,6 +157,7 @@ struct StoreFacts: Hashable, Sendable {
     var isSynchronous = false
     var takeover = TakeoverFacts()
     var zones = ZoneFacts()
+    var partner: PartnerFacts?
     var risks: [FailoverRisk] = []
     /// Nil if the store could not be read.
     var stalls: StallFacts?

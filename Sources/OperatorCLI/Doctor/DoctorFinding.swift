@@ -5,7 +5,7 @@ struct DoctorFinding: Hashable, Sendable {
     /// The area, in the order in which results are shown.
     enum Area: String, CaseIterable, Sendable {
         case configuration, programs, files, secrets, fencing = "guard", archive, replicas, api, ports, clock, store,
-            lease, failover, stalls, zones
+            lease, failover, stalls, zones, partner
     }
 
     var area: Area

@@ -21,6 +21,7 @@ enum DoctorRules {
             if let store = facts.store {
                 found += self.store(store) + lease(store) + shortestLease(store) + takeover(store, facts.host)
                 found += majority(store) + failover(store) + stalls(store) + zones(store) + store.maintenance
+                found += storeZones(store.zones) + partner(store)
             }
         }
         let order = DoctorFinding.Area.allCases

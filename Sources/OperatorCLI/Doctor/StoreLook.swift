@@ -45,7 +45,9 @@ enum StoreLook {
         facts.zones = ZoneFacts(
             losses: ZoneLoss.all(in: view), unplaced: members.filter { $0.tags.zone == nil }.map(\.name),
             preferred: dynamic.settings.preferredZone, isStrict: dynamic.settings.synchronousZoneStrict)
+        (facts.zones.storeAddresses, facts.zones.addresses) = await SiteLook.addresses(view, settings)
         let answers = await report(view, settings)
+        facts.partner = await SiteLook.partner(view, try? answers.get(), settings)
         facts.maintenance += (try? answers.get()).map(DoctorRules.archive) ?? []
         facts.stalls = StallLook.facts(view, dynamic.settings, answers)
         facts.risks = (try? answers.get())?.failoverRisks(configuration: view.configuration ?? JSONObject()) ?? []

@@ -128,6 +128,7 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
         put(ServerSetting("listen_addresses", layout.listenAddresses))
         put(ServerSetting("port", String(layout.port)))
         put(ServerSetting("cluster_name", layout.clusterName))
+        if let url = layout.apiURL { put(ServerSetting(PostgresLayout.apiSetting, url)) }
         for (name, file) in [("hba_file", "pg_hba.conf"), ("ident_file", "pg_ident.conf")] {
             if let given = layout.parameter(name) {
                 put(ServerSetting(name, given.hasPrefix("/") ? given : layout.configDirectory + "/" + given))

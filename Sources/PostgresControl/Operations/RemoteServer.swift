@@ -29,14 +29,19 @@ public struct RemoteServer: Hashable, Sendable {
     public func inspect(within time: Duration) async throws(PostgresError) -> Facts {
         let until = SystemClock.now() + time
         let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
-        var facts = try await PostgresConnection.with(target, within: time) { connection throws(PostgresError) in
+        return try await PostgresConnection.with(target, within: time) { connection throws(PostgresError) in
             try await inspect(connection, until)
         }
-        if facts.isInRecovery == nil { facts.isInRecovery = await askOverSQL(until) }
-        return facts
     }
 
     private func inspect(_ connection: PostgresConnection, _ until: Instant) async throws(PostgresError) -> Facts {
+        // Read before the timeline. Otherwise a server that is promoted in between would pass for a primary on its old timeline.
+        let recovering: Bool? =
+            switch await connection.reported("in_hot_standby") {
+            case "on": true
+            case "off": false
+            default: await askOverSQL(until)
+            }
         let identity = try await connection.simpleQuery("IDENTIFY_SYSTEM", within: until - SystemClock.now())
         guard let system = identity["systemid"], let number = identity["timeline"].flatMap({ UInt32($0) }),
             let position = identity["xlogpos"].flatMap({ LSN(text: $0) })
@@ -51,12 +56,6 @@ public struct RemoteServer: Hashable, Sendable {
             else { throw PostgresError(.malformed, "the answer to TIMELINE_HISTORY \(number) contains no history") }
             ancestry = read
         }
-        let recovering: Bool? =
-            switch await connection.reported("in_hot_standby") {
-            case "on": true
-            case "off": false
-            default: nil
-            }
         return Facts(
             systemIdentifier: system, timeline: timeline, position: position, isInRecovery: recovering,
             ancestry: ancestry, majorVersion: await connection.serverVersion / 10_000)
@@ -77,6 +76,21 @@ public struct RemoteServer: Hashable, Sendable {
 
     private func askOverSQL(_ until: Instant) async -> Bool? {
         await ask("SELECT pg_is_in_recovery()", [], until).map { $0 == "t" }
+    }
+
+    /// The REST API of the server's agent; nil if it has none that reports it.
+    public func apiURL(within time: Duration) async throws(PostgresError) -> String? {
+        let until = SystemClock.now() + time
+        let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
+        return try await PostgresConnection.with(target, within: time) { connection throws(PostgresError) in
+            do throws(PostgresError) {
+                let statement = "SHOW \(PostgresLayout.apiSetting)"
+                return try await connection.simpleQuery(statement, within: until - SystemClock.now()).value
+            } catch {
+                if error.kind == .statementFailed { return nil }
+                throw error
+            }
+        }
     }
 
     /// When the server was started; nil if it does not say.

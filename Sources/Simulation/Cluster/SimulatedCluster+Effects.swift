@@ -4,8 +4,12 @@ import HighAvailability
 /// Performs the machines' effects, as the runtime does in production.
 extension SimulatedCluster {
     func begin(_ node: SimulatedMember, _ effect: Effect) {
-        // Simulated members do not take their settings from the store.
-        if case .applyConfiguration = effect { return }
+        // Simulated members take only `standby_cluster` from the store, and only if their agents can change it.
+        if case .applyConfiguration(let configuration, _) = effect {
+            guard otherSite != nil else { return }
+            node.settings.standbyCluster = RemoteCluster(configuration: configuration)
+            return deliver(node, .settings(node.settings))
+        }
         node.counts[effect.kind, default: 0] += 1
         if let id = effect.identifier, !node.ids.insert(id).inserted {
             complain("\(node.name): \(effect) uses an id twice")
@@ -65,6 +69,11 @@ extension SimulatedCluster {
             after(.milliseconds(10)) { [unowned self, unowned node] in
                 self.deliver(node, .upstreamExamined(id, self.examine(node, target)), after: .milliseconds(1))
             }
+        case .askSite(let url, let askedAt, let limit):
+            let answer = otherSite?(url, now)
+            deliver(
+                node, .siteAnswered(url, askedAt: askedAt, answer ?? .none("timed out")),
+                after: answer == nil ? limit : .milliseconds(20))
         case .askServer(let id, let target, let limit):
             let isThere = if case .silent = examine(node, target) { false } else { true }
             deliver(node, .serverAsked(id, isThere: isThere), after: isThere ? .milliseconds(2) : limit)
@@ -318,7 +327,7 @@ extension Effect {
             .persistBootstrap,
             .answerGrant, .removeOldData, .removeKeptData, .useStandbyNames, .useLastSettings, .persistSlotNames,
             .persistCompleteSlots, .persistIncomplete, .persistTwin, .callback, .makeBackup, .answer, .probeDuplicate,
-            .exit, .signalBackends, .resumeReplay:
+            .exit, .signalBackends, .resumeReplay, .askSite:
             nil
         }
     }

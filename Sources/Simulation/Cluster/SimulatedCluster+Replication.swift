@@ -95,10 +95,11 @@ extension SimulatedCluster {
         guard let source = member(target.name), let run = source.postgres.run, run.isReady, !source.isServerFrozen,
             source.takesConnections, reachable(node, source), let identifier = source.postgres.identifier
         else { return .silent("connection refused") }
-        return .facts(
-            UpstreamFacts(
-                systemIdentifier: identifier, timeline: source.postgres.branch.timeline, position: source.postgres.lsn,
-                isInRecovery: !run.isPrimary, history: source.postgres.history, hasWAL: keepsWAL(source, for: node)))
+        var facts = UpstreamFacts(
+            systemIdentifier: identifier, timeline: source.postgres.branch.timeline, position: source.postgres.lsn,
+            isInRecovery: !run.isPrimary, history: source.postgres.history, hasWAL: keepsWAL(source, for: node))
+        if source === remote, otherSite != nil { facts.apiURL = "http://10.9.9.9:8008/patroni" }
+        return .facts(facts)
     }
 
     /// The slots of a server, and which members stream from them.

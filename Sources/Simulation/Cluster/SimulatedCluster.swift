@@ -46,6 +46,8 @@ package final class SimulatedCluster {
     package var names: [String] { all.map(\.name) }
     /// The primary of the remote cluster that this one follows, if it is a standby cluster.
     package internal(set) var remote: SimulatedMember?
+    /// What the agent at an address of another site responds at an instant; nil if it is unreachable.
+    package var otherSite: ((String, Instant) -> SiteAnswer?)?
     package private(set) var lines: [Line] = []
     /// The broken promises.
     package internal(set) var violations: [String] = []

@@ -58,7 +58,7 @@ package struct MishapSource {
             return rare.perMille(noise.slowWrite) ? .late(rare.duration(upTo: noise.lateUpTo)) : nil
         // These fail with the network between the members.
         case .queryPeers, .watchPeers, .requestGrants, .askToTurnAway, .answerGrant, .probeDuplicate, .askServer,
-            .examineUpstream, .lookAtSlots:
+            .examineUpstream, .lookAtSlots, .askSite:
             return nil
         // These fail when the guard is dead or stopped.
         case .arm, .succeed, .shorten, .endTerm, .posture, .stopServer, .killPostmaster: return nil

@@ -1,10 +1,10 @@
 import ClusterModel
 import ConfigurationTree
-import HighAvailability
 import Logging
 import PluginInterfaces
 
 @testable import ClusterReports
+@testable import HighAvailability
 @testable import OperatorCLI
 @testable import PeerClient
 @testable import RESTServer
@@ -34,6 +34,8 @@ extension FuzzTarget {
             guard let value = try? JSONValue.parse(line) else { continue }
             if let report = ClusterReport(value) { _ = (report.leader, report.systemIdentifier) }
             if let decision = MemberDecision(member: "pg1", value) { _ = decision.lines(nameWidth: 3, width: 80) }
+            if let site = SiteReport(json: value) { _ = site.json }
+            _ = (Partnership(value.object).urls, Partnership.isReplaced(value.object))
             guard let object = value.object else { continue }
             let status = PeerStatus.read(name: "pg2", document: object, askedAt: Instant(nanoseconds: 1))
             try require(status.name == "pg2", "a peer that is another")
