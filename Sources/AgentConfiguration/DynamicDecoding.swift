@@ -180,7 +180,8 @@ struct DynamicDecoding {
         for url in section.stringList("urls") ?? [] where ServiceURL.apiBase(of: url) == nil {
             section.complain("urls", "'\(url)' is not an address such as http://10.0.0.1:8008")
         }
-        _ = (section.flag("wait_at_start", isStrict: true), section.word("accept"), section.map("state"))
+        _ = (section.flag("wait_at_start", isStrict: true), section.word("accept"))
+        _ = (section.map("pending"), section.map("state"))
     }
 
     private func number(_ key: String) -> Int {

@@ -216,7 +216,11 @@ struct RequestHandler: Sendable {
             return await perform(.patchConfiguration(body), request, within: limit)
         case "PUT config":
             let body = try await body(of: request)
-            return await perform(.replaceConfiguration(body), request, within: patience.configuration)
+            let isSame =
+                ClusterMode(configuration: body).isStandbyCluster
+                == ClusterMode(view: control.status().view).isStandbyCluster
+            return await perform(
+                .replaceConfiguration(body), request, within: isSame ? patience.configuration : patience.restart)
         case "POST switchover", "POST failover":
             let body = try await body(of: request)
             let status = control.status()

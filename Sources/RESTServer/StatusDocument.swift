@@ -38,8 +38,9 @@ public enum StatusDocument {
             document["scheduled_restart"] = .object(scheduled)
         }
         var own = own(live)
-        // A member that has lost its store may remember a promotion that has been reversed since.
-        if withSite, live.view != nil || live.sample?.isInRecovery == false { own["site"] = SiteReport(status)?.json }
+        if withSite {
+            own["site"] = SiteReport(status, isOutdated: live.view == nil && live.sample?.isInRecovery != false)?.json
+        }
         document[Member.ownField] = .object(own)
         return document
     }

@@ -90,7 +90,7 @@ import Testing
         permanent_replication_slots: {a: {type: physical}}
         ignore_slots: [{name: a}]
         member_slots_ttl: 5
-        partner: {urls: [a], wait_at_start: true, accept: loss, state: {role: standby}}
+        partner: {urls: [a], wait_at_start: true, accept: loss, pending: {host: a}, state: {role: standby}}
         standby_cluster: {host: a, port: 1, primary_slot_name: a, create_replica_methods: [a], restore_command: a,
                           archive_cleanup_command: a, recovery_min_apply_delay: 1}
         postgresql:
@@ -134,7 +134,7 @@ import Testing
     /// Read by their names: from the document in the store, or by the plugin that a replica method belongs to.
     static let readFromDocument = [
         "failsafe_majority", "failsafe_mode", "pause", "postgresql.a.no_leader", "partner.urls",
-        "partner.wait_at_start", "partner.accept", "partner.state.role",
+        "partner.wait_at_start", "partner.accept", "partner.pending.host", "partner.state.role",
     ]
     /// `users` has a complaint of its own, `postgresql.name` counts where `name` is missing, and a password that takes
     /// another's place looks the same.

@@ -113,11 +113,43 @@ struct DemotionStories {
         let west = West(cluster, isStandby: true)
         #expect(try west.change(West.section).code == .done)
         cluster.killHost(cluster[leader])
+        // It has not recorded its final position.
+        let state = try #require(west.configuration?["partner"]?.object?.merging(["state": ["final_position": .null]]))
+        #expect(west.configuration?["partner"] != .object(state))
+        cluster.store.setConfiguration("partner", .object(state))
         cluster.run(for: .seconds(60))
         #expect(try west.change(.null).text.contains("\(leader), the last primary of this site, is down"))
         cluster.startHost(cluster[leader])
         cluster.run(for: .seconds(30))
         #expect(try west.change(.null).isSuccess && cluster.primary != nil, "\(cluster.story())")
+    }
+
+    @Test func `with the final position in the store, the last primary is not needed`() throws {
+        let (cluster, leader, _) = try calmCluster()
+        let west = West(cluster, isStandby: true)
+        #expect(try west.change(West.section).code == .done)
+        cluster.killHost(cluster[leader])
+        cluster.run(for: .seconds(60))
+        #expect(try west.change(.null).isSuccess && cluster.primary != nil, "\(cluster.story())")
+    }
+
+    @Test(arguments: [false, true])
+    func `a site stays a primary site while a stored demotion is checked`(isPartner: Bool) throws {
+        let (cluster, leader, _) = try calmCluster()
+        let west = West(cluster, isStandby: true, isPartner: isPartner)
+        west.position = cluster[leader].postgres.lsn
+        cluster.write()
+        cluster.followRemote(true)
+        cluster.run(for: .seconds(1))
+        #expect(west.configuration?["standby_cluster"] == nil)
+        #expect(west.configuration?["partner"]?["pending"] == West.section)
+        // The next leader goes on with the checks.
+        cluster.killHost(cluster[leader])
+        west.position = nil
+        #expect(
+            cluster.run(until: { $0.saidAnywhere("demote.begin") }, within: .seconds(90)) != nil, "\(cluster.story())")
+        #expect(
+            west.configuration?["standby_cluster"] == West.section && west.configuration?["partner"]?["pending"] == nil)
     }
 
     @Test func `pre_switchover refuses, and its output is not logged`() throws {
@@ -188,7 +220,8 @@ struct SitePromotionStories {
         west.demote(ahead: 0)
         west.report.lastPrimary = "west2"
         #expect(try west.change(.null).text.contains("its last primary west2"))
-        #expect(try west.change(.null, accepting: "loss").isSuccess && cluster.primary == leader)
+        west.report.finalPosition = west.position
+        #expect(try west.change(.null).isSuccess && cluster.primary == leader)
     }
 
     @Test func `a promotion is later than the partner's, although the partner's clock is ahead`() throws {
@@ -220,12 +253,13 @@ struct ReplacedSiteStories {
         #expect(!cluster.saidAnywhere("standbyLeader.rewind") && !cluster.saidAnywhere("standbyLeader.clone"))
     }
 
-    @Test(arguments: [1, 60])
-    func `a site that returns asks first`(secondsDown: Int) throws {
+    @Test(arguments: [1, 60], [false, true])
+    func `a site that returns asks first`(secondsDown: Int, lacksStore: Bool) throws {
         let (cluster, _, _) = try calmCluster()
         let west = West(cluster, isStandby: true)
         for member in cluster.all { cluster.killHost(member) }
         west.promote()
+        if lacksStore { (west.report.isOutdated, west.report.leader) = (true, nil) }
         cluster.run(for: .seconds(secondsDown))
         for member in cluster.all { cluster.startHost(member) }
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(120)) == nil, "\(cluster.story())")

@@ -138,7 +138,8 @@ def disasters(world):
         wait("east remembers that it was replaced", lambda: is_replaced(east))
     east.operate("demote-cluster", "--force")
     writers.stop()
-    require(not writers.doubles() and all(write.server.place is east for write in writers.lost()), "west has lost commits")
+    require(not writers.doubles(), "both sites have acknowledged commits")
+    require(all(write.server.place is east for write in writers.lost()), "west has lost commits")
     say(world, f"a site that returns accepts no writes, and becomes the standby site. {world.audit()}")
 
     writers = Writers(world)
@@ -181,7 +182,8 @@ def stretched(world):
     def leading():
         """The leader's place, once its loss would lose no commit."""
         leader = world.settle()
-        wait("the other zone has a synchronous standby", lambda: leader.place.call("list")[1].count("lose no commits") == 2)
+        wait("the other zone has a synchronous standby",
+             lambda: leader.place.call("list")[1].count("lose no commits") == 2)
         return leader.place
 
     @contextlib.contextmanager
@@ -218,7 +220,7 @@ def main():
     parser.add_argument("--only", action="append", choices=PARTS, help="this part; may be repeated")
     parser.add_argument("--rounds", type=int, default=5, help="swaps there and back (5)")
     parser.add_argument("--seed", type=int, default=random.randrange(10 ** 6), help="chooses the faults of the swaps")
-    parser.add_argument("--delay", type=float, default=20, metavar="MS", help="between two places, in each direction (20)")
+    parser.add_argument("--delay", type=float, default=20, metavar="MS", help="between places, each way (20)")
     for name in ("--bin", "--pg-bin", "--logs"):
         parser.add_argument(name, type=pathlib.Path, help=argparse.SUPPRESS)
     parser.add_argument("--account", help=argparse.SUPPRESS)

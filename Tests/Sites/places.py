@@ -83,7 +83,7 @@ class Place:
 
     @contextlib.contextmanager
     def cut_off(self, ports=None, towards=None):
-        """Drops the packets between this place and the others, or only those of some TCP ports or of one other place."""
+        """Drops the packets between this place and the others, or only those of some TCP ports or of one place."""
         there, back = (f"-o {towards.name}", f"-i {towards.name}") if towards else ("", "")
         only = f"-p tcp -m multiport --ports {ports}" if ports else ""
         shell(f"iptables -A FORWARD -i {self.name} {there} {only} -j DROP; "
@@ -186,7 +186,8 @@ class World:
                 raise Failure(f"the primaries are {[member.name for member in primaries]}")
             [(file,)] = primaries[0].sql("select pg_walfile_name(pg_current_wal_lsn())")
             for member in set(members or self.members) - set(primaries):
-                if member.sql("select status, received_tli from pg_stat_wal_receiver") != [("streaming", int(file[:8], 16))]:
+                receivers = member.sql("select status, received_tli from pg_stat_wal_receiver")
+                if receivers != [("streaming", int(file[:8], 16))]:
                     raise Failure(f"{member.name} is not streaming")
             return primaries[0]
 

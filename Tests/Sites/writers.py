@@ -26,7 +26,8 @@ class Writers:
 
     def write(self, member):
         while not self.stopping.wait(0.02):
-            with contextlib.suppress(psycopg2.Error), contextlib.closing(psycopg2.connect(member.conninfo)) as connection:
+            with (contextlib.suppress(psycopg2.Error),
+                  contextlib.closing(psycopg2.connect(member.conninfo)) as connection):
                 connection.autocommit = True
                 cursor, is_standby = connection.cursor(), True
                 while not self.stopping.wait(0.01):

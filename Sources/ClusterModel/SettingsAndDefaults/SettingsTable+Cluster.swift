@@ -145,6 +145,9 @@ extension SettingsTable {
             "partner.accept", .word(["nothing", "loss", "replacement", "independence"]), ours: true,
             "What is accepted for the change of standby_cluster in the same request. The leader removes it afterwards."),
         SettingRow(
+            "partner.pending", .mapping, ours: true,
+            "A standby_cluster that was written directly to the store, while the leader checks the demotion."),
+        SettingRow(
             "partner.state", .mapping, ours: true, "The agents' record of the two sites. Do not change it."),
 
         // Backups into `wal_archive`.

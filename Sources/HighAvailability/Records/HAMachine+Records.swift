@@ -17,8 +17,10 @@ extension HAMachine {
         var deadlines = [keep(.identifier, leading), keep(.configuration, leading)]
         if isPrimary { deadlines += [keepCheckpoint()] }
         world.failsafe.settleLists(at: view.failsafeVersion)
-        deadlines += [keep(.failsafe, leading), keep(.lostKeys, leading), keep(.sync, leading)]
-        if isPrimary { deadlines += [keepSynchronous(leading), keepStandbySlots(leading)] }
+        deadlines += [keep(.failsafe, leading), keep(.lostKeys, leading)]
+        // The commits of a primary that is about to be demoted still wait for its standbys.
+        if !isPrimary || !world.isStandbyCluster { deadlines += [keep(.sync, leading)] }
+        if isPrimary, !world.isStandbyCluster { deadlines += [keepSynchronous(leading), keepStandbySlots(leading)] }
         deadlines += [keepTimelineFile()]
         if isPrimary { correctMarker(term, sample) }
         deadlines += [keep(.history, leading), keep(.status, leading), keep(.rollingRestart, leading)]

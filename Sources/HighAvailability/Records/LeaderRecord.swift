@@ -69,6 +69,7 @@ package enum LeaderRecord: Hashable, Sendable {
                     "majority.needsMode", .action, "turning failsafe_mode on, because failsafe_majority is on"))
         }
         if let stored = now.view.configuration, world.sites.change == nil, !world.store.isCommitting(.request),
+            world.partner.pending == nil || now.sample.isInRecovery,
             now.sample.isInRecovery == ClusterMode.isStandbyCluster(stored),
             stored["partner"] != nil || now.sample.isInRecovery
         {

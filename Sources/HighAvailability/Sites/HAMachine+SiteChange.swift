@@ -29,6 +29,25 @@ extension HAMachine {
         }
     }
 
+    /// Takes up a change that is in the store.
+    private mutating func take(_ stored: JSONObject) {
+        var document = stored
+        if ClusterMode.isStandbyCluster(stored) {
+            record("site.checking", .action, "standby_cluster is set: moving it to partner.pending until it is checked")
+            var partner = stored["partner"]?.object ?? [:]
+            partner["pending"] = stored["standby_cluster"]
+            (document["standby_cluster"], document["partner"]) = (nil, .object(partner))
+            commit(ClusterChange(if: conditionsOfSiteChange, [.putConfiguration(document)]), .request)
+            return
+        }
+        if world.isRunningPrimary { document["standby_cluster"] = world.partner.pending.map(JSONValue.object) }
+        begin(SiteChange(to: document, from: stored, request: nil, at: world.now))
+    }
+
+    private var conditionsOfSiteChange: [ClusterCondition] {
+        world.leaderIsOurs(world.term?.fence) + [.configurationVersion(world.view?.configurationVersion)]
+    }
+
     mutating func keepSiteChange() -> Instant? {
         if let approval = world.sites.approval,
             !world.server.mayAcknowledge || !world.isStandbyCluster && world.now - approval.at > .seconds(30)
@@ -37,7 +56,7 @@ extension HAMachine {
         }
         if world.sites.change == nil, let stored = world.uncheckedChange {
             guard world.now >= world.upkeep.nextAt else { return world.upkeep.nextAt }
-            begin(SiteChange(to: stored, from: stored, request: nil, at: world.now))
+            take(stored)
         }
         guard let change = world.sites.change else { return nil }
         if let why = world.interruption(of: change) {
@@ -133,7 +152,7 @@ extension HAMachine {
             }
             state.learn(site)
         }
-        if state.role == .primary { state.lastPrimary = world.me }
+        if state.role == .primary { (state.lastPrimary, state.finalPosition) = (world.me, nil) }
         (state.role, state.section) = (.standby, document["standby_cluster"]?.object)
         world.sites.approval = Sites.Approval(servers: remote.servers, relation: change.relation, at: world.now)
         finish(change, state.stored(in: document))
@@ -144,7 +163,7 @@ extension HAMachine {
         let other = world.otherSite(of: change)
         if let site = other.site, state.exists || world.isPartner(of: site) { state.learn(site) }
         state.section = Partnership.isReplaced(change.base) ? state.section : change.standbySection ?? state.section
-        state.lastPrimary = nil
+        (state.lastPrimary, state.finalPosition) = (nil, nil)
         state.role = change.accepted == .independence ? .independent : .primary
         if state.role == .primary {
             // It is later than every known promotion, even if the sites' clocks differ.
@@ -164,13 +183,10 @@ extension HAMachine {
             return answer(request.id, OperatorAnswer(.conditionsNotMet, text + why))
         }
         record(rule, .warning, text + (logged ?? why) + ". Undoing the change of standby_cluster")
-        var (document, state) = (change.document, world.partner)
-        if change.remote != nil {
-            document["standby_cluster"] = nil
-            if state.role == .standby { (state.role, state.lastPrimary) = (.primary, nil) }
-        } else if state.role == .standby, let section = state.section {
+        var (document, state) = (change.base, world.partner)
+        if change.remote == nil, state.role == .standby, let section = state.section {
             document["standby_cluster"] = .object(section)
-        } else {
+        } else if change.remote == nil {
             document = state.replaced(in: document)
             state.role = .replaced
         }
@@ -179,12 +195,10 @@ extension HAMachine {
 
     private mutating func finish(_ change: SiteChange, _ document: JSONObject) {
         world.sites.change = nil
-        let conditions =
-            world.leaderIsOurs(world.term?.fence) + [.configurationVersion(world.view?.configurationVersion)]
         if let request = change.request {
-            write(.putConfiguration(document), if: conditions, for: request.request, request.id)
-        } else if document != change.base {
-            commit(ClusterChange(if: conditions, [.putConfiguration(document)]), .request)
+            write(.putConfiguration(document), if: conditionsOfSiteChange, for: request.request, request.id)
+        } else {
+            commit(ClusterChange(if: conditionsOfSiteChange, [.putConfiguration(document)]), .request)
         }
     }
 }
@@ -198,16 +212,25 @@ extension SiteChange {
 extension World {
     /// The configuration in the store, if it demotes or promotes this site and this leader has not checked that.
     fileprivate var uncheckedChange: JSONObject? {
-        guard settings.standbyCluster != nil || partner.exists, term != nil, !isPaused, handover == nil,
-            !isMakingCluster, !stopping.isAsked, isViewFresh, !store.isCommitting(.request),
+        guard settings.standbyCluster != nil || partner.exists || partner.pending != nil, term != nil, !isPaused,
+            handover == nil, !isMakingCluster, !stopping.isAsked, isViewFresh, !store.isCommitting(.request),
             let configuration = view?.configuration
         else { return nil }
         guard let remote = RemoteCluster(configuration: configuration) else {
             let wasStandby = partner.exists && (partner.role == .standby || partner.role == .replaced)
-            return wasStandby && !server.mayAcknowledge ? configuration : nil
+            let isPending = ClusterMode.isStandbyCluster(partner.pending.map { ["standby_cluster": .object($0)] })
+            return wasStandby && !server.mayAcknowledge || isPending && isRunningPrimary && job == nil
+                ? configuration : nil
         }
-        return isRunningPrimary && job == nil && remoteTarget != nil && !isPromotedInStandbyCluster && !isReplaced
-            && sites.approval?.servers != remote.servers ? configuration : nil
+        return isRunningPrimary && job?.job.stopsServer != true && remoteTarget != nil && !isPromotedInStandbyCluster
+            && !isReplaced && approvedDemotion(to: remote) == nil ? configuration : nil
+    }
+
+    /// How this primary's data relates to the remote cluster's, if its demotion has passed the checks. An earlier instance of the
+    /// agent may have made them.
+    func approvedDemotion(to remote: RemoteCluster) -> DataRelation? {
+        if let approval = sites.approval, approval.servers == remote.servers { return approval.relation }
+        return partner.role == .standby && partner.lastPrimary == me ? .fits : nil
     }
 
     fileprivate func interruption(of change: SiteChange) -> String? {

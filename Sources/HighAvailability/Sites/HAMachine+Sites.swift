@@ -9,6 +9,8 @@ extension HAMachine {
         if world.sites.change?.remote == nil, let remote = world.settings.standbyCluster {
             world.sites.look(at: remote.servers)
         }
+        let (isStandby, role) = (world.isStandbyCluster, world.partner.role)
+        world.sites.watch.forget(unless: isStandby, role)
         if !world.sites.hasResumed, world.hasPrimary || world.bootstrap.version != nil { world.sites.hasResumed = true }
         return world.earliest(recordReplacement(), askOtherSite())
     }
@@ -48,7 +50,8 @@ extension HAMachine {
         world.sites.answered(url, askedAt: askedAt, answer, at: world.now)
         let other = world.sites.change.map(world.otherSite(of:)) ?? world.partnerSite
         if let site = other.site {
-            let lacksRest = other.lastPrimary.map { $0.member.isInRecovery == true && world.lacksWAL(of: $0) } == true
+            let hasRestarted = site.finalPosition != nil || other.lastPrimary?.member.isInRecovery == true
+            let lacksRest = hasRestarted && other.words.contains(where: world.lacksWAL(of:))
             world.sites.fetchesRest =
                 world.isStandbyLeader && site.lastPrimary != nil && (world.sites.fetchesRest || lacksRest)
         }
@@ -86,7 +89,7 @@ extension HAMachine {
 
 extension World {
     /// Whether this site has a running primary.
-    fileprivate var hasPrimary: Bool {
+    var hasPrimary: Bool {
         isRunningPrimary && term != nil || view?.leader.flatMap { peers[$0.name] }?.isInRecovery == false
     }
 }

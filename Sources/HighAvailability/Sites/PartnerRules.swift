@@ -22,7 +22,10 @@ enum PartnerRules {
         guard world.partner.exists, world.partner.role == .primary,
             !ClusterMode.isStandbyCluster(world.configurationInForce)
         else { return nil }
-        return world.partnerSite.earlier.map(\.site).first { replaces($0, world) }
+        // A member without its store may remember a promotion that has been reversed since.
+        let other = world.partnerSite
+        let trustsOutdated = other.isSettled && other.site?.isOutdated != false
+        return other.earlier.map(\.site).first { (trustsOutdated || !$0.isOutdated) && replaces($0, world) }
     }
 
     /// Timelines prove nothing here: a copy for a drill has a higher one too.
@@ -68,11 +71,12 @@ enum PartnerRules {
         let isStandby = ClusterMode.isStandbyCluster(configuration)
         let urls = state.exists ? state.urls : world.sites.remoteURLs
         let other = world.sites.other(at: urls, since: world.siteAnswersCountFrom)
+        if state.lastPrimary == world.me, state.finalPosition == nil { state.finalPosition = world.endOfWAL }
         if let leader = other.leader, state.exists || isStandby && world.isPartner(of: leader.site) {
             state.learn(leader.site)
             // Only a response from after the demotion shows that the partner has taken over.
             if leader.member.isInRecovery == false, leader.member.askedAt >= world.memory.configuredAt {
-                state.lastPrimary = nil
+                (state.lastPrimary, state.finalPosition) = (nil, nil)
             }
             if state.role == .independent, leader.site.isStandby, leader.member.isStreaming,
                 leader.member.timeline == world.dataTimeline

@@ -36,6 +36,14 @@ struct PartnerWatch: Hashable, Sendable {
     private(set) var status: PartnerStatus?
     private var problemSince: Instant?
     private var isLogged = false
+    private var isStandby = false
+    private var role = Partnership.Role.primary
+
+    /// What was measured no longer holds once this site has another role.
+    mutating func forget(unless isStandby: Bool, _ role: Partnership.Role) {
+        guard (isStandby, role) != (self.isStandby, self.role) else { return }
+        (self.isStandby, self.role, status, marks) = (isStandby, role, nil, [])
+    }
 
     /// Returns for how long the standby site has lacked the oldest WAL that it lacks.
     mutating func lag(written: LSN, received: LSN, at now: Instant) -> Duration {

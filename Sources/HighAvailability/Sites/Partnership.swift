@@ -31,6 +31,8 @@ package struct Partnership: Hashable, Sendable {
     var given: [String] = []
     var waitsAtStart = false
     var accepted: Acceptance?
+    /// A `standby_cluster` that was stored without the leader's checks, and waits for them.
+    var pending: JSONObject?
 
     package internal(set) var role = Role.primary
     /// The REST APIs and the PostgreSQL servers of the partner's members, as it last reported them.
@@ -41,6 +43,8 @@ package struct Partnership: Hashable, Sendable {
     var partnerPromotedAt: WallTime?
     /// The member that was the primary when this site was demoted, until the partner has been promoted.
     var lastPrimary: String?
+    /// Where that member's WAL ended, once it has recorded that.
+    var finalPosition: LSN?
     /// The replication slot through which the partner streams when it is the standby site.
     var partnerSlot: String?
     /// The last `standby_cluster` with which this site followed its partner.
@@ -51,6 +55,7 @@ package struct Partnership: Hashable, Sendable {
         given = Self.urls(in: partner["urls"])
         waitsAtStart = partner["wait_at_start"]?.flag == true
         accepted = partner["accept"]?.string.flatMap { Acceptance(rawValue: $0.lowercased()) }
+        pending = partner["pending"]?.object
         guard let state = partner["state"] else { return }
         role = state["role"]?.string.flatMap(Role.init) ?? .primary
         learned = Self.urls(in: state["urls"])
@@ -58,6 +63,7 @@ package struct Partnership: Hashable, Sendable {
         promotedAt = Self.time(state["promoted_at"])
         partnerPromotedAt = Self.time(state["partner_promoted_at"])
         lastPrimary = state["last_primary"]?.string
+        finalPosition = state["final_position"]?.string.flatMap { LSN(text: $0) }
         partnerSlot = state["partner_slot"]?.string
         section = state["standby_cluster"]?.object
     }
@@ -74,7 +80,7 @@ package struct Partnership: Hashable, Sendable {
         if site.isStandby, site.role != .replaced { partnerSlot = site.slot }
     }
 
-    /// The configuration with this state, and without `partner.accept`.
+    /// The configuration with this state, and without what concerns a single change.
     func stored(in configuration: JSONObject) -> JSONObject {
         var partner = configuration["partner"]?.object ?? [:]
         var state: JSONObject = ["role": .string(role.rawValue)]
@@ -83,10 +89,11 @@ package struct Partnership: Hashable, Sendable {
         state["promoted_at"] = promotedAt.map { .string($0.iso8601()) }
         state["partner_promoted_at"] = partnerPromotedAt.map { .string($0.iso8601()) }
         state["last_primary"] = lastPrimary.map(JSONValue.string)
+        state["final_position"] = finalPosition.map { .string($0.description) }
         state["partner_slot"] = partnerSlot.map(JSONValue.string)
         state["standby_cluster"] = section.map(JSONValue.object)
         partner["state"] = exists ? .object(state) : nil
-        partner["accept"] = nil
+        (partner["accept"], partner["pending"]) = (nil, nil)
         var result = configuration
         result["partner"] = partner.isEmpty ? nil : .object(partner)
         return result

@@ -2,8 +2,9 @@ import ClusterModel
 
 /// A demotion or a promotion of this site, which its leader checks before it carries it out.
 ///
-/// A request is checked before it changes the configuration. A change that is already in the store, because another program or
-/// another member has written it, is checked in the same way, and undone if it is refused.
+/// A request is checked before it changes the configuration. If another program or another member has stored the change, a
+/// promotion is undone if it is refused. A demotion is first moved to `partner.pending`, because a standby cluster has no
+/// synchronous mode, and the checks take time.
 struct SiteChange: Hashable, Sendable {
     /// A promotion has only the first step.
     enum Step: Hashable, Sendable {
@@ -20,7 +21,7 @@ struct SiteChange: Hashable, Sendable {
     /// The wanted configuration, and the one in the store when the change began.
     var document: JSONObject
     var base: JSONObject
-    /// Nil if the wanted configuration is in the store already.
+    /// Nil if the change was found in the store.
     var request: PendingRequest?
     /// The cluster to follow; nil for a promotion.
     var remote: RemoteCluster?

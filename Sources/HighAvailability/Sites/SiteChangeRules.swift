@@ -87,6 +87,9 @@ enum SiteChangeRules {
             return unverified(change, "\(other.name) receives WAL only from an archive", unchecked)
         }
         guard let leader = other.leader else { return loss(change, "\(other.name) has no leader that responds") }
+        if leader.member.isPaused, isBound || change.accepted == .nothing {
+            return loss(change, "\(other.name) is paused, so it cannot be promoted")
+        }
         if change.relation != .fits || leader.reach.timeline > world.dataTimeline ?? Timeline(0) {
             let why = "\(other.name) has another history than this site"
             return isBound && partner.includes(site) ? loss(change, why) : unverified(change, why, "see `diverged`")
@@ -130,12 +133,9 @@ enum SiteChangeRules {
         let isPatient =
             !change.acceptsLoss && world.now - change.advancedAt < patience && world.now - change.beganAt < longestWait
         let twoWriters = "nothing stops it from accepting writes too"
+        let missing = other.finalPosition.flatMap { $0 > world.position ?? .zero ? lack(upTo: $0, world, other) : nil }
         guard let site = other.site else {
-            // A demoted site's position is final, however old its report is.
-            let final = other.earlier.first { $0.member.name == $0.site.lastPrimary && $0.site.end != nil }
-            if let final, world.lacksWAL(of: final) {
-                return isPatient ? .wait("the other site's last WAL") : loss(change, lack(world, final, other))
-            }
+            if let missing { return isPatient ? .wait("the other site's last WAL") : loss(change, missing) }
             if change.accepted == .nothing, isPatient { return .wait("a response from the other site") }
             return isPartner
                 ? unverified(change, other.unreachable, "the commits that it has not sent are lost")
@@ -157,28 +157,30 @@ enum SiteChangeRules {
                     + "To stop that site and lose what it has not sent, add --replace-partner. For a copy that leaves "
                     + "it running, add --independent")
         }
-        var why: String?
+        var why = missing
         if other.mayAcceptWrites {
             why = "\(other.name) has not stopped its primary yet"
-        } else if let name = site.lastPrimary, other.lastPrimary?.site.end == nil {
+        } else if let name = site.lastPrimary, other.finalPosition == nil {
             why =
                 "the final WAL position of \(other.name) is unknown, because its last primary \(name) does not report it"
         } else if let ahead = other.words.first(where: world.lacksWAL(of:)) {
-            why = lack(world, ahead, other)
+            why = lack(upTo: ahead.reach.position, on: ahead.reach.timeline, world, other)
         }
         guard let why else { return .pass() }
         return isPatient ? .wait("the other site's last WAL") : loss(change, why)
     }
 
     private static func hasAllWAL(of name: String, _ world: World) -> Bool {
+        if let final = world.partner.finalPosition { return final <= world.position ?? .zero }
         guard let peer = world.peers[name], !world.peers.isUnreachable(name), peer.isInRecovery == true,
             let theirs = peer.position, let own = world.position
         else { return false }
         return theirs <= own
     }
 
-    private static func lack(_ world: World, _ word: Sites.Word, _ other: OtherSite) -> String {
-        "\(other.name) has WAL up to \(word.reach.position) on timeline \(word.reach.timeline), but this site has "
-            + "received it only up to \(world.position ?? .zero) on timeline \(world.dataTimeline ?? Timeline(0))"
+    private static func lack(upTo end: LSN, on timeline: Timeline? = nil, _ world: World, _ other: OtherSite) -> String
+    {
+        "\(other.name) has WAL up to \(end)\(timeline.map { " on timeline \($0)" } ?? ""), but this site has received it "
+            + "only up to \(world.position ?? .zero) on timeline \(world.dataTimeline ?? Timeline(0))"
     }
 }

@@ -22,6 +22,9 @@ public struct SiteReport: Hashable, Sendable {
     package var role = Partnership.Role.primary
     package var promotedAt: WallTime?
     package var lastPrimary: String?
+    package var finalPosition: LSN?
+    /// Whether the member has lost its store, so that the site may have changed since.
+    package var isOutdated = false
 
     package init(scope: String, urls: [String]) {
         self.scope = scope
@@ -29,11 +32,12 @@ public struct SiteReport: Hashable, Sendable {
     }
 
     /// Nil before the member has read the store.
-    package init?(_ status: AgentStatus) {
+    package init?(_ status: AgentStatus, isOutdated: Bool) {
         guard let view = status.view, let configuration = view.configuration else { return nil }
         self.init(scope: status.scope, urls: view.memberURLs)
         systemIdentifier = view.systemIdentifier
-        leader = view.leader?.name
+        self.isOutdated = isOutdated
+        leader = isOutdated ? nil : view.leader?.name
         servers = view.members.sorted { $0.name < $1.name }.compactMap { $0.connURL.flatMap(ServiceURL.init)?.address }
         let remote = RemoteCluster(configuration: configuration)
         (isStandby, isMeantToStream, slot) = (remote != nil, remote?.servers.isEmpty == false, remote?.slot)
@@ -41,18 +45,19 @@ public struct SiteReport: Hashable, Sendable {
         let partner = Partnership(configuration)
         guard partner.exists else { return }
         (partnerURLs, role) = (partner.learned, partner.role)
-        (promotedAt, lastPrimary) = (partner.promotedAt, partner.lastPrimary)
+        (promotedAt, lastPrimary, finalPosition) = (partner.promotedAt, partner.lastPrimary, partner.finalPosition)
     }
 
     package var json: JSONValue {
         var object: JSONObject = [
             "scope": .string(scope), "urls": .array(urls.map(JSONValue.string)),
             "servers": .array(servers.map { .string($0.description) }), "standby": .bool(isStandby),
-            "meant_to_stream": .bool(isMeantToStream), "role": .string(role.rawValue),
+            "meant_to_stream": .bool(isMeantToStream), "role": .string(role.rawValue), "outdated": .bool(isOutdated),
         ]
         for (key, text) in [
             ("system_identifier", systemIdentifier), ("leader", leader), ("slot", slot), ("trouble", trouble),
             ("end", end?.description), ("promoted_at", promotedAt?.iso8601()), ("last_primary", lastPrimary),
+            ("final_position", finalPosition?.description),
         ] {
             object[key] = text.map(JSONValue.string)
         }
@@ -69,6 +74,8 @@ public struct SiteReport: Hashable, Sendable {
         (systemIdentifier, leader, slot) = (text("system_identifier"), text("leader"), text("slot"))
         (trouble, lastPrimary) = (text("trouble"), text("last_primary"))
         end = text("end").flatMap { LSN(text: $0) }
+        finalPosition = text("final_position").flatMap { LSN(text: $0) }
+        isOutdated = json["outdated"]?.bool == true
         partnerURLs = json["partner_urls"].map(Partnership.urls(in:))
         role = text("role").flatMap(Partnership.Role.init) ?? .primary
         promotedAt = Partnership.time(json["promoted_at"])

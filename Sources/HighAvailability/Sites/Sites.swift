@@ -108,9 +108,21 @@ struct OtherSite {
     var leader: Sites.Word? { words.first { $0.site.leader == $0.member.name } }
     var lastPrimary: Sites.Word? { words.first { $0.member.name == site?.lastPrimary } }
     /// The leader's report is preferred, because another member's view of the store may be older.
-    var site: SiteReport? { (leader ?? words.max { $0.member.askedAt < $1.member.askedAt })?.site }
+    var site: SiteReport? {
+        let current = words.filter { !$0.site.isOutdated }
+        return (leader ?? (current.isEmpty ? words : current).max { $0.member.askedAt < $1.member.askedAt })?.site
+    }
+    /// Where the WAL of a demoted site ends. That does not change, however old the report is.
+    var finalPosition: LSN? {
+        let reports = site.map { [$0] } ?? earlier.map(\.site)
+        let name = reports.compactMap(\.lastPrimary).first
+        let own = (site == nil ? earlier : words).first { $0.member.name == name }?.site.end
+        return own ?? reports.compactMap(\.finalPosition).max()
+    }
     /// Whether further responses would change nothing, so that a member that is down delays nothing.
-    var isSettled: Bool { hasAskedAll || leader != nil && (site?.lastPrimary == nil || lastPrimary != nil) }
+    var isSettled: Bool {
+        hasAskedAll || leader != nil && (site?.lastPrimary == nil || lastPrimary != nil || finalPosition != nil)
+    }
     var name: String { (site ?? earlier.first?.site).map { "the site '\($0.scope)'" } ?? "the other site" }
     var unreachable: String { "\(name) is unreachable" + (trouble.map { " (\($0))" } ?? "") }
 

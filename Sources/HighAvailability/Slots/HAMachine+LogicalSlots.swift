@@ -22,7 +22,7 @@ extension HAMachine {
         world.logicalSlots.noteCopies(sample)
         // A primary that is to follow a remote cluster may stay one, because the order was a mistake.
         // An operator may also promote a replaced site again.
-        if world.isStandbyCluster, !sample.isInRecovery || world.isReplaced { return nil }
+        if world.isStandbyCluster, world.hasPrimary || !sample.isInRecovery || world.isReplaced { return nil }
         // The copies in a standby cluster would stand still, and keep WAL for ever.
         let isStandbyCluster = world.isStandbyCluster
         let wanted = isStandbyCluster ? [] : settings.permanentLogical

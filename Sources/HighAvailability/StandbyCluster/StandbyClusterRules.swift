@@ -41,16 +41,16 @@ enum StandbyClusterRules {
     private static func demote(_ world: World, _ term: Term) -> Verdict? {
         guard let remote = world.remoteTarget?.remote, !world.isMakingCluster else { return nil }
         var facts = [Fact("fence", term.fence), Fact("remote", remote.text)]
-        guard let approval = world.sites.approval, approval.servers == remote.servers else {
+        guard let relation = world.approvedDemotion(to: remote) else {
             return .wait(
                 "demote.asking", "standby_cluster is set: checking the remote cluster before this primary is stopped",
                 facts)
         }
-        if approval.relation != .fits { facts.append(Fact("diverged", .string(approval.relation.text))) }
+        if relation != .fits { facts.append(Fact("diverged", .string(relation.text))) }
         return JobRules.backoff(world)
             ?? Verdict(
                 "demote.begin", .action, "standby_cluster is set: stopping this primary, to follow \(remote.text)",
-                facts, .demote(approval.relation))
+                facts, .demote(relation))
     }
 
     // MARK: - The running standby

@@ -33,7 +33,9 @@ extension HAMachine {
         }
         world.memory.see(view)
         let configuration = world.configurationInForce
-        if configuration?["partner"] != nil || world.partner.exists { world.sites.see(configuration) }
+        if configuration?["partner"] != nil || world.partner.exists || world.partner.pending != nil {
+            world.sites.see(configuration)
+        }
         world.memory.members.see(view, at: world.wall)
         noteBootstrap(view)
         notePause()

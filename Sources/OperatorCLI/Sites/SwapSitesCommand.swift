@@ -87,7 +87,11 @@ public struct SwapSitesCommand: AsyncParsableCommand {
         }
         environment.write(plan(old, new, section, newSlot: slot))
         // A request that changes nothing shows whether the other site accepts these credentials.
-        try await new.access.changeConfiguration(new.report, [Member.ownField: .null])
+        do {
+            try await new.access.changeConfiguration(new.report, [Member.ownField: .null])
+        } catch let failure as CommandFailure {
+            throw CommandFailure("\(new.name): \(failure). If that site has other credentials, add --partner-config")
+        }
         if dryRun { return }
         if !force { try Prompt.confirm("Swap the sites?") }
         if !old.isStandby {
@@ -178,7 +182,10 @@ public struct SwapSitesCommand: AsyncParsableCommand {
         let environment = CommandEnvironment.current
         var isStreaming = false
         for _ in 0..<300 where !isStreaming {
-            isStreaming = (try? await new.access.fullReport())?.partner?.isHealthy == true
+            isStreaming = true
+            for site in [new, old] where isStreaming {
+                isStreaming = (try? await site.access.fullReport())?.partner?.isHealthy == true
+            }
             if !isStreaming { try await environment.sleep(.milliseconds(200)) }
         }
         for site in [new, old] {
