@@ -6,18 +6,22 @@ import Testing
 /// The site `west` as its agents report it. Its leader is the simulated cluster's remote server.
 private final class West {
     static let url = "http://10.9.9.9:8008"
+    static let secondURL = "http://10.9.9.10:8008"
     static let section: JSONValue = ["host": "10.9.9.9", "port": 5432]
 
     let cluster: SimulatedCluster
     var report = SiteReport(scope: "west", urls: [West.url])
     var isReachable = true
+    var isLeaderReachable = true
     /// Its position and timeline, if they are not those of the cluster's most advanced member.
     var position: LSN?
     var timeline: Timeline?
 
     /// - Parameter isPartner: whether both sites have each other as their partner.
-    init(_ cluster: SimulatedCluster, isStandby: Bool, isPartner: Bool = true) {
+    /// - Parameter leadsSecond: whether its leader is a second member, whose address is not configured.
+    init(_ cluster: SimulatedCluster, isStandby: Bool, isPartner: Bool = true, leadsSecond: Bool = false) {
         self.cluster = cluster
+        if leadsSecond { report.urls.append(West.secondURL) }
         if cluster.remote == nil { cluster.addRemote(copying: cluster.leader) }
         cluster.remote?.postgres.run?.isPrimary = !isStandby
         report.systemIdentifier = cluster.remote?.postgres.identifier
@@ -29,13 +33,14 @@ private final class West {
             cluster.store.setConfiguration("partner", ["urls": [.string(West.url)]])
             cluster.signalAll()
         }
-        cluster.otherSite = { [weak self] _, now in self?.answer(at: now) }
+        cluster.otherSite = { [weak self] url, now in self?.answer(of: url, at: now) }
         cluster.run(for: .seconds(70))
     }
 
-    private func answer(at now: Instant) -> SiteAnswer? {
-        guard isReachable else { return nil }
-        var member = PeerStatus(name: "west1", askedAt: now, state: .running)
+    private func answer(of url: String, at now: Instant) -> SiteAnswer? {
+        let isLeader = url == report.urls.last
+        guard isReachable, isLeaderReachable || !isLeader else { return nil }
+        var member = PeerStatus(name: isLeader ? "west1" : "west0", askedAt: now, state: .running)
         member.isInRecovery = report.isStandby
         member.isStreaming = report.isStandby && position == nil
         member.position = position ?? cluster.all.map(\.postgres.lsn).max()
@@ -106,6 +111,13 @@ struct DemotionStories {
         west.isReachable = false
         #expect(try west.change(West.section, accepting: accepted).isSuccess == isDemoted)
         #expect((cluster.primary == nil) == isDemoted && cluster.saidAnywhere("site.unverified") == isDemoted)
+    }
+
+    @Test func `the other site's leader is found through another member`() throws {
+        let (cluster, _, _) = try calmCluster()
+        let west = West(cluster, isStandby: true, leadsSecond: true)
+        #expect(Partnership(west.configuration).urls == [West.url, West.secondURL])
+        #expect(try west.change(West.section, accepting: "nothing").code == .done, "\(cluster.story())")
     }
 
     @Test func `a demotion is not taken back without the last primary's WAL`() throws {
@@ -290,16 +302,16 @@ struct ReplacedSiteStories {
 
     @Test(arguments: [false, true]) func `wait_at_start delays a start, but no failover`(isOn: Bool) throws {
         let (cluster, leader, _) = try calmCluster()
-        let west = West(cluster, isStandby: true)
+        let west = West(cluster, isStandby: true, leadsSecond: true)
         cluster.store.setConfiguration("partner", ["urls": [.string(West.url)], "wait_at_start": .bool(isOn)])
         cluster.signalAll()
-        west.isReachable = false
+        west.isLeaderReachable = false
         cluster.killHost(cluster[leader])
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(60)) != nil, "\(cluster.story())")
         for member in cluster.all { cluster.killHost(member) }
         for member in cluster.all { cluster.startHost(member) }
         #expect((cluster.run(until: { $0.primary != nil }, within: .seconds(120)) == nil) == isOn, "\(cluster.story())")
-        west.isReachable = true
+        west.isLeaderReachable = true
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(10)) != nil, "\(cluster.story())")
     }
 

@@ -105,7 +105,8 @@ def is_replaced(place):
 
 def disasters(world):
     east, west = two_sites(world)
-    east.operate("edit-config", "--force", "-s", f"partner.urls={west.members[0].url}")
+    follower = next(member for member in west.members if not member.get("/standby-leader"))
+    east.operate("edit-config", "--force", "-s", f"partner.urls={follower.url}")
     for place, role in [(east, "west: standby"), (west, "east: primary")]:
         wait(f"{place.name} shows its partner", lambda place=place, role=role: role in place.call("list")[1])
     require('matriarch_partner_at_risk_bytes{' in world.settle().get("/metrics"), "the metrics lack the data at risk")

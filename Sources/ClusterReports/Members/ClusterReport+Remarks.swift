@@ -12,6 +12,10 @@ extension ClusterReport {
             text += " Failsafe mode: active (the store is unreachable; the table may be out of date)\n"
         }
         if let partner, !partner.isHealthy { text += " \(partner.text)\n" }
+        if isDemotionPending {
+            text +=
+                " A demotion of this site is pending: to withdraw it, run matriarch edit-config -s partner.pending=null\n"
+        }
         if let remark = restore?.remark { text += " \(remark)\n" }
         for member in missingMembers { text += " \(member.warning): \(member.remedy)\n" }
         for warning in healthWarnings { text += " \(warning)\n" }

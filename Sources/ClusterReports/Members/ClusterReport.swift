@@ -96,6 +96,8 @@ package struct ClusterReport: Sendable {
     /// The in-place restore that has not ended.
     package var restore: RestoreRecord?
     package var rollingRestart: RollingRestartRecord?
+    /// A demotion of the site waits for its leader's checks.
+    var isDemotionPending = false
     /// Whether the store answered, not a member.
     package var isFromStore = false
     /// The system identifier, if a member reported it or the store has it.
@@ -132,6 +134,7 @@ package struct ClusterReport: Sendable {
         missingMembers = Roster.Entry.all(in: object["x_matriarch"]?["missing_members"])
         restore = RestoreRecord(json: object["x_matriarch"]?["restore"])
         rollingRestart = object["x_matriarch"]?["rolling_restart"].flatMap(RollingRestartRecord.init(json:))
+        isDemotionPending = object["x_matriarch"]?["demotion_pending"]?.bool == true
         storedIdentifier = object[Self.identifierKey]?.string
         if leader?.role == "standby_leader" {
             for index in members.indices { members[index].setImposedApart() }

@@ -7,9 +7,9 @@ extension RuleTable {
         A demotion or a promotion of the site would lose commits, or would leave two sites that accept writes. If `standby_cluster` was changed directly in the store, the leader undoes that change.
         Remove the cause that the message states, or repeat the command with the option that it names. See [Two data centres](sites.md#refusals).
 
-        site.cancelled
-        The leader or the configuration changed during the checks of a demotion or a promotion.
-        Run the command again.
+        site.interrupted
+        The leader or the configuration changed during the checks of a demotion or a promotion. A change that is in the store is checked again, after a pause only when you resume.
+        If a command has failed, run it again. To withdraw a demotion that is in the store, run `matriarch edit-config -s partner.pending=null`.
 
         site.unverified
         A demotion or a promotion goes ahead, although the agent cannot verify that it loses nothing and leaves only one site that accepts writes.
@@ -19,7 +19,7 @@ extension RuleTable {
         The leader asks the partner site before it accepts writes. If this site is replacing a partner that responds, the leader waits up to 10 s for that site to stop its primary.
 
         site.waitAtStart
-        All members of this site were down, the partner site is unreachable, and `partner.wait_at_start` is on. The site accepts no writes until the partner responds.
+        All members of this site were down, the partner site's leader is unreachable, and `partner.wait_at_start` is on. The site accepts no writes until the partner responds.
         If you know that the partner was not promoted, run `matriarch edit-config -s partner.wait_at_start=false`.
 
         site.stop site.replaced

@@ -23,6 +23,7 @@ public enum ClusterDocument {
         let missing = view.missingMembers
         if !missing.isEmpty { own["missing_members"] = .array(missing.map(\.json)) }
         if let restore = view.promotions.restore, restore.remark != nil { own["restore"] = restore.json }
+        if Partnership(view.configuration).pending != nil { own["demotion_pending"] = true }
         own["rolling_restart"] = view.rollingRestart?.storedValue()
         if !own.isEmpty { document[Member.ownField] = .object(own) }
         if let request = view.failover, let scheduled = request.scheduledAt {

@@ -61,8 +61,8 @@ extension HAMachine {
         guard let change = world.sites.change else { return nil }
         if let why = world.interruption(of: change) {
             world.sites.change = nil
-            let text = "the \(change.name) of this site was cancelled: \(why)"
-            record("site.cancelled", .action, text)
+            let text = "the \(change.name) of this site is interrupted: \(why)"
+            record("site.interrupted", .action, text)
             if let request = change.request { answer(request.id, OperatorAnswer(.conflict, text)) }
             return nil
         }
@@ -237,8 +237,9 @@ extension World {
         if term == nil { return "\(me) is no longer the leader" }
         if handover != nil || stopping.isAsked { return "the leader is about to change" }
         if change.remote != nil, !isRunningPrimary { return "the primary is not running" }
+        // The leader changes the rest of `partner` by itself.
         var (now, before) = (view?.configuration ?? [:], change.base)
-        (now["partner"], before["partner"]) = (nil, nil)
+        (now["partner"], before["partner"]) = (now["partner"]?["pending"], before["partner"]?["pending"])
         return now == before ? nil : "the configuration was changed at the same time"
     }
 }

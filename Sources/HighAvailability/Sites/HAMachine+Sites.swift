@@ -18,8 +18,9 @@ extension HAMachine {
     private mutating func askOtherSite() -> Instant? {
         var urls = world.partner.urls
         if world.sites.change != nil || !world.partner.exists && world.isStandbyLeader {
-            urls += world.sites.remoteURLs.filter { !urls.contains($0) }
+            urls += world.sites.remoteURLs
         }
+        urls = world.sites.members(at: urls)
         world.sites.keep(only: urls)
         let isUrgent = [.asking, .catchingUp].contains(world.sites.change?.step) || world.isClaiming
         var next: [Instant?] = []

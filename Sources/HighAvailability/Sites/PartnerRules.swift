@@ -56,7 +56,7 @@ enum PartnerRules {
         if world.partner.waitsAtStart, !world.sites.hasResumed {
             return Verdict(
                 "site.waitAtStart", .warning,
-                "accepting no writes, because partner.wait_at_start is on and the partner site is unreachable",
+                "accepting no writes, because partner.wait_at_start is on and the partner site's leader is unreachable",
                 [Fact("trouble", other.trouble)])
         }
         guard world.isClaiming, other.mayAcceptWrites, other.site?.role != .independent else { return nil }
@@ -72,8 +72,10 @@ enum PartnerRules {
         let urls = state.exists ? state.urls : world.sites.remoteURLs
         let other = world.sites.other(at: urls, since: world.siteAnswersCountFrom)
         if state.lastPrimary == world.me, state.finalPosition == nil { state.finalPosition = world.endOfWAL }
-        if let leader = other.leader, state.exists || isStandby && world.isPartner(of: leader.site) {
-            state.learn(leader.site)
+        if let site = other.site, !site.isOutdated, state.exists || isStandby && world.isPartner(of: site) {
+            state.learn(site)
+        }
+        if let leader = other.leader {
             // Only a response from after the demotion shows that the partner has taken over.
             if leader.member.isInRecovery == false, leader.member.askedAt >= world.memory.configuredAt {
                 (state.lastPrimary, state.finalPosition) = (nil, nil)

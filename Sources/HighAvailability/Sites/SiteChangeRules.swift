@@ -18,6 +18,7 @@ enum SiteChangeRules {
     static let patience: Duration = .seconds(10)
     static let longestWait: Duration = .seconds(120)
 
+    private static let unsent = "the commits that it has not sent are lost"
     private static let acceptLoss = "To accept a loss of commits, add --accept-loss"
 
     static func judge(_ world: World, _ change: SiteChange) -> Finding {
@@ -138,7 +139,7 @@ enum SiteChangeRules {
             if let missing { return isPatient ? .wait("the other site's last WAL") : loss(change, missing) }
             if change.accepted == .nothing, isPatient { return .wait("a response from the other site") }
             return isPartner
-                ? unverified(change, other.unreachable, "the commits that it has not sent are lost")
+                ? unverified(change, other.unreachable, unsent)
                 : unverified(change, "the remote cluster is not a partner of this one", twoWriters)
         }
         if !isPartner, !site.isStandby || other.leader?.member.isStreaming == true && site.lastPrimary == nil {
@@ -166,7 +167,10 @@ enum SiteChangeRules {
         } else if let ahead = other.words.first(where: world.lacksWAL(of:)) {
             why = lack(upTo: ahead.reach.position, on: ahead.reach.timeline, world, other)
         }
-        guard let why else { return .pass() }
+        guard let why else {
+            if site.isStandby, !site.isOutdated || other.finalPosition != nil { return .pass() }
+            return unverified(change, "\(other.name) has no leader that responds", unsent)
+        }
         return isPatient ? .wait("the other site's last WAL") : loss(change, why)
     }
 

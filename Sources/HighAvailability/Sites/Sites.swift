@@ -30,7 +30,7 @@ struct Sites: Hashable, Sendable {
     /// The section `partner` of the last view.
     private(set) var partner = Partnership(nil)
     private(set) var lines: [String: Line] = [:]
-    /// The REST APIs of the remote cluster in `standby_cluster`, and when one of its servers was last asked for them.
+    /// The REST API that a server of the remote cluster in `standby_cluster` has reported, if any, and when it was asked.
     private(set) var remoteURLs: [String] = []
     private(set) var remoteExaminedAt = Instant.distantPast
     private var remoteServers: [RemoteCluster.Server] = []
@@ -38,7 +38,7 @@ struct Sites: Hashable, Sendable {
     var approval: Approval?
     /// When this leader approved a promotion that replaces a partner which responded.
     var claimedAt = Instant.distantPast
-    /// Whether the partner has responded, or this site has been seen to accept writes, since the agent started.
+    /// Whether the partner's leader has responded, or this site has been seen to accept writes, since the agent started.
     var hasResumed = false
     /// Whether the rest of the WAL has to be streamed from the demoted site, which has no primary.
     var fetchesRest = false
@@ -58,7 +58,14 @@ struct Sites: Hashable, Sendable {
     mutating func examined(apiURL: String?, at now: Instant) {
         remoteExaminedAt = now
         guard let url = apiURL.flatMap(ServiceURL.apiBase(of:)) else { return remoteURLs = [] }
-        if !remoteURLs.contains(url) { remoteURLs = [url] }
+        remoteURLs = [url]
+    }
+
+    /// These addresses, and those of the other members that the members there have reported.
+    func members(at urls: [String]) -> [String] {
+        var seen: Set<String> = []
+        let all = urls + urls.flatMap { lines[$0]?.word?.site.urls ?? [] }
+        return Array(all.filter { seen.insert($0).inserted }.prefix(2 * Partnership.mostAddresses))
     }
 
     mutating func keep(only urls: [String]) {
@@ -77,17 +84,19 @@ struct Sites: Hashable, Sendable {
         case .none(let why): line.trouble = why
         case .member(let member, let site):
             (line.word, line.trouble) = (Word(member: member, site: site), nil)
-            if partner.urls.contains(url) { hasResumed = true }
-            if remoteURLs.contains(url) {
-                remoteURLs += site.urls.filter { !remoteURLs.contains($0) }
-                remoteURLs = remoteURLs.suffix(Partnership.mostAddresses)
+            // Another member may not know yet that its leader was promoted.
+            if partner.includes(site) || partner.urls.contains(url), !site.isOutdated,
+                site.leader ?? member.name == member.name
+            {
+                hasResumed = true
             }
         }
         lines[url] = line
     }
 
-    /// What the members at these addresses have responded to questions that were asked since then.
-    func other(at urls: [String], since: Instant) -> OtherSite {
+    /// What the site at these addresses has responded to questions that were asked since then.
+    func other(at given: [String], since: Instant) -> OtherSite {
+        let urls = members(at: given)
         let known = urls.compactMap { lines[$0] }
         let ended = known.filter { $0.settledFor >= since }
         return OtherSite(

@@ -20,9 +20,12 @@ extension HAMachine {
         }
         world.logicalSlots.note(configured: Set(configured.map(\.name)), existing: sample.slots)
         world.logicalSlots.noteCopies(sample)
-        // A primary that is to follow a remote cluster may stay one, because the order was a mistake.
-        // An operator may also promote a replaced site again.
-        if world.isStandbyCluster, world.hasPrimary || !sample.isInRecovery || world.isReplaced { return nil }
+        // A demotion may be refused or taken back, and a replaced site may be promoted again.
+        if world.isStandbyCluster,
+            world.hasPrimary || !sample.isInRecovery || world.partner.lastPrimary != nil || world.isReplaced
+        {
+            return nil
+        }
         // The copies in a standby cluster would stand still, and keep WAL for ever.
         let isStandbyCluster = world.isStandbyCluster
         let wanted = isStandbyCluster ? [] : settings.permanentLogical

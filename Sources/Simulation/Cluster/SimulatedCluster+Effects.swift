@@ -73,7 +73,7 @@ extension SimulatedCluster {
             let answer = otherSite?(url, now)
             deliver(
                 node, .siteAnswered(url, askedAt: askedAt, answer ?? .none("timed out")),
-                after: answer == nil ? limit : .milliseconds(20))
+                after: answer == nil ? limit : .milliseconds(5))
         case .askServer(let id, let target, let limit):
             let isThere = if case .silent = examine(node, target) { false } else { true }
             deliver(node, .serverAsked(id, isThere: isThere), after: isThere ? .milliseconds(2) : limit)
