@@ -142,6 +142,8 @@ enum SiteChangeRules {
                 ? unverified(change, other.unreachable, unsent)
                 : unverified(change, "the remote cluster is not a partner of this one", twoWriters)
         }
+        // In a swap, this request can arrive before the other site's members have read their own demotion from the store.
+        if change.accepted == .nothing, !site.isStandby, isPatient { return .wait("the other site's demotion") }
         if !isPartner, !site.isStandby || other.leader?.member.isStreaming == true && site.lastPrimary == nil {
             return unverified(change, "\(other.name) is not a partner of this one", twoWriters)
         }
