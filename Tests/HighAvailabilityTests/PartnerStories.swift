@@ -120,6 +120,19 @@ struct DemotionStories {
         #expect(try west.change(West.section, accepting: "nothing").code == .done, "\(cluster.story())")
     }
 
+    @Test func `WAL beyond the final position ends a demotion, although no agent of the partner responds`() throws {
+        let (cluster, _, _) = try calmCluster()
+        let west = West(cluster, isStandby: true)
+        #expect(try west.change(West.section).code == .done)
+        #expect(west.configuration?["partner"]?["state"]?["final_position"] != nil)
+        west.isReachable = false
+        cluster.addRemote(copying: cluster.leader)
+        cluster.failOverRemotely()
+        cluster.writeRemotely()
+        cluster.run(for: .seconds(90))
+        #expect(west.configuration?["partner"]?["state"]?["last_primary"] == nil, "\(cluster.story())")
+    }
+
     @Test func `a demotion is not taken back without the last primary's WAL`() throws {
         let (cluster, leader, _) = try calmCluster()
         let west = West(cluster, isStandby: true)
@@ -187,6 +200,17 @@ struct SitePromotionStories {
         let state = west.configuration?["partner"]?["state"]
         #expect(state?["role"]?.string ?? "" == role ?? (isPartner ? "standby" : ""))
         #expect((state?["promoted_at"] != nil) == (role == "primary"))
+    }
+
+    @Test(arguments: [false, true])
+    func `a swap waits for a site that has not read its demotion yet`(isPartner: Bool) throws {
+        let (cluster, leader, _) = try standbyCluster()
+        let west = West(cluster, isStandby: false, isPartner: isPartner)
+        let id = cluster.ask(leader, .patchConfiguration(["standby_cluster": .null, "partner": ["accept": "nothing"]]))
+        cluster.run(for: .seconds(1))
+        west.demote(ahead: 0)
+        cluster.run(for: .seconds(5))
+        #expect(cluster.answer(id)?.code == .done && cluster.primary == leader, "\(cluster.story())")
     }
 
     @Test func `a site that would not stop cannot be replaced`() throws {

@@ -238,8 +238,13 @@ extension World {
         if handover != nil || stopping.isAsked { return "the leader is about to change" }
         if change.remote != nil, !isRunningPrimary { return "the primary is not running" }
         // The leader changes the rest of `partner` by itself.
-        var (now, before) = (view?.configuration ?? [:], change.base)
-        (now["partner"], before["partner"]) = (now["partner"]?["pending"], before["partner"]?["pending"])
-        return now == before ? nil : "the configuration was changed at the same time"
+        func chosen(_ configuration: JSONObject) -> JSONObject {
+            var result = configuration
+            result["partner"] = .array(
+                ["urls", "wait_at_start", "pending"].map { configuration["partner"]?[$0] ?? .null })
+            return result
+        }
+        return chosen(view?.configuration ?? [:]) == chosen(change.base)
+            ? nil : "the configuration was changed at the same time"
     }
 }

@@ -72,6 +72,10 @@ enum PartnerRules {
         let urls = state.exists ? state.urls : world.sites.remoteURLs
         let other = world.sites.other(at: urls, since: world.siteAnswersCountFrom)
         if state.lastPrimary == world.me, state.finalPosition == nil { state.finalPosition = world.endOfWAL }
+        // WAL beyond that position comes from a new primary, even if its agent is unreachable.
+        if let final = state.finalPosition, let own = world.position, own > final, world.followsRemote {
+            (state.lastPrimary, state.finalPosition) = (nil, nil)
+        }
         if let site = other.site, !site.isOutdated, state.exists || isStandby && world.isPartner(of: site) {
             state.learn(site)
         }

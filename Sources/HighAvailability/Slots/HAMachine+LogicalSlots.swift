@@ -20,9 +20,11 @@ extension HAMachine {
         }
         world.logicalSlots.note(configured: Set(configured.map(\.name)), existing: sample.slots)
         world.logicalSlots.noteCopies(sample)
-        // A demotion may be refused or taken back, and a replaced site may be promoted again.
+        // A demotion may be refused or taken back, and a replaced site may be promoted again. While the configuration and the
+        // settings differ, such a change is under way.
         if world.isStandbyCluster,
             world.hasPrimary || !sample.isInRecovery || world.partner.lastPrimary != nil || world.isReplaced
+                || world.remoteTarget == nil
         {
             return nil
         }
