@@ -71,7 +71,10 @@ enum PartnerRules {
         let isStandby = ClusterMode.isStandbyCluster(configuration)
         let urls = state.exists ? state.urls : world.sites.remoteURLs
         let other = world.sites.other(at: urls, since: world.siteAnswersCountFrom)
-        if state.lastPrimary == world.me, state.finalPosition == nil { state.finalPosition = world.endOfWAL }
+        // Before it has read its own WAL, the server may report less.
+        if state.lastPrimary == world.me, state.finalPosition == nil, world.sample?.hasReadOwnWAL == true {
+            state.finalPosition = world.endOfWAL
+        }
         // WAL beyond that position comes from a new primary, even if its agent is unreachable.
         if let final = state.finalPosition, let own = world.position, own > final, world.followsRemote {
             (state.lastPrimary, state.finalPosition) = (nil, nil)
