@@ -134,7 +134,7 @@ import Testing
         let areas = found.map(\.area)
         let order = DoctorFinding.Area.allCases
         #expect(areas.map { order.firstIndex(of: $0) ?? 0 } == areas.map { order.firstIndex(of: $0) ?? 0 }.sorted())
-        #expect(Set(areas) == Set(order).subtracting([.zones]), "zones are judged only where members have them")
+        #expect(Set(areas) == Set(order).subtracting([.zones, .partner]), "these are judged only where they exist")
     }
 
     struct Row: Sendable, CustomTestStringConvertible {
