@@ -192,6 +192,26 @@
             await store.close()
         }
 
+        @Test func aSessionEndsOnlyWhenAMajorityConfirmsIt() async throws {
+            let server = try await SharedConsul.shared.server()
+            let proxy = try FaultProxy(to: server.ports.http)
+            defer { proxy.close() }
+            let store = try openConsul([proxy.address], root: root())
+            let session = try await open(store)
+            let text = "Session id '\(session.id.text)' not found"
+            await proxy.set(.answered("HTTP/1.1 404 Not Found\r\nContent-Length: \(text.utf8.count)\r\n\r\n\(text)"))
+            guard case .unknown = await session.renew(holding: false, within: .seconds(2)) else {
+                throw CaseFailure("one server's word has ended the session")
+            }
+            await proxy.set(.none)
+            // The first call may use a connection that the proxy has closed.
+            var outcome = await session.prove(within: .seconds(5))
+            for _ in 0..<5 { if case .unknown = outcome { outcome = await session.prove(within: .seconds(5)) } }
+            guard case .proven = outcome else { throw CaseFailure("no proof: \(outcome)") }
+            await session.close(abandon: false)
+            await store.close()
+        }
+
         @Test func garbageIsNoAnswer() async throws {
             let server = try await SharedConsul.shared.server()
             let proxy = try FaultProxy(to: server.ports.http)

@@ -23,7 +23,13 @@
                 switch await store.client.call(Self.renewal(id.text), within: limit) {
                 case .failure(let failure): return unknown(failure.error)
                 case .success(let answer) where answer.status == 404 && answer.text.containsInAnyCase("session id"):
-                    return gone("Consul reports that the session has expired or was invalidated")
+                    // A server that has just become the leader answers this before it has applied its log.
+                    switch await look(holding: false, until: sent + limit) {
+                    case .failure(let error): return unknown(error)
+                    case .success(let end?): return gone(end.why)
+                    case .success(nil):
+                        return unknown(StoreError(.unreachable, "Consul's leader did not know the session yet"))
+                    }
                 case .success(let answer) where answer.status != 200:
                     return unknown(store.refusals.error(answer, "renew the session", at: store.client.endpoint))
                 case .success: break
