@@ -18,7 +18,9 @@ enum CallbackCrash {
         }
         // Held until the process ends. A child that has not become the script yet holds it too.
         _ = try StateDirectory(path: words[2]).open()
-        let queue = CallbackQueue(stateDirectory: words[2], logger: Logger(label: "callbacks"))
+        // Earlier events may be repeated if a script starts before the disk has its event, so these wait for a busy disk.
+        let queue = CallbackQueue(
+            stateDirectory: words[2], logger: Logger(label: "callbacks"), yieldingLimit: .seconds(60))
         var registry = PluginRegistry()
         BuiltInPlugins.register(in: &registry)
         let section = try YAMLParser.parse(text: "{on_role_change: \(words[4])}", source: "callbacks")

@@ -41,21 +41,24 @@ package final class CallbackQueue: Sendable {
     private static let handlerMark = "MATRIARCH_CALLBACK"
     /// How long a script waits for the disk. Clients must find the new primary even if the disk hangs.
     private static let saveLimit: Duration = .seconds(5)
-    /// The same for a member that may have to give up an address before the next leader takes it.
-    private static let yieldingLimit: Duration = .milliseconds(100)
     /// How long events that an earlier instance left wait for this one to know its role.
     private static let roleLimit: Duration = .seconds(10)
 
     /// How long a handler may take to end what it does. A script that cannot be killed takes 17 s.
     private let endLimit: Duration
+    /// How long a script waits for the disk if its member may have to give up an address before the next leader takes it.
+    private let yieldingLimit: Duration
     private let directory: StateDirectory
     private let logger: Logger
     private let disk = DispatchQueue(label: "matriarch.callbacks")
     private let state: Mutex<State>
 
     /// Reads what an earlier instance left. Its lock on the state directory must be held.
-    package init(stateDirectory: String, logger: Logger, endLimit: Duration = .seconds(20)) {
-        self.endLimit = endLimit
+    package init(
+        stateDirectory: String, logger: Logger, endLimit: Duration = .seconds(20),
+        yieldingLimit: Duration = .milliseconds(100)
+    ) {
+        (self.endLimit, self.yieldingLimit) = (endLimit, yieldingLimit)
         directory = StateDirectory(path: stateDirectory)
         self.logger = logger
         let path = "\(stateDirectory)/\(Self.file)"
@@ -168,7 +171,7 @@ package final class CallbackQueue: Sendable {
                 _ = await wait { $0.backlog.canBegin(lane) || $0.isClosed }
                 continue
             }
-            await save(within: event.action == .onStop || event.role == .replica ? Self.yieldingLimit : Self.saveLimit)
+            await save(within: event.action == .onStop || event.role == .replica ? yieldingLimit : Self.saveLimit)
             let output = CallbackOutput(event.action.rawValue, logger)
             let end = await run(event, output)
             // Ended because the agent stops: the next instance tells it again.
