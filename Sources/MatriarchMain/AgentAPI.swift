@@ -41,7 +41,8 @@ struct AgentAPI: AgentControl {
     func followRenewals() async {
         var silentRounds = 0
         while !Task.isCancelled {
-            await agent.takeNewLogin()
+            // A store that stays silent may be overloaded, and so may this host.
+            if silentRounds < 15 || silentRounds % 5 == 0 { await agent.takeNewLogin() }
             silentRounds = status().storeSilentSince == nil ? 0 : silentRounds + 1
             if silentRounds == 0 || silentRounds % 5 == 1 { await agent.takeRenewals(others: onReload) }
             if silentRounds == 0 { await waitWhileStoreAnswers() } else { try? await Task.sleep(for: .seconds(1)) }

@@ -1,4 +1,5 @@
 import Glibc
+import SystemServices
 
 /// Information about a process from /proc.
 struct ProcessFacts: Hashable {
@@ -8,6 +9,8 @@ struct ProcessFacts: Hashable {
     var startTicks: UInt64
     /// The processor time that it has used, in clock ticks.
     var ticks: UInt64
+    /// The page faults of its children that have exited.
+    var childFaults: UInt64
 
     /// Reads the data of a process; nil if it does not exist.
     static func read(_ processID: Int32) -> ProcessFacts? {
@@ -15,13 +18,23 @@ struct ProcessFacts: Hashable {
         return ProcessFacts(stat: text)
     }
 
-    /// Whether a process has started others that still run; false where the kernel does not tell.
+    /// Whether a process has started others that still run.
     static func hasChildren(_ processID: Int32) -> Bool { !children(of: processID).isEmpty }
 
-    /// The children of a process's main thread, oldest first; none where the kernel does not tell.
+    /// Some kernels are built without these lists.
+    private static let hasListsOfChildren = Files.exists("/proc/thread-self/children")
+
+    /// The children of a process, oldest first.
+    ///
+    /// On a host with many servers, each agent that read the whole process table would slow down all others.
     static func children(of processID: Int32) -> [Int32] {
-        let text = (try? Files.readText("/proc/\(processID)/task/\(processID)/children")) ?? ""
-        return text.split(whereSeparator: \.isWhitespace).compactMap { Int32($0) }
+        guard hasListsOfChildren else {
+            return (SystemFiles.processIDs() ?? []).filter { read($0)?.parent == processID }
+        }
+        return (SystemFiles.processIDs(in: "/proc/\(processID)/task") ?? []).flatMap { thread in
+            let text = (try? Files.readText("/proc/\(processID)/task/\(thread)/children")) ?? ""
+            return text.split(whereSeparator: \.isWhitespace).compactMap { Int32($0) }
+        }
     }
 
     /// The sum of some counters in a file such as /proc/PID/io.
@@ -43,6 +56,7 @@ struct ProcessFacts: Hashable {
         self.parent = parent
         self.startTicks = ticks
         self.ticks = (UInt64(fields[11]) ?? 0) &+ (UInt64(fields[12]) ?? 0)
+        self.childFaults = UInt64(fields[8]) ?? 0
     }
 
     /// Whether it has ended, even if it is still a zombie.

@@ -18,13 +18,8 @@ public struct RecoveryProgress: Hashable, Sendable {
         var result = RecoveryProgress()
         var isCheckpointing = false
         var startup: Int32?
-        var others: [(pid: Int32, parent: Int32)] = []
-        for name in (try? Files.list("/proc")) ?? [] {
-            guard let pid = Int32(name), let facts = ProcessFacts.read(pid) else { continue }
-            guard facts.parent == postmaster else {
-                others.append((pid, facts.parent))
-                continue
-            }
+        for pid in ProcessFacts.children(of: postmaster) {
+            guard let facts = ProcessFacts.read(pid) else { continue }
             // Bytes read and written, from the disk or not.
             result.work &+= facts.ticks &+ ProcessFacts.sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
             guard let title = try? Files.readText("/proc/\(pid)/cmdline") else { continue }
@@ -37,12 +32,11 @@ public struct RecoveryProgress: Hashable, Sendable {
             isCheckpointing = isCheckpointing || title.contains("end-of-recovery checkpoint")
         }
         if isCheckpointing { result.file = nil }
-        result.restoreCommand = others.first { $0.parent == startup }?.pid
+        result.restoreCommand = startup.flatMap { ProcessFacts.children(of: $0).first }
         var family = result.restoreCommand.map { [$0] } ?? []
         while let pid = family.popLast() {
             result.restored &+= ProcessFacts.sum(["wchar"], in: "/proc/\(pid)/io")
-            family += others.filter { $0.parent == pid }.map(\.pid)
-            others.removeAll { $0.parent == pid }
+            family += ProcessFacts.children(of: pid)
         }
         return result
     }
