@@ -51,10 +51,16 @@ extension Agent {
     }
 
     /// Measures the free space on the disks that PostgreSQL writes to. The state machine hears of it once a minute, and at
-    /// once when there is little left. The check for outdated programs shares these wake-ups.
+    /// once when there is little left. The check for outdated programs shares these wake-ups. An idle server needs fewer.
     func watchDisks() async {
+        var round = 0
         repeat {
-            guard health.withLock({ !exchange(&$0.isMeasuringSpace, with: true) }) else { continue }
+            round += 1
+            let isDue = health.withLock { health in
+                (round.isMultiple(of: 5) || !health.ledger.isIdle || health.spaceTold.isShort)
+                    && !exchange(&health.isMeasuringSpace, with: true)
+            }
+            guard isDue else { continue }
             let (directory, least) = (inForce.layout.dataDirectory, inForce.machine.minimumFreeSpace)
             let checkPrograms = programCheck()
             startBlocking {

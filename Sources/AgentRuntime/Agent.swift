@@ -351,6 +351,8 @@ public actor Agent {
 
     private func handle(_ event: Event) {
         if case .server(.down) = event, let monitor { Task { await monitor.disconnect() } }
+        // A process of PostgreSQL may have crashed.
+        if case .sampleFailed = event, machine.world.sample != nil, !reportHealth() { beginChecks(isSuspect: true) }
         let sample = machine.world.sample
         let reaction = machine.handle(event, at: Self.moment())
         noteData()

@@ -1,7 +1,7 @@
 /// What the agent's own session shows of the server's health.
 package enum SessionCheck: Hashable, Sendable {
     /// `flushed`: nil on a standby. `isAwaited`: sessions wait for WAL beyond it.
-    case answered(flushed: LSN?, isAwaited: Bool)
+    case answered(flushed: LSN?, isAwaited: Bool, use: ServerUse? = nil)
     /// The server refuses new sessions.
     case recovering
     /// `flushed`: the position, while a smart shutdown waits for other sessions.
@@ -9,6 +9,23 @@ package enum SessionCheck: Hashable, Sendable {
     /// It has refused the login or has no free connection, so it accepts connections as such.
     case refused
     case noAnswer
+}
+
+/// The traces of a server's clients. Only their changes matter.
+package struct ServerUse: Hashable, Sendable {
+    /// Changes when a session works, or a standby replays WAL.
+    package var work: String
+    /// When the newest session began.
+    package var newestSession: Int64
+    /// Changes when a process of the server exits, as it does after a failed login.
+    package var exits: UInt64
+    /// False if the postmaster is busy, suspended or waiting for a disk.
+    package var isPostmasterAsleep: Bool
+
+    package init(work: String, newestSession: Int64, exits: UInt64, isPostmasterAsleep: Bool = true) {
+        (self.work, self.newestSession, self.exits) = (work, newestSession, exits)
+        self.isPostmasterAsleep = isPostmasterAsleep
+    }
 }
 
 /// What a new login shows of the server's health.

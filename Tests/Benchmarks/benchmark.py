@@ -325,6 +325,8 @@ class Benchmark:
         seconds = lambda values: report.plain(values, "s", 2)
         sizes.add("processor time an hour, leader", self.column("idle", lambda one: one["leader_cpu"]), seconds)
         sizes.add("processor time an hour, replica", self.column("idle", lambda one: one["replica_cpu"]), seconds)
+        whole = self.column("idle", lambda one: one["member_cpu"])
+        sizes.add("the same with PostgreSQL, mean of the members", whole, seconds)
         wakes = lambda values: report.plain(values, "/s")
         sizes.add("wake-ups, leader", self.column("idle", lambda one: one["leader_wakes"]), wakes)
         sizes.add("wake-ups, replica", self.column("idle", lambda one: one["replica_wakes"]), wakes)

@@ -274,6 +274,16 @@ def processor_seconds(pid):
     return time.clock_gettime((~pid) << 3 | 2)
 
 
+def server_seconds(member):
+    """Processor time of the member's PostgreSQL, with the processes that have exited."""
+    postmaster = member.postmaster
+    with open(f"/proc/{postmaster}/task/{postmaster}/children") as file:
+        pids = [postmaster, *map(int, file.read().split())]
+    with open(f"/proc/{postmaster}/stat") as file:
+        exited = sum(map(int, file.read().rsplit(")", 1)[1].split()[13:15])) / os.sysconf("SC_CLK_TCK")
+    return exited + sum(map(processor_seconds, pids))
+
+
 def wake_ups(pid):
     """Voluntary context switches of each thread that there is: how often the process woke."""
     found = {}
@@ -341,6 +351,7 @@ def idle(cluster, proxy, server, seconds, settle):
     time.sleep(settle)
     watched = {name: agents(member) for name, member in cluster.members.items()}
     before = {pid: (processor_seconds(pid), wake_ups(pid)) for pids in watched.values() for pid in pids}
+    servers = {name: server_seconds(member) for name, member in cluster.members.items()}
     requests = proxy.snapshot() if proxy else None
     written = (server.log_entries(), server.changes()) if server else None
     begun = time.monotonic()
@@ -354,6 +365,8 @@ def idle(cluster, proxy, server, seconds, settle):
         )
         for name, pids in watched.items()
     }
+    whole = [used[name][0] + server_seconds(member) - servers[name] for name, member in cluster.members.items()]
+    result["member_cpu"] = statistics.mean(whole) / took * 3600
     if requests is not None:
         counts = {kind: count * 60 / took for kind, count in sorted((proxy.snapshot() - requests).items())}
         result["requests"] = counts

@@ -11,9 +11,9 @@ struct HealthLedgerTests {
         var ledger = HealthLedger()
         ledger.watch(server: 7, disks: ["/wal": true, "/space": false], at: at(-500))
         _ = ledger.begin(at: at(-500))
-        ledger.connectionEnded(isAnswered: true)
+        ledger.connectionEnded(isAnswered: true, at: at(-490))
         ledger.sessionEnded(.answered(flushed: LSN(100), isAwaited: false), at: at(-490))
-        for path in ["/wal", "/space"] { ledger.writeEnded(in: path, error: nil) }
+        for path in ["/wal", "/space"] { ledger.writeEnded(in: path, error: nil, at: at(-490)) }
         _ = ledger.begin(at: at(0))
         return ledger
     }
@@ -31,7 +31,7 @@ struct HealthLedgerTests {
 
     @Test func `WAL that is flushed shows progress of its own disk only`() {
         var ledger = begun()
-        ledger.connectionEnded(isAnswered: true)
+        ledger.connectionEnded(isAnswered: true, at: at(10))
         ledger.sessionEnded(.answered(flushed: LSN(200), isAwaited: true), at: at(700))
         #expect(ledger.report(at: at(800)).findings.map(\.progressedAt) == [.distantPast, at(700)])
     }
@@ -40,7 +40,7 @@ struct HealthLedgerTests {
         var ledger = begun()
         ledger.watch(server: 7, disks: nil, at: at(0))
         for time in [Int64(300), 600] {
-            ledger.connectionEnded(isAnswered: true)
+            ledger.connectionEnded(isAnswered: true, at: at(10))
             ledger.sessionEnded(.answered(flushed: LSN(100), isAwaited: true), at: at(time))
             _ = ledger.begin(at: at(time))
         }
@@ -51,9 +51,9 @@ struct HealthLedgerTests {
 
     @Test func `a read-only disk stays on the list`() {
         var ledger = begun()
-        ledger.connectionEnded(isAnswered: true)
-        ledger.writeEnded(in: "/space", error: nil)
-        ledger.writeEnded(in: "/wal", error: "Read-only file system")
+        ledger.connectionEnded(isAnswered: true, at: at(10))
+        ledger.writeEnded(in: "/space", error: nil, at: at(10))
+        ledger.writeEnded(in: "/wal", error: "Read-only file system", at: at(10))
         ledger.watch(server: nil, disks: ["/space": false], at: at(100))
         #expect(troubles(ledger, at: 900) == [.writeFails("/wal", error: "Read-only file system")])
     }
@@ -65,7 +65,7 @@ struct HealthLedgerTests {
         var ledger = HealthLedger()
         ledger.watch(server: 7, disks: nil, at: at(0))
         _ = ledger.begin(at: at(0))
-        ledger.connectionEnded(isAnswered: false)
+        ledger.connectionEnded(isAnswered: false, at: at(10))
         ledger.sessionEnded(hasSession ? .answered(flushed: nil, isAwaited: false) : .noAnswer, at: at(10))
         #expect(troubles(ledger, at: 9000) == (hasSession ? [] : [.noAnswer]))
     }
@@ -87,13 +87,15 @@ struct HealthLedgerTests {
         ledger.watch(server: 7, disks: nil, at: at(0))
         var logins = 0
         for round in Int64(1)...40 {
-            if ledger.begin(at: at(round)).contains(.login) {
+            if ledger.begin(at: at(round * 250)).contains(.login) {
                 logins += 1
-                ledger.loginEnded(result)
+                ledger.loginEnded(result, at: at(round * 250))
             }
         }
         #expect(logins == count)
-        #expect(troubles(ledger, at: 40) == (count == 36 ? [.loginFails(error: "no memory")] : []))
+        #expect(
+            troubles(ledger, at: 10_000).filter { $0 != .noAnswer }
+                == (count == 36 ? [.loginFails(error: "no memory")] : []))
     }
 
     @Test(arguments: [false, true]) func `a session waits for a tablespace only as long as it does not run`(runs: Bool)
@@ -116,7 +118,7 @@ struct HealthLedgerTests {
         var ledger = begun()
         ledger.watch(server: 7, disks: nil, at: at(0))
         for step in UInt64(0)...2 {
-            ledger.connectionEnded(isAnswered: true)
+            ledger.connectionEnded(isAnswered: true, at: at(10))
             ledger.sessionEnded(.recovering, at: at(Int64(step) * 300))
             ledger.activityEnded(
                 ServerActivity(postmaster: step * 20, recovery: advances ? step : 0), at: at(Int64(step) * 300))

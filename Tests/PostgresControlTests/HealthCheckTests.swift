@@ -30,7 +30,7 @@ struct HealthCheckTests {
                     probe = next
                     #expect(outcome == .written)
                     #expect(ReadinessProbe.knock(endpoint, within: .seconds(10)) == true)
-                    guard case .answered(.some, false) = await monitor.checkSession(within: .seconds(10)) else {
+                    guard case .answered(.some, false, _) = await monitor.checkSession(within: .seconds(10)) else {
                         throw TestFailure("no flush position")
                     }
                 }

@@ -11,6 +11,8 @@ import SystemServices
 /// does not have to wake the machine's thread.
 struct HealthChecks {
     var ledger = HealthLedger()
+    /// Whether the last report to the machine had a finding.
+    var wasFailing = false
     /// The file systems that PostgreSQL writes to, and whether each holds the WAL.
     var disks: [String: Bool] = [:]
     /// The open files of the checks that are not under way.
@@ -27,10 +29,13 @@ struct HealthChecks {
 }
 
 extension Instant {
-    /// The next instant that is a multiple of the interval. Periodic work that waits for it shares one wake-up.
+    /// All agents of a host have the same clock. Without this, they would all start their checks in the same moment.
+    private static let phase = Int64.random(in: 0..<10_000_000_000)
+
+    /// The next instant of this agent's rhythm with that interval. Periodic work that waits for it shares one wake-up.
     func next(multipleOf interval: Duration) -> Instant {
         let step = interval.nanosecondsClamped
-        return Instant(nanoseconds: (nanoseconds / step + 1) * step)
+        return Instant(nanoseconds: ((nanoseconds + Self.phase) / step + 1) * step - Self.phase)
     }
 }
 
@@ -38,32 +43,48 @@ extension Instant {
 extension Agent {
     func watchHealth() async {
         var dueAt = Instant.distantPast
-        var wasFailing = false
         while !Task.isCancelled {
             let now = SystemClock.now()
-            let postmaster = machine.world.checksServer ? link.client?.latestStatus.postmaster : nil
-            let checksDisks = machine.world.checksDisks
-            let report = health.withLock { health in
-                health.ledger.watch(server: postmaster, disks: checksDisks ? health.disks : nil, at: now)
-                return health.ledger.report(at: now)
-            }
-            closeProbes(all: !checksDisks)
-            let isFailing = !report.findings.isEmpty
-            if isFailing || wasFailing { yield(.health(report)) }
-            wasFailing = isFailing
-            let interval = min(machine.world.checkInterval, isFailing ? HealthReport.patience : .seconds(60))
+            let isFailing = reportHealth()
+            let usual = machine.world.checkInterval
+            let interval = isFailing ? min(usual, HealthReport.patience) : usual
             var pause = min(dueAt - now, interval)
             if pause <= .zero {
-                for check in health.withLock({ $0.ledger.begin(at: now) }) { run(check, postmaster: postmaster) }
                 dueAt = now.next(multipleOf: interval)
-                pause = min(interval, HealthReport.patience)
+                pause = beginChecks() ? min(interval, HealthReport.patience) : dueAt - now
             }
             if isFailing {
                 dueAt = min(dueAt, now + interval)
-                pause = min(pause, .milliseconds(125))
+                pause = min(pause, max(usual / 4, .milliseconds(125)))
             }
             await machineThread.sleep(until: now + pause)
         }
+    }
+
+    private var checkedPostmaster: Int32? { machine.world.checksServer ? link.client?.latestStatus.postmaster : nil }
+
+    /// Begins the checks that are due, and returns whether there are any.
+    ///
+    /// - Parameter isSuspect: whether another query of the agent has failed.
+    @discardableResult func beginChecks(isSuspect: Bool = false) -> Bool {
+        let postmaster = checkedPostmaster
+        let checks = health.withLock { $0.ledger.begin(at: SystemClock.now(), isSuspect: isSuspect) }
+        for check in checks { run(check, postmaster: postmaster) }
+        return !checks.isEmpty
+    }
+
+    /// Tells the machine of the checks that do not succeed, and returns whether there are any.
+    @discardableResult func reportHealth() -> Bool {
+        let (now, postmaster) = (SystemClock.now(), checkedPostmaster)
+        let (checksDisks, interval) = (machine.world.checksDisks, machine.world.checkInterval)
+        let (report, wasFailing) = health.withLock { health in
+            health.ledger.watch(server: postmaster, disks: checksDisks ? health.disks : nil, every: interval, at: now)
+            let report = health.ledger.report(at: now)
+            return (report, exchange(&health.wasFailing, with: !report.findings.isEmpty))
+        }
+        closeProbes(all: !checksDisks)
+        if wasFailing || !report.findings.isEmpty { yield(.health(report)) }
+        return !report.findings.isEmpty
     }
 
     /// Closing a file may wait for its disk too, so it happens on another thread and outside of the lock.
@@ -97,13 +118,13 @@ extension Agent {
                 let error: String? = if case .failed(let error) = outcome { error } else { nil }
                 self.health.withLock {
                     $0.probes[path] = next
-                    $0.ledger.writeEnded(in: path, error: error)
+                    $0.ledger.writeEnded(in: path, error: error, at: SystemClock.now())
                 }
                 if case .notPossible(let why) = outcome { Task { await self.warn(cannotCheck: path, why) } }
             }
         case .connection:
             guard let known = health.withLock({ $0.endpoints }), known.postmaster == postmaster else {
-                health.withLock { $0.ledger.connectionEnded(isAnswered: nil) }
+                health.withLock { $0.ledger.connectionEnded(isAnswered: nil, at: SystemClock.now()) }
                 return findEndpoints(of: postmaster ?? 0)
             }
             startBlocking {
@@ -111,7 +132,7 @@ extension Agent {
                 for endpoint in known.all where isAnswered == false {
                     isAnswered = ReadinessProbe.knock(endpoint, within: .seconds(10))
                 }
-                self.health.withLock { $0.ledger.connectionEnded(isAnswered: isAnswered) }
+                self.health.withLock { $0.ledger.connectionEnded(isAnswered: isAnswered, at: SystemClock.now()) }
                 // The monitor may have reached the server by its other name meanwhile.
                 if isAnswered != true { Task { await self.findEndpoints(of: known.postmaster) } }
             }
@@ -119,11 +140,12 @@ extension Agent {
             Task.detached(executorPreference: postgresThread) { [monitor] in
                 let result = await monitor?.checkSession(within: .seconds(3)) ?? .noAnswer
                 self.health.withLock { $0.ledger.sessionEnded(result, at: SystemClock.now()) }
+                if result == .recovering { await self.reportHealth() }
             }
         case .login:
             Task { [monitor] in
                 let result = await monitor?.checkLogin(within: .seconds(3)) ?? .passed
-                self.health.withLock { $0.ledger.loginEnded(result) }
+                self.health.withLock { $0.ledger.loginEnded(result, at: SystemClock.now()) }
             }
         case .activity:
             startBlocking {

@@ -60,17 +60,18 @@ extension HAMachine {
             return shown
         }
         let hasGivenWay = world.health.hasGivenWay
+        let isNews = world.health.log(stall, limit: world.reportedStallLimit, at: world.now)
         let before = world.health.show(shown, at: world.wall)
         guard let shown else {
             // A stall that ends with the server is no recovery.
             guard let before, world.shouldServe || !hasGivenWay else { return }
             return record(
-                "stall.end", .action, "the stall has ended",
+                "stall.end", isNews ? .action : .routine, "the stall has ended",
                 [Fact("reason", before.reason), Fact("lasted_ms", milliseconds: before.lasted)])
         }
-        if before == nil {
+        if before == nil || isNews {
             record(
-                "stall.begin", .warning, "this member is stalled: \(shown.reason)",
+                "stall.begin", isNews ? .warning : .routine, "this member is stalled: \(shown.reason)",
                 [Fact("primary_stall_timeout_ms", milliseconds: world.stallLimit)])
         }
         if let why = shown.stays, why != before?.stays {

@@ -29,18 +29,20 @@ package struct HealthLedger: Sendable {
     private var recoveredAt = Instant.distantPast
     /// Since when each session that waits for a disk has not run.
     private var waitingSince: [Int32: Instant] = [:]
-    /// A login costs the server a process and may add lines to its log, so most rounds have none.
-    private var roundsUntilLogin = 0
-    private static let loginRounds = (usual: 5, afterRefusal: 30)
+    private var schedule = CheckSchedule()
 
     package init() {}
 
     /// Sets what is checked from now on. A disk whose writes fail stays, because it may have vanished from the list for that.
-    package mutating func watch(server: Int32?, disks: [String: Bool]?, at now: Instant) {
+    package mutating func watch(
+        server: Int32?, disks: [String: Bool]?, every interval: Duration = .milliseconds(250), at now: Instant
+    ) {
+        schedule.interval = interval
         if server != self.server {
             (self.server, serverSince, hasAnswered, activity) = (server, now, (false, false), nil)
             (failed[.connection], failed[.session], failed[.login]) = (nil, nil, nil)
-            (flushedAt, waitingSince, roundsUntilLogin) = (.distantPast, [:], Self.loginRounds.usual)
+            (flushedAt, waitingSince) = (.distantPast, [:])
+            schedule.restart(at: now)
             // The last position still counts while a primary that has crashed is down.
             if server != nil { (flushed, advancedAt) = (nil, .distantPast) }
         }
@@ -51,25 +53,38 @@ package struct HealthLedger: Sendable {
         }
     }
 
-    /// Begins the checks that are not under way, and returns them.
-    package mutating func begin(at now: Instant) -> [Check] {
+    /// Whether no client has used the server lately, and all checks succeed.
+    package var isIdle: Bool { schedule.isIdle && failed.isEmpty }
+
+    /// Begins the checks that are due and not under way, and returns them.
+    ///
+    /// - Parameter isSuspect: whether another query of the agent has failed.
+    package mutating func begin(at now: Instant, isSuspect: Bool = false) -> [Check] {
+        let isFailing = !report(at: now).findings.isEmpty
+        if isFailing || isSuspect { schedule.isIdle = false }
         var due = disks.keys.map(Check.disk)
         if server != nil {
             due += [.connection, .session]
-            roundsUntilLogin -= 1
-            if roundsUntilLogin <= 0, failed[.session] == nil { due.append(.login) }
-            if !report(at: now).findings.isEmpty { due.append(.activity) }
+            if failed[.session] == nil { due.append(.login) }
+            if isFailing { due.append(.activity) }
         }
-        due.removeAll { pending[$0] != nil }
-        for check in due { pending[check] = now }
+        due = due.filter { check in
+            let isUrgent = failed[check] != nil || check == .activity || check == .session && (isFailing || isSuspect)
+            return pending[check] == nil && (isUrgent || schedule.isDue(check, at: now))
+        }
+        for check in due {
+            pending[check] = now
+            schedule.begin(check, at: now)
+        }
         return due
     }
 
     // MARK: - Results
 
     /// Returns when the check began; nil if it was about an earlier server.
-    private mutating func end(_ check: Check) -> Instant? {
+    private mutating func end(_ check: Check, at now: Instant) -> Instant? {
         guard let began = pending.removeValue(forKey: check) else { return nil }
+        schedule.end(check, began: began, at: now)
         if case .disk(let path) = check { return disks[path] == nil ? nil : began }
         return server != nil && began >= serverSince ? began : nil
     }
@@ -82,18 +97,25 @@ package struct HealthLedger: Sendable {
     }
 
     /// - Parameter isAnswered: nil if the check could not be made.
-    package mutating func connectionEnded(isAnswered: Bool?) {
-        guard let began = end(.connection) else { return }
+    package mutating func connectionEnded(isAnswered: Bool?, at now: Instant) {
+        guard let began = end(.connection, at: now) else { return }
+        if isAnswered == nil { schedule.forget(.connection) }
         if isAnswered == true { hasAnswered.connection = true }
         note(isAnswered == false ? .noAnswer : nil, of: .connection, began: began)
     }
 
     package mutating func sessionEnded(_ result: SessionCheck, at now: Instant) {
-        guard let began = end(.session) else { return }
+        guard let began = end(.session, at: now) else { return }
+        schedule.isIdle = false
         switch result {
-        case .answered(let position, let isAwaited):
+        case .answered(let position, let isAwaited, let use):
             hasAnswered.session = true
+            let wasKnown = flushed != nil
             let hasAdvanced = see(position, began: began, at: now)
+            if hasAdvanced, wasKnown {
+                for (path, holdsWAL) in disks where holdsWAL { schedule.skip(.disk(path), provenAt: began) }
+            }
+            schedule.note(use, writes: hasAdvanced || isAwaited, at: began)
             note(isAwaited && !hasAdvanced ? .walNotFlushed : nil, of: .session, began: began)
         case .recovering: note(.recovering, of: .session, began: began)
         case .shuttingDown(let position):
@@ -114,17 +136,17 @@ package struct HealthLedger: Sendable {
         return position != flushed
     }
 
-    package mutating func loginEnded(_ result: LoginCheck) {
-        guard let began = end(.login) else { return }
+    package mutating func loginEnded(_ result: LoginCheck, at now: Instant) {
+        guard let began = end(.login, at: now) else { return }
         guard case .failed(let error) = result else {
-            roundsUntilLogin = result == .passed ? Self.loginRounds.usual : Self.loginRounds.afterRefusal
+            schedule.isLoginRefused = result == .refused
             return note(nil, of: .login, began: began)
         }
         note(.loginFails(error: error), of: .login, began: began)
     }
 
     package mutating func activityEnded(_ next: ServerActivity, at now: Instant) {
-        guard end(.activity) != nil else { return }
+        guard end(.activity, at: now) != nil else { return }
         if let activity {
             // A postmaster that answers is kept busy by the clients that it refuses. The checks use far less processor time.
             if next.postmaster >= activity.postmaster &+ 5, finding(of: .connection, .noAnswer, at: now) != nil {
@@ -139,8 +161,8 @@ package struct HealthLedger: Sendable {
         activity = next
     }
 
-    package mutating func writeEnded(in path: String, error: String?) {
-        guard let began = end(.disk(path)) else { return }
+    package mutating func writeEnded(in path: String, error: String?, at now: Instant) {
+        guard let began = end(.disk(path), at: now) else { return }
         note(error.map { .writeFails(path, error: $0) }, of: .disk(path), began: began)
     }
 

@@ -35,6 +35,12 @@ package struct ServerHealth: Hashable, Sendable {
     /// Whether this member has stepped down during the current stall. Such a stall is not recorded as a short, harmless one.
     private(set) var hasGivenWay = false
 
+    /// Whether the log shows the current stall.
+    private(set) var isLogged = false
+    private var endedAt: Instant = .distantPast
+
+    /// A short stall that follows another within this time is not logged.
+    private static let flapping: Duration = .seconds(60)
     /// After a longer gap between two reports, the agent itself was held up, as when its whole host is suspended.
     private static let longestGap: Duration = .seconds(2)
 
@@ -106,6 +112,17 @@ package struct ServerHealth: Hashable, Sendable {
             status.shortStalls.removeFirst()
         }
         return before
+    }
+
+    /// Returns whether to log the stall, or its end, now. An overloaded host has one short stall after another.
+    mutating func log(_ stall: Stall?, limit: Duration, at now: Instant) -> Bool {
+        guard let stall else {
+            if status.stall != nil { endedAt = now }
+            return exchange(&isLogged, with: false)
+        }
+        guard !isLogged else { return false }
+        isLogged = stall.since > endedAt + Self.flapping || stall.lasted >= limit / 2
+        return isLogged
     }
 
     mutating func gaveWay() {

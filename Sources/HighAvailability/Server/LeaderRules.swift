@@ -96,7 +96,7 @@ enum LeaderRules {
     }
 
     private static func leading(_ world: World, _ term: Term, _ sample: PostgresSample) -> Verdict {
-        if let stall = world.health.status.stall {
+        if let stall = world.health.status.stall, world.health.isLogged {
             return .wait("stall.begin", "the leader, but stalled: \(stall.reason)", [Fact("fence", term.fence)])
         }
         return .wait(

@@ -7,8 +7,8 @@ struct SwitchoverRestart {
     let options: RestartOptions
     let access: ClusterAccess
 
-    /// How long a member needs to notice a new program or setting, and to publish that.
-    private static let noticeTime = Duration.seconds(3)
+    /// How long a member needs to notice a new setting or program, and to publish that.
+    private static let noticeTime = (setting: Duration.seconds(3), program: Duration.seconds(11))
     private static let pollInterval = Duration.milliseconds(500)
     /// How much longer than a step's timeout the command waits for the leader to report anything.
     private static let grace = Duration.seconds(60)
@@ -16,7 +16,9 @@ struct SwitchoverRestart {
     private var environment: CommandEnvironment { .current }
 
     func run() async throws {
-        if options.pending || options.outdated { try await environment.sleep(Self.noticeTime) }
+        if options.pending || options.outdated {
+            try await environment.sleep(options.outdated ? Self.noticeTime.program : Self.noticeTime.setting)
+        }
         let report = try await access.fullReport()
         let isForLater = try options.scheduled.flatMap(ScheduleTime.parse) != nil
         var replaces = false

@@ -11,8 +11,13 @@ extension PostgresMonitor {
             do throws(PostgresError) {
                 let (connection, _) = try await connected(to: running, until: until)
                 let result = try await connection.preparedQuery(Self.flushStatement, within: until - SystemClock.now())
+                let use = running.flatMap { ProcessFacts.read($0.processID) }.map {
+                    ServerUse(
+                        work: result["work"] ?? "", newestSession: result["newest"].flatMap { Int64($0) } ?? 0,
+                        exits: $0.childFaults, isPostmasterAsleep: $0.state == "S")
+                }
                 return .answered(
-                    flushed: result["flushed"].flatMap { LSN(text: $0) }, isAwaited: result["awaited"] == "t")
+                    flushed: result["flushed"].flatMap { LSN(text: $0) }, isAwaited: result["awaited"] == "t", use: use)
             } catch {
                 switch error.kind {
                 case .connectionLost: continue
@@ -111,9 +116,11 @@ extension PostgresMonitor {
     private static let flushStatement = """
         SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()::text END AS flushed,
           CASE WHEN pg_is_in_recovery() THEN false
-            WHEN pg_current_wal_insert_lsn() > pg_current_wal_flush_lsn() THEN EXISTS (
-              SELECT 1 FROM pg_stat_get_activity(NULL) a WHERE a.backend_type = 'client backend'
-                AND lower(a.wait_event) IN ('walwrite', 'walsync', 'walinitwrite', 'walinitsync'))
-          END AS awaited
+            WHEN pg_current_wal_insert_lsn() > pg_current_wal_flush_lsn() THEN
+              bool_or(lower(a.wait_event) IN ('walwrite', 'walsync', 'walinitwrite', 'walinitsync'))
+          END AS awaited,
+          concat(pg_last_wal_replay_lsn(), max(a.state_change), CASE WHEN bool_or(a.state = 'active') THEN now() END) AS work,
+          (extract(epoch FROM max(a.backend_start)) * 1000)::bigint AS newest
+        FROM pg_stat_get_activity(NULL) a WHERE a.backend_type = 'client backend' AND a.pid <> pg_backend_pid()
         """
 }

@@ -57,12 +57,13 @@ extension SimulatedCluster {
             case .connection where isSilent, .session where node.isServerFrozen,
                 .disk where node.sickness == .diskHangs:
                 checks.waiting.append(check)
-            case .connection: checks.ledger.connectionEnded(isAnswered: true)
+            case .connection: checks.ledger.connectionEnded(isAnswered: true, at: time)
             case .session: checks.ledger.sessionEnded(sessionCheck(node, flushed: flushed), at: time)
-            case .login: checks.ledger.loginEnded(node.sickness == .loginsFail ? .failed("no shared memory") : .passed)
+            case .login:
+                checks.ledger.loginEnded(node.sickness == .loginsFail ? .failed("no shared memory") : .passed, at: time)
             case .disk(let path):
                 checks.ledger.writeEnded(
-                    in: path, error: node.sickness == .diskReadOnly ? "Read-only file system" : nil)
+                    in: path, error: node.sickness == .diskReadOnly ? "Read-only file system" : nil, at: time)
             case .activity:
                 let work = node.sickness == nil && !node.isServerFrozen ? checks.rounds : 0
                 checks.ledger.activityEnded(ServerActivity(postmaster: 0, recovery: UInt64(work)), at: time)

@@ -1,0 +1,76 @@
+import ClusterModel
+
+/// When each health check is due. Checks must cost an idle host little, and must not add to an overload.
+struct CheckSchedule: Sendable {
+    typealias Check = HealthLedger.Check
+
+    var interval = Duration.zero
+    /// Whether the last two session checks have shown no work between them.
+    var isIdle = false
+    /// A refused login may add lines to the server's log.
+    var isLoginRefused = false
+    /// From when the pause before each check counts.
+    private var pauseFrom: [Check: Instant] = [:]
+    /// The checks whose last run was overdue.
+    private var slow: Set<Check> = []
+    private var last: (use: ServerUse, at: Instant)?
+    /// Whether clients may have tried to log in since the last login check.
+    private var hasVisitors = false
+    /// When a check last made the postmaster work, which is not the work of clients.
+    private var knockedAt = Instant.distantPast
+
+    mutating func restart(at now: Instant) {
+        (pauseFrom, slow, last) = ([.login: now], [], nil)
+        (isIdle, isLoginRefused) = (false, false)
+    }
+
+    /// In intervals.
+    private func pause(before check: Check) -> Int {
+        switch check {
+        case .session, .activity: isIdle ? 5 : 1
+        case .disk: isIdle || slow.contains(check) ? 5 : 1
+        // Each of these costs the server a process.
+        case .connection: isIdle ? 150 : slow.contains(check) ? 5 : 1
+        case .login: isIdle && !hasVisitors ? 150 : isLoginRefused ? 30 : 5
+        }
+    }
+
+    func isDue(_ check: Check, at now: Instant) -> Bool {
+        pauseFrom[check].map { now - $0 >= interval * pause(before: check) - interval / 2 } ?? true
+    }
+
+    mutating func begin(_ check: Check, at now: Instant) {
+        pauseFrom[check] = now
+        if check == .login { hasVisitors = false }
+        if check == .connection || check == .login { knockedAt = now }
+    }
+
+    mutating func end(_ check: Check, began: Instant, at now: Instant) {
+        if check == .connection || check == .login { knockedAt = now }
+        guard now - began >= HealthReport.patience, check != .session else {
+            slow.remove(check)
+            return
+        }
+        slow.insert(check)
+        pauseFrom[check] = now
+    }
+
+    mutating func forget(_ check: Check) {
+        pauseFrom[check] = nil
+    }
+
+    /// Clients have just shown what this check would, so the next round leaves it out.
+    mutating func skip(_ check: Check, provenAt instant: Instant) {
+        guard pauseFrom[check] != nil else { return }
+        pauseFrom[check] = instant + interval
+    }
+
+    /// Takes what a session check has seen; nil if it cannot tell that the server is idle.
+    mutating func note(_ next: ServerUse?, writes: Bool, at instant: Instant) {
+        defer { last = next.map { ($0, instant) } }
+        guard let next, let (use, before) = last else { return }
+        if next.newestSession > use.newestSession { skip(.connection, provenAt: instant) }
+        hasVisitors = hasVisitors || next.exits != use.exits && knockedAt < before
+        isIdle = !writes && next.work == use.work && (next.isPostmasterAsleep || knockedAt >= instant)
+    }
+}
