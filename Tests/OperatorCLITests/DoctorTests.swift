@@ -149,6 +149,25 @@ import Testing
     }
 
     static let rows: [Row] = [
+        // The cost of a crash, and of a lost host
+        Row(
+            testDescription: "a long crash recovery",
+            host: { $0.crashRecovery = CrashRecovery(files: 60_000, walBytes: 400 << 20, syncMethod: "fsync") },
+            store: { ($0.isSynchronous, $0.risks) = (true, []) }, area: .failover, grade: .fine,
+            says: "about 7.7 s now: it must sync 60000 files",
+            remedy: "-p recovery_init_sync_method=syncfs -s primary_start_timeout=0"),
+        Row(
+            testDescription: "a crash that causes an asynchronous failover",
+            host: { $0.crashRecovery = CrashRecovery(files: 60_000, walBytes: 400 << 20, syncMethod: "syncfs") },
+            store: { ($0.primaryStartTimeout, $0.risks) = (.zero, []) }, area: .failover, grade: .fine,
+            says: "after 0 s (primary_start_timeout), which can lose the last commits"),
+        Row(
+            testDescription: "a lost host without takeovers", area: .lease, grade: .fine,
+            says: "stops writes for up to 30 s", remedy: "takeover_after=2s"),
+        Row(
+            testDescription: "a lost host with takeovers",
+            store: { $0.takeover = TakeoverFacts(after: .seconds(2), timeout: .seconds(2)) }, area: .lease,
+            grade: .fine, says: "stops writes for about 3 s"),
         // The archive
         Row(
             testDescription: "no backup", host: { $0.archive = archive { $0.content.backups = [] } }, area: .archive,

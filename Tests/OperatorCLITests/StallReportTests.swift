@@ -1,4 +1,6 @@
+import AgentConfiguration
 import ClusterModel
+import ConfigurationTree
 import PluginInterfaces
 import Testing
 
@@ -35,7 +37,7 @@ import Testing
     private static func cluster(
         own: [Int: JSONObject] = [:], unknown: Set<Int> = [], configuration: String = "{}", isOldRelease: Bool = false
     ) -> FakeCluster {
-        let fake = FakeCluster()
+        let fake = FakeCluster(nodes: ["pg1.yml": ConfigurationNode(.map([]), at: SourceMark(source: "pg1.yml"))])
         let guarded: JSONObject = ["fence": "guarded"]
         var members: [JSONValue] = []
         for number in 1...3 {
@@ -161,6 +163,22 @@ import Testing
         let seconds = try #require(document["seconds_without_writes"]?.integer)
         #expect((limit...(limit + 10)).contains(Int(seconds)))
         #expect(fake.changes.isEmpty)
+    }
+
+    @Test(arguments: [("{}", "pg1", 8), (#"{"primary_start_timeout":0}"#, "pg2", 2)])
+    func `a crash costs a recovery or a failover`(configuration: String, next: String, seconds: Int64) async throws {
+        let fake = Self.cluster(configuration: configuration)
+        #expect(await fake.run("what-if", "--crash", url) == 3)
+        #expect(fake.complaints.contains("specify its configuration file"), "\(fake.complaints)")
+        let recovery = CrashRecovery(files: 60_000, walBytes: 400 << 20, syncMethod: "fsync")
+        let store = StoreSection(name: "etcd3", node: ConfigurationNode(.map([]), at: SourceMark(source: "pg1.yml")))
+        fake.facts = DoctorFacts(
+            complaints: [], settings: Settings(scope: "demo", name: "pg1", store: store),
+            host: HostFacts(crashRecovery: recovery))
+        #expect(await fake.run("what-if", "--crash", "-f", "json", "-c", "pg1.yml", url) == 0, "\(fake.complaints)")
+        let picture = try JSONValue.parse(fake.output)
+        #expect(picture["next_leaders"]?.array?.first?.string == next)
+        #expect(picture["seconds_without_writes"]?.integer == seconds)
     }
 
     @Test(arguments: [

@@ -139,6 +139,9 @@
             // Lowering tickTime alone would shorten the leases of clusters with a longer ttl.
             #expect(good.last?.text.contains("a ttl of 4000 to 40000 ms") == true)
             #expect(good.last?.text.contains("maxSessionTimeout") == true)
+            let elections = [.milliseconds(2500), .seconds(10), nil].map(ZooKeeperClusterStore.election)
+            #expect(elections.map { $0.remedy != nil } == [false, true, true])
+            #expect(elections[0].text.hasSuffix("(2500 ms)"))
             let mixed = findings([2000, 2000, 500]).filter { $0.grade == .warning }
             #expect(mixed.map { $0.text.contains("zk3 of 1000 to 10000 ms") } == [true])
             let configured = findings([2000, 2000, 2000], 500).filter { $0.grade == .warning }

@@ -15,6 +15,8 @@
         var tick: Duration?
         /// The shortest and the longest lifetime that it grants a session; from `conf` too.
         var lifetimes: ClosedRange<Duration>?
+        /// From `conf` too.
+        var syncLimit: Int?
         /// The newest transaction that the server knows.
         var newest: UInt64?
 
@@ -71,6 +73,7 @@
             if wantsTick, let configuration = exchange("conf", with: server, until: deadline) {
                 probe.tick = tick(in: configuration)
                 probe.lifetimes = lifetimes(in: configuration)
+                probe.syncLimit = duration("syncLimit=", in: configuration).map { Int(min($0.milliseconds, 1000)) }
             }
             return probe
         }

@@ -17,7 +17,8 @@
                 return [
                     StoreFinding(
                         .fine, "\(servers.count) ZooKeeper servers with TLS; their roles are not checked")
-                ] + (route.trouble.map { [StoreFinding(.warning, $0, remedy: "check cacert, cert and key")] } ?? [])
+                ] + [Self.election(nil)]
+                    + (route.trouble.map { [StoreFinding(.warning, $0, remedy: "check cacert, cert and key")] } ?? [])
             }
             let share = min(limit, .seconds(2))
             let answers = await blocking {
@@ -28,7 +29,22 @@
                         probe: place.flatMap { ServerProbe.ask($0, within: share, tick: true) }, isKnown: place != nil)
                 }
             }
-            return Self.judge(answers, tick: settings.tick)
+            let isAlone = answers.contains { $0.probe?.role == .standalone }
+            let silence = answers.compactMap(\.probe).compactMap { probe in
+                probe.tick.flatMap { tick in probe.syncLimit.map { tick * $0 } }
+            }.max()
+            return Self.judge(answers, tick: settings.tick) + (isAlone ? [] : [Self.election(silence)])
+        }
+
+        /// What the loss of ZooKeeper's leader costs, if its followers wait so long for it; nil if that is not known.
+        static func election(_ silence: Duration?) -> StoreFinding {
+            let time = silence.map { "\($0.milliseconds) ms" } ?? "10 s with ZooKeeper's usual settings"
+            return StoreFinding(
+                .fine,
+                "if the host of ZooKeeper's leader is lost, no failover is possible for syncLimit times tickTime (\(time))",
+                remedy: silence ?? .seconds(10) <= .seconds(3)
+                    ? nil
+                    : "docs/zookeeper.md has settings with 2.5 s, which the Ansible collection gives a new ensemble")
         }
 
         /// One server's answer.

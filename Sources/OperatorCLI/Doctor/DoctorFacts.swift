@@ -61,6 +61,7 @@ struct HostFacts: Hashable, Sendable {
     var replicationRole: ReplicationRole?
     /// As PostgreSQL counts it: 150018.
     var runningVersion: Int?
+    var crashRecovery: CrashRecovery?
     /// Where the running server listens.
     var listening: [String]?
     /// The `pg_hba.conf` rules in effect, and the file or setting that they come from.
@@ -155,6 +156,7 @@ struct StoreFacts: Hashable, Sendable {
     var configurationComplaints: [ConfigurationComplaint] = []
     /// `synchronous_mode` is on.
     var isSynchronous = false
+    var primaryStartTimeout = DynamicSettings().primaryStartTimeout
     var takeover = TakeoverFacts()
     var zones = ZoneFacts()
     var partner: PartnerFacts?

@@ -28,32 +28,31 @@ enum HostLook {
             facts.weakerCommits = (try? await server.weakerCommits(within: .seconds(3))) ?? []
             facts.refusedSettings = (try? await server.refusedSettings(within: .seconds(3))) ?? []
             facts.keptWAL = (try? await server.walKeptBySlots(within: .seconds(3))) ?? []
-            if let (listening, role, version) = try? await replication(settings) {
-                (facts.listening, facts.replicationRole, facts.runningVersion) = (listening, role, version)
-            }
+            try? await askServer(settings, &facts)
         }
         return facts
     }
 
-    /// The running server's listen addresses, the state of the replication role, and the server version.
-    private static func replication(
-        _ settings: Settings
-    ) async throws(PostgresError) -> ([String], HostFacts.ReplicationRole, version: Int?) {
+    /// The running server's listen addresses and version, the state of the replication role, and the cost of a crash.
+    private static func askServer(_ settings: Settings, _ facts: inout HostFacts) async throws(PostgresError) {
         let layout = layout(settings)
         let running = layout.listening(as: PostmasterFile.read(dataDirectory: layout.dataDirectory))
         let connection = try await PostgresConnection.connect(ConnectionTarget(local: running), within: .seconds(3))
         let answer = try await connection.query(
             """
-            SELECT current_setting('listen_addresses'), current_setting('server_version_num'), (SELECT rolcanlogin AND (rolreplication OR rolsuper)
-              FROM pg_roles WHERE rolname = $1)
+            SELECT current_setting('listen_addresses') AS listening, current_setting('server_version_num') AS version,
+              (SELECT rolcanlogin AND (rolreplication OR rolsuper) FROM pg_roles WHERE rolname = $1) AS role,
+              current_setting('recovery_init_sync_method', true) AS sync_method,
+              CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END
+                - (SELECT redo_lsn FROM pg_control_checkpoint()) AS wal
             """, [layout.replication.user], within: .seconds(3))
         await connection.close()
-        let role = answer.rows.first?.last ?? nil
-        return (
-            (answer.value ?? "").split(separator: ",").map(\.trimmed),
-            role.map { $0 == "t" ? .able : .unable } ?? .missing,
-            version: answer.rows.first?.dropFirst().first.flatMap { $0 }.flatMap { Int($0) }
-        )
+        facts.listening = (answer["listening"] ?? "").split(separator: ",").map(\.trimmed)
+        facts.replicationRole = answer["role"].map { $0 == "t" ? .able : .unable } ?? .missing
+        facts.runningVersion = answer["version"].flatMap { Int($0) }
+        facts.crashRecovery = CrashRecovery(
+            files: await blocking { DataDirectory(layout.dataDirectory).resolved.countFiles() },
+            walBytes: answer["wal"].flatMap { UInt64($0) } ?? 0, syncMethod: answer["sync_method"])
     }
 
     /// For statements on this host's server.

@@ -34,6 +34,7 @@ enum StoreLook {
         let dynamic = self.dynamic(snapshot, settings, opened.root)
         facts.configurationComplaints = dynamic.complaints
         facts.isSynchronous = dynamic.settings.synchronousMode != .off
+        facts.primaryStartTimeout = dynamic.settings.primaryStartTimeout
         if dynamic.isOfStore {
             facts.unsupported = UnsupportedSetting.findings(in: dynamic.settings)
         }

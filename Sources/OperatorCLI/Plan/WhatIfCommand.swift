@@ -23,6 +23,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
               matriarch what-if -c /etc/matriarch.yml --lose-store
               matriarch what-if -c /etc/matriarch.yml --stall-leader
               matriarch what-if -c /etc/matriarch.yml --stall pg2
+              matriarch what-if -c /etc/matriarch.yml --crash
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -43,6 +44,9 @@ public struct WhatIfCommand: AsyncParsableCommand {
 
     @Flag(help: "The leader's disk hangs.") var stallLeader = false
 
+    @Flag(help: "PostgreSQL crashes on the leader. Run it on a member's host, with that member's file.")
+    var crash = false
+
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml or tsv.") var format = OutputFormat.table
 
     /// Used by the agent's web page, which runs the simulator in a separate process.
@@ -51,10 +55,12 @@ public struct WhatIfCommand: AsyncParsableCommand {
     public init() {}
 
     public func validate() throws {
-        if lose.isEmpty, loseZone.isEmpty, !loseStore, stall.isEmpty, !stallLeader {
+        let isLoss = !lose.isEmpty || !loseZone.isEmpty || loseStore || !stall.isEmpty || stallLeader
+        if crash, isLoss { throw ValidationError("--crash cannot be combined with another failure") }
+        if !crash, !isLoss {
             throw ValidationError(
                 "specify what is lost or stalled: --lose MEMBER, --lose-zone ZONE, --lose-store, --stall MEMBER, "
-                    + "--stall-leader")
+                    + "--stall-leader, --crash")
         }
     }
 
@@ -72,6 +78,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
                 for name in lose + stall where report.member(name) == nil { throw report.unknown(name) }
                 let lost = try lose + loseZone.flatMap { try Self.members(of: $0, report) }
                 var live = try await LivePicture(report, access)
+                if crash { return try await printCrash(live, scope: report.scope) }
                 if !loseZone.isEmpty, !loseStore {
                     live.remarks.append(
                         "The store is assumed to stay available; add --lose-store if most of its servers are in the zone"

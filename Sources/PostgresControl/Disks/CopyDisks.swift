@@ -51,10 +51,19 @@ public struct CopyDisks: Sendable {
 extension DataDirectory {
     /// What this data occupies, with its external WAL and tablespaces, but without old data that a mount point has. Blocks:
     /// examines every file.
-    public func usage() -> [CopyDisks.Usage] {
-        let names = (try? Self.content(of: path)) ?? []
-        let links = (try? outsideLinks()) ?? []
-        return Self.usage(of: names.map { path + "/" + $0 } + links.map(\.target))
+    public func usage() -> [CopyDisks.Usage] { Self.usage(of: parts) }
+
+    /// The number of files in the same places. Blocks.
+    package func countFiles() -> Int {
+        func count(_ path: String) -> Int {
+            guard Files.facts(path, followingLinks: false)?.isDirectory == true else { return 1 }
+            return ((try? Files.list(path)) ?? []).reduce(1) { $0 + count(path + "/" + $1) }
+        }
+        return parts.reduce(0) { $0 + count($1) }
+    }
+
+    private var parts: [String] {
+        ((try? Self.content(of: path)) ?? []).map { path + "/" + $0 } + ((try? outsideLinks()) ?? []).map(\.target)
     }
 
     public static func usage(of places: [String]) -> [CopyDisks.Usage] {

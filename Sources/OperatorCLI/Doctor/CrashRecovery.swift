@@ -1,0 +1,42 @@
+import ClusterModel
+import ClusterReports
+import PluginInterfaces
+
+/// What PostgreSQL would have to do if it crashed now.
+struct CrashRecovery: Hashable, Sendable {
+    var files: Int
+    /// Since the last checkpoint. A standby counts from its last restartpoint, which may be older.
+    var walBytes: UInt64
+    /// `recovery_init_sync_method`; nil before PostgreSQL 14.
+    var syncMethod: String?
+
+    /// Rough rates for a local SSD, and data that is mostly cached.
+    private static let (filesPerSecond, megabytesPerSecond) = (15_000, 150)
+    /// To notice the crash, and to elect a leader.
+    static let failover = Duration.seconds(2)
+
+    private var syncing: Duration { syncMethod == "syncfs" ? .zero : .seconds(files) / Self.filesPerSecond }
+    var estimate: Duration { .seconds(1) + syncing + .seconds(walBytes >> 20) / Self.megabytesPerSecond }
+
+    var text: String {
+        let sync = syncMethod == "syncfs" ? "" : "sync \(files) files at about \(Self.filesPerSecond) a second, and "
+        return "recovery from a crash of PostgreSQL would take about \(estimate.secondsText) now: it must \(sync)"
+            + "replay \(FreeSpace.size(walBytes)) of WAL at about \(Self.megabytesPerSecond) MB/s"
+    }
+
+    func finding(_ store: StoreFacts) -> DoctorFinding {
+        let limit = store.primaryStartTimeout
+        let failsOver = limit < estimate
+        var changes: [String] = []
+        if syncMethod == "fsync", syncing > .seconds(1) { changes.append("-p recovery_init_sync_method=syncfs") }
+        // Without a synchronous standby, only the recovery keeps all commits.
+        if store.isSynchronous, !failsOver, estimate > Self.failover { changes.append("-s primary_start_timeout=0") }
+        let standby =
+            "; a standby that can be promoted replaces the primary after \(limit.secondsText) (primary_start_timeout)"
+            + (store.isSynchronous ? "" : ", which can lose the last commits")
+        return DoctorFinding(
+            .failover, .fine, text + (failsOver ? standby : ""),
+            remedy: changes.isEmpty
+                ? nil : "to shorten the downtime: matriarch edit-config \(changes.joined(separator: " "))")
+    }
+}

@@ -1,0 +1,40 @@
+import AgentConfiguration
+import ClusterModel
+import ClusterReports
+import HighAvailability
+import Simulation
+
+extension WhatIfCommand {
+    /// The simulator has no data, so the recovery is estimated from this host's copy.
+    func printCrash(_ live: LivePicture, scope: String?) async throws {
+        let (environment, picture) = (CommandEnvironment.current, live.picture)
+        guard let leader = picture.leader else { throw CommandFailure("the cluster has no leader") }
+        guard let path = try environment.configurationFile(connection.config),
+            case let facts = try await environment.examine(path, ClusterAccess.patience),
+            scope == nil || facts.settings?.scope == scope, let recovery = facts.host?.crashRecovery
+        else {
+            throw CommandFailure(
+                "--crash needs a running member on this host: specify its configuration file with -c FILE")
+        }
+        let forecast = picture.forecast(losing: [leader], andStore: false, stalling: [])
+        let limit = picture.settings.primaryStartTimeout
+        let failsOver = limit < recovery.estimate && forecast.takesWrites
+        let leaders = failsOver ? forecast.leaders : [leader]
+        let mayLose = failsOver && forecast.mayLoseCommits
+        let seconds = Int64((failsOver ? limit + CrashRecovery.failover : recovery.estimate).seconds.rounded(.up))
+        var report = PlanReport(risks: failsOver ? live.risks : [], remarks: live.remarks + ["A " + recovery.text])
+        report.sentences = [
+            failsOver
+                ? "\(leaders.joined(last: "or")) would become the leader, because primary_start_timeout is \(limit.secondsText)."
+                : "\(leader) would remain the leader.",
+            "Commits would continue after about \(seconds) s.",
+            mayLose ? "The last acknowledged commits could be lost." : "No acknowledged commit would be lost.",
+        ]
+        report.document = [
+            "leader": .string(leader), "next_leaders": .array(leaders.map(JSONValue.string)),
+            "seconds_without_writes": .integer(seconds), "may_lose_commits": .bool(mayLose),
+            "files": .integer(Int64(recovery.files)), "wal_bytes": .integer(Int64(clamping: recovery.walBytes)),
+        ]
+        try report.print(format, isGood: true)
+    }
+}
