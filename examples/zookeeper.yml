@@ -6,7 +6,6 @@
 #   serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
 #   ssl.keyStore.location=/etc/zookeeper/server.pem       (key and certificate in one file)
 #   ssl.trustStore.location=/etc/zookeeper/ca.pem
-#   authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider
 # Debian 12's package also needs two more JAR files on its class path:
 #   CLASSPATH=...:/usr/share/java/netty-codec.jar:/usr/share/java/netty-resolver.jar
 # The servers must allow the command `srvr`, as they do by default: members use it to find the ensemble's leader.

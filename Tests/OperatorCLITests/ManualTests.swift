@@ -34,6 +34,16 @@ import Testing
         #expect(isCurrent, "run MATRIARCH_RECORD=1 Tests/run.sh pure --filter ManualTests")
     }
 
+    @Test func `the Ansible collection knows each setting`() throws {
+        let file = Self.root.appending(path: "examples/ansible/roles/prepare/files/settings.txt")
+        let wanted = SettingsTable.reference.map { $0.key + "\n" }.joined()
+        if ProcessInfo.processInfo.environment["MATRIARCH_RECORD"] == "1" {
+            return try wanted.write(to: file, atomically: true, encoding: .utf8)
+        }
+        let isCurrent = try text(file) == wanted
+        #expect(isCurrent, "run MATRIARCH_RECORD=1 Tests/run.sh pure --filter ManualTests")
+    }
+
     @Test func `each rule's code has one row, and each row a rule`() throws {
         var used: Set<String> = []
         for file in try files(in: ["Sources/HighAvailability"], ending: ".swift") {

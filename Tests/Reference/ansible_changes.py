@@ -20,17 +20,6 @@ def start_times():
     return [cluster.psql(host, "select pg_postmaster_start_time()") for host in present()]
 
 
-def cut_power():
-    cluster.members()
-    with cluster.writing(switchovers=1) as client:
-        leader = cluster.leader()
-        leader.cut_power()
-        client.await_commit()
-        leader.switch_on()
-        require(leader.name in cluster.members(), f"{leader.name} has not rejoined")
-    return f"{leader.name} lost its power as the leader, and rejoined; {client.summary}"
-
-
 def run_again():
     with cluster.writing(switchovers=0) as client:
         Run("--diff -vvv").require_no_change()
@@ -43,6 +32,10 @@ def refuse_changes():
     Run("-e matriarch_name=other", refusal="which this playbook cannot change").require_no_change()
     Run("-e matriarch_credentials_directory=/home/admin/lost", refusal="does not contain the cred").require_no_change()
     Run("""-e '{"matriarch_secrets": {"store": "other"}}'""", refusal="store's password differs").require_no_change()
+    for variables, meant in (("matriarch_paramters: {}", "matriarch_parameters"),
+                             ("matriarch_parameters: {max_conections: 9}", "max_connections"),
+                             ("matriarch_dynamic_settings: {takeover_afer: 1}", "takeover_after")):
+        Run(f"-e '{{{variables}}}'", refusal=f"did you mean {meant}?").require_no_change()
     Run("--limit pg1", refusal="without --limit").require_no_change()
     site.write_inventory(inventory.replace("pg3 ansible_host=10.0.0.3\n", "").replace(
         "pg[1:3]", "pg[1:2]\npg3 ansible_host=10.0.0.3"))
@@ -55,7 +48,8 @@ def refuse_changes():
         Run(refusal="The cluster is paused").require_no_change()
     finally:
         MEMBERS[0].as_postgres("matriarch resume --wait")
-    return "another name, lost credentials, another store password, --limit, a forgotten member and a pause are refused"
+    return ("another name, lost credentials, another store password, three typos, --limit, a forgotten member and a "
+            "pause are refused")
 
 
 def list_spare():
@@ -85,9 +79,11 @@ def change_parameter():
         require("max_connections: 200" in check.output and values() == before, "--check must only show the change")
         Run("--diff")
     require(values() == {"200\n16MB"}, f"the parameters are {values()}")
-    site.set_variables("matriarch_parameters: {max_connections: 200}\n")
+    site.set_variables("{}")
+    Run(refusal="matriarch_parameters is not defined").require_no_change()
+    site.set_variables("matriarch_parameters: {max_connections: 200}\nmatriarch_rack: 7\n")
     with cluster.writing(switchovers=0):
-        Run()
+        require("does not know matriarch_rack" in Run().output, "there is no warning of an unknown variable")
     require(values() == {"200\n4MB"}, f"after the removal of work_mem, the parameters are {values()}")
     return f"max_connections is raised on all members, and a removed parameter has its default; {client.summary}"
 

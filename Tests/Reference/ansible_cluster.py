@@ -24,6 +24,11 @@ def psql(host, *statements, database="postgres"):
     return host.as_postgres(f"psql -XAtq -v ON_ERROR_STOP=1 {database}", text=script).strip()
 
 
+def etcdctl(host):
+    return (f"etcdctl --endpoints https://{host.address}:2379 --cacert /etc/etcd/ca.crt --cert /etc/etcd/server.crt "
+            "--key /etc/etcd/server.key")
+
+
 def leader():
     def find():
         question = "cd /; sudo -u postgres psql -XAtc 'select pg_is_in_recovery()'"
@@ -73,7 +78,7 @@ def create_table():
 def writing(switchovers, target=THROUGH_HAPROXY):
     """A client writes meanwhile. Fails if a commit is lost, or unless the primary changes so many times.
 
-    Yields an object whose `summary` describes the result afterwards.
+    Yields an object whose `summary` and `gap` describe the result afterwards.
     """
     APPLICATION.stop_job("writer")
     ledger = Ledger()
@@ -97,5 +102,5 @@ def writing(switchovers, target=THROUGH_HAPROXY):
     require(ledger.doubles() == 0, "two servers acknowledged commits at the same time")
     changes = len({write.timeline for write in writes}) - 1
     require(changes == switchovers, f"the primary changed {changes} times instead of {switchovers}")
-    gap = max(later.acknowledged - earlier.acknowledged for earlier, later in itertools.pairwise(writes))
+    result.gap = gap = max(later.acknowledged - earlier.acknowledged for earlier, later in itertools.pairwise(writes))
     result.summary = f"{len(writes)} commits, none lost; changes of the primary: {changes}; longest gap {gap:.1f} s"

@@ -8,15 +8,17 @@ import time
 import ansible_changes as changes
 import ansible_site as site
 import ansible_starts as starts
+import ansible_timings as timings
 import hosts
 import options
 
 Step = collections.namedtuple("Step", "name run")
-# The steps up to "lost" need the cluster of "create", and "site" needs the store of "etcd".
+# The steps up to "lost" need the cluster of "create", and those after "etcd" need its cluster or store.
 STEPS = [
     Step("other-data", starts.refuse_other_data),
     Step("create", starts.create),
-    Step("power-cut", changes.cut_power),
+    Step("power-cut", timings.measure),
+    Step("calm", timings.stay_calm),
     Step("again", changes.run_again),
     Step("refusals", changes.refuse_changes),
     Step("add", changes.add_member),
@@ -27,6 +29,8 @@ STEPS = [
     Step("lost", changes.forget_lost_member),
     Step("patroni", starts.replace_patroni),
     Step("etcd", starts.create_with_etcd),
+    Step("etcd-power-cut", timings.measure),
+    Step("etcd-calm", timings.stay_calm),
     Step("site", starts.create_with_site_store),
 ]
 

@@ -37,7 +37,8 @@ def create():
     inventory = site.first_inventory() + f"matriarch_backup_directory={site.ARCHIVE}\n"
     site.write_inventory(inventory)
     start = time.monotonic()
-    Run("--diff")
+    end = Run("--diff").output.split("Show the members")[-1]
+    require("Quorum Standby" in end and "port=5000" in end, f"the run ends without the members or the command: {end}")
     minutes = (time.monotonic() - start) / 60
     roles = sorted(row["Role"] for row in cluster.members().values())
     require(roles == ["Leader", "Quorum Standby", "Quorum Standby"], f"the roles are {roles}")
@@ -62,6 +63,9 @@ def require_secured():
     require(" 401 " in answer, f"the REST API without a password: {answer}")
     node = primary.output("/usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:2181 get /service/main/config")
     require("Insufficient permission" in node, f"ZooKeeper without a password: {node}")
+    acl = primary.run("""printf 'addauth digest %s\\ngetAcl /service/main/config\\n' "$(cat /etc/matriarch/secrets/store)" |
+        /usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:2181""")
+    require("'digest," in acl and "'x509," not in acl, "a certificate gives access to ZooKeeper without the password")
 
 
 def require_shared_memory_after_logout():
@@ -120,11 +124,6 @@ def require_return_to_patroni(command):
     on_each(MEMBERS, lambda host: host.run("systemctl is-active patroni\nsystemctl is-enabled patroni"))
 
 
-def etcdctl(host):
-    return (f"etcdctl --endpoints https://{host.address}:2379 --cacert /etc/etcd/ca.crt --cert /etc/etcd/server.crt "
-            "--key /etc/etcd/server.key")
-
-
 def replace_patroni():
     erase()
     APPLICATION.run("apt-get install etcd-server", seconds=600)
@@ -170,7 +169,7 @@ def create_with_etcd():
     inventory = site.first_inventory().replace("matriarch_zookeeper", "matriarch_etcd")
     site.write_inventory(re.sub("repository=.*", "package_file=/mnt/share/matriarch.deb", inventory))
     Run("--diff")
-    key = MEMBERS[0].output(f"{etcdctl(MEMBERS[0])} get /service/main/config")
+    key = MEMBERS[0].output(f"{cluster.etcdctl(MEMBERS[0])} get /service/main/config")
     require("Error: etcdserver: permission denied" in key, f"etcd without a password: {key}")
     return f"a cluster on etcd, from a package file; {require_working_cluster()}"
 
@@ -180,7 +179,7 @@ def create_with_site_store():
     site.as_admin("rm -rf site\ncp -r credentials/main site\nrm site/ca.key")
     erase(keep_store=True)
     login = "ETCDCTL_USER=matriarch:$(cat /etc/etcd/store.password)"
-    MEMBERS[0].run(f"{login} {etcdctl(MEMBERS[0])} del --prefix /service/main/")
+    MEMBERS[0].run(f"{login} {cluster.etcdctl(MEMBERS[0])} del --prefix /service/main/")
     site.write_inventory(re.sub(r"\[matriarch_zookeeper]\n.*\n", "", site.first_inventory()))
     variables = manual.block("ansible.md", "The site's store and certificates", "yaml")
     variables = re.sub(r"10\.0\.0\.1(\d)", r"10.0.0.\1", variables)

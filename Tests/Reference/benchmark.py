@@ -15,6 +15,8 @@ from hosts import APPLICATION, Failure, save_logs, wait
 from ledger import PATHS, describe
 from patroni_cluster import PatroniCluster
 
+POWER_CUTS = (rows.lost_host, rows.lost_host_with_the_store_leader)
+
 
 @dataclasses.dataclass
 class Round:
@@ -70,12 +72,12 @@ class Bench:
 
     def arrange(self, row):
         """Returns the leader. Its host has ZooKeeper's leader if the row is about that, and is not lost with it."""
-        if self.has_taken_over and row.act is rows.lost_host:
+        if self.has_taken_over and row.act in POWER_CUTS:
             self.settle()
             self.cluster.forget_takeovers()
             self.has_taken_over = False
         leader, keeper = self.ready(), ensemble.leader()
-        if row.act is rows.reboot and leader is not keeper:
+        if row.act in (rows.reboot, rows.lost_host_with_the_store_leader) and leader is not keeper:
             self.cluster.switch_over(leader, keeper)
         elif row.act is rows.lost_host and leader is keeper:
             self.cluster.switch_over(leader, others(leader)[0])
@@ -96,7 +98,7 @@ class Bench:
             if self.traces:
                 print(*self.cluster.decisions(wall), sep="\n")
         self.led_until[leader] = time.monotonic()
-        self.has_taken_over |= row.act in (rows.lost_host, rows.reboot)
+        self.has_taken_over |= row.act in (*POWER_CUTS, rows.reboot)
         if result.gaps[row.path] < math.inf:
             leader.switch_on()
         return result

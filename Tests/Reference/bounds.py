@@ -40,7 +40,8 @@ SHORTAGE = 10
 ELECTION = 2 + HOST_LOST.seconds
 DISK_FULL = Bound(CHECK + SHORTAGE + 5, "the leader's disk is full")
 # `limits` adds primary_stall_timeout.
-DISK_HANGS = Bound(CHECK + ELECTION, "the leader's disk hangs, even if it also holds the agent's `state_dir`")
+# The agent leaves out the check that follows a commit.
+DISK_HANGS = Bound(2 * CHECK + ELECTION, "the leader's disk hangs, even if it also holds the agent's `state_dir`")
 REPLICA_DISK_HANGS = Bound(2 + NOTHING, "a synchronous standby's disk hangs")
 # ZooKeeper gives each session its whole timeout again when it starts, and ends it at the next tick of 2 s.
 ALL_HOSTS_LOST = Bound(manual.TTL + 2 + ELECTION, "all hosts lose power")
@@ -52,9 +53,9 @@ RECOVERY = manual.TTL + 90
 CAUTION = 600
 
 # These are added if the cluster's leader and ZooKeeper's go together. The followers notice a silent leader after
-# syncLimit ticks, which is 10 s, and then elect.
+# syncLimit ticks, which is 2.5 s, and then elect.
 STORE_ELECTION = Bound(3, "the leader's host reboots, and ZooKeeper's leader runs on the same host")
-STORE_SILENCE = Bound(13, "the leader's host goes down, and ZooKeeper's leader runs on the same host")
+STORE_SILENCE = Bound(5, "the leader's host goes down, and ZooKeeper's leader runs on the same host")
 
 # What a path adds, by docs/load-balancers.md: to find the new primary, and to give up on a silent host. libpq then
 # spends its connect_timeout on that host once more.

@@ -79,7 +79,7 @@ class Cluster:
         file = manual.member_file(host)
         dynamic = file["bootstrap"]["dcs"]
         dynamic["takeover_after"] = "1s"
-        dynamic["postgresql"]["parameters"] = {"wal_level": "logical", **dict(self.variant.parameters)}
+        dynamic["postgresql"]["parameters"] |= {"wal_level": "logical", **dict(self.variant.parameters)}
         file["postgresql"]["bin_dir"] = self.variant.bin_dir
         if not self.variant.archive:
             del file["wal_archive"]

@@ -101,6 +101,10 @@ class Host:
     def cut_power(self, *others):
         self._require("cut", *(str(host.number) for host in others))
 
+    def pause(self, seconds):
+        """Stops all processes and drops all packets for so long, as a live migration does."""
+        self._require("pause", str(seconds))
+
     def unplug(self):
         self._require("unplug")
 

@@ -8,6 +8,7 @@
 #   hosts.sh WORK init N             print the number that the host's process 1 has on this machine
 #   hosts.sh WORK net COMMAND...     run a program of this machine on the hosts' network, at 10.0.0.254
 #   hosts.sh WORK unplug N           drop all packets from and to the host; `plug N` ends that
+#   hosts.sh WORK pause N SECONDS    stop the host's processes and drop its packets for so long
 #   hosts.sh WORK cut N...           cut the power: first the network, then every process. The page cache survives
 #   hosts.sh WORK disk N             before its first boot, give the host a file system of its own for /var/lib/postgresql
 #   hosts.sh WORK freeze N           freeze that file system, print `frozen`, and thaw it when standard input ends
@@ -184,6 +185,16 @@ boot() {
     done
 }
 
+pause() {
+    local switch
+    switch=$(head -n 1 "$WORK/h$1/cgroups")/cgroup.freeze
+    # shellcheck disable=SC2064
+    trap "ip -n $NAME link set v$1 master br0; echo 0 >${switch@Q}" EXIT
+    echo 1 >"$switch"
+    ip -n "$NAME" link set "v$1" nomaster
+    sleep "$2"
+}
+
 # With one command for the network, so that no host has the time to notice that another is gone.
 cut_power() {
     local number
@@ -251,6 +262,7 @@ net)
     ;;
 unplug) ip -n "$NAME" link set "v$1" nomaster ;;
 plug) ip -n "$NAME" link set "v$1" master br0 ;;
+pause) pause "$@" ;;
 cut) cut_power "$@" ;;
 disk) make_disk "$1" ;;
 freeze) freeze "$1" ;;

@@ -21,6 +21,24 @@ def fill_for_pgbench(bench):
     APPLICATION.as_postgres(f"pgbench -i -q -s 10 -h {bench.settle().address} app")
 
 
+def make_large(bench):
+    """3 GB in 60,000 files."""
+    leader = bench.settle()
+    if value(leader, "select to_regclass('t1')"):
+        return
+    leader.as_postgres("pgbench -i -q -I dtGp -s 200 app", seconds=900)
+    leader.as_postgres("psql -q app", seconds=900, text="""set synchronous_commit = off;
+        do $$ begin for i in 1..20000 loop
+            execute format('create table t%s (a text)', i);
+            if i % 500 = 0 then commit; end if;
+        end loop; end $$;""")
+    bench.cluster.wait_until_whole(600)
+    for host in [leader, *others(leader)]:
+        wait("it has replayed all", lambda host=host: value(host, "select to_regclass('t20000')"), 600, every=1)
+        host.as_postgres("psql -c checkpoint app", seconds=600)
+    os.sync()
+
+
 def move_to_ensemble(bench):
     cluster, leader = bench.cluster, bench.settle()
     cluster.variant = dataclasses.replace(cluster.variant, store="ensemble")
@@ -71,6 +89,18 @@ def load(bench, leader):
         stack.callback(APPLICATION.stop_job, "load")
         wait("pgbench has written for a while", lambda: transactions() > before + 3000, every=0.5)
         yield
+
+
+@contextlib.contextmanager
+def long_load(bench, leader):
+    """After 40 s of it, a crash recovery has much to replay."""
+    APPLICATION.start_job("load", "pgbench", "-n", "-N", "-c", 4, "-T", 600, "-h", leader.address, "app")
+    try:
+        began = time.monotonic()
+        wait("pgbench has written for a while", lambda: time.monotonic() - began > 40)
+        yield
+    finally:
+        APPLICATION.stop_job("load")
 
 
 @contextlib.contextmanager
@@ -137,6 +167,19 @@ def lost_host(bench, leader):
     leader.cut_power()
 
 
+def lost_host_with_the_store_leader(bench, leader):
+    leader.cut_power()
+
+
+def killed_postmaster(bench, leader):
+    leader.run(f"kill -KILL $(head -n 1 {manual.DATA}/postmaster.pid)")
+
+
+def crashed_process(bench, leader):
+    pid = value(leader, "select pid from pg_stat_activity where backend_type = 'walwriter'")
+    leader.run(f"kill -KILL {pid}")
+
+
 def reboot(bench, leader):
     """Returns the seconds for which ZooKeeper had no leader."""
     before = leader.init()
@@ -176,6 +219,8 @@ class Row:
 REPORTS = "a report on the standbys that holds up replay"
 SUBSCRIBER = "a subscriber that does not confirm"
 RECEIVER = "a `pg_receivewal` that does not confirm"
+LARGE = "3 GB in 60,000 files"
+FOR_LARGE = Variant(parameters=(("shared_buffers", "512MB"), ("max_wal_size", "4GB"), ("wal_keep_size", "2GB")))
 SLOTS = os.environ.get("MATRIARCH_PG_SLOTS")
 
 # Neighbors with the same variant share a cluster.
@@ -187,6 +232,8 @@ ROWS = [
     Row("report-lost", REPORTS, lost_host, "2", during=reports),
     Row("clients", "clients with the example files", lost_host, "3 through HAProxy", path="haproxy"),
     Row("reboot", "ZooKeeper's leader on the same host", reboot, "the store's election and 1"),
+    Row("store-leader", "ZooKeeper's leader on the same host", lost_host_with_the_store_leader, "6 through HAProxy",
+        path="haproxy"),
     Row("receiver-switchover", RECEIVER, switchover, "1.5", during=frozen_receiver),
     Row("receiver-restart", RECEIVER, restart, "2", during=frozen_receiver),
     Row("subscriber-switchover", SUBSCRIBER, switchover, "1.5", prepare=subscribe, during=frozen_subscriber),
@@ -200,4 +247,8 @@ ROWS = [
         Variant(store="followers"), during=old_session),
     Row("moved", "moved to another store, long ago", lost_host, "2", Variant(store="etcd"), move_to_ensemble,
         patroni_lacks="cannot move"),
+    Row("large-switchover", LARGE, switchover, "0.6", FOR_LARGE, make_large),
+    Row("large-postmaster", LARGE, killed_postmaster, "2", FOR_LARGE, make_large),
+    Row("large-process", f"{LARGE}, and 40 s of load", crashed_process, "4", FOR_LARGE, make_large, long_load),
+    Row("large-lost", f"{LARGE}, and 40 s of load", lost_host, "2", FOR_LARGE, make_large, long_load),
 ]

@@ -67,3 +67,16 @@
   ansible.builtin.debug:
     msg: "{{ cluster_doctor.stdout_lines }}"
   when: not ansible_check_mode
+
+- name: Tell how to use the cluster
+  run_once: true # noqa: run-once[task]
+  when: not ansible_check_mode
+  block:
+    - name: List the members again
+      ansible.builtin.command: "{{ matriarch_command }} list"
+      register: cluster_table
+      changed_when: false
+
+    - name: Show the members and the command to connect
+      ansible.builtin.debug:
+        msg: "{{ cluster_table.stdout_lines + ['', 'To connect to the primary:', cluster_connect] }}"

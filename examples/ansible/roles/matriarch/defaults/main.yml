@@ -12,9 +12,9 @@ matriarch_postgres_uid: 5432
 matriarch_extra_packages: []
 
 matriarch_data_directory: /var/lib/postgresql/{{ matriarch_name }}
-matriarch_parameters: {}
 matriarch_dynamic_settings: {}
 matriarch_settings: {}
+matriarch_own_names: []
 matriarch_client_networks: []
 
 matriarch_backup_directory: ""

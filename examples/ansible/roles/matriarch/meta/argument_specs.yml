@@ -43,6 +43,13 @@ argument_specs:
       matriarch_settings:
         type: dict
         description: Settings that are merged into the member's configuration file.
+      matriarch_fast_failover:
+        type: bool
+        description: Whether to use the timings for a fast failover. By default, a new cluster does, and an existing one keeps its choice.
+      matriarch_own_names:
+        type: list
+        elements: str
+        description: The variables, settings and parameters of the site or its extensions, which are not checked for typos.
       matriarch_client_networks:
         type: list
         elements: str

@@ -16,8 +16,25 @@ matriarch_file: /etc/matriarch/matriarch.yml
 matriarch_command: runuser -u postgres -- env -C / MATRIARCH_CONFIG_FILE={{ matriarch_file }} matriarch
 matriarch_wait: "{{ matriarch_command }} wait --timeout {{ matriarch_timeout }}"
 
+# The hosts record this choice. Those of an earlier release have not, and keep their timings.
+matriarch_is_fast: >-
+  {{ matriarch_fast_failover | bool if matriarch_fast_failover is defined
+     else true not in (matriarch_member_hosts + matriarch_store_hosts) | map('extract', hostvars, 'prepare_was_slow') | list }}
+# Only then does a standby have every acknowledged commit, so that a failover can replace crash recovery.
+matriarch_is_synchronous: >-
+  {{ matriarch_dynamic_settings.synchronous_mode | default('quorum') | string | lower in ['quorum', 'true', 'on', 'yes']
+     and not matriarch_dynamic_settings.standby_cluster | default(none)
+     and matriarch_all_parameters.synchronous_commit | default('on') | string | lower not in ['local', 'off', 'false', 'no', '0'] }}
+# A host that pauses for 1 s is not replaced.
+matriarch_fast_settings: { takeover_after: 2s, primary_start_timeout: 0 }
+matriarch_fast_parameters: { recovery_init_sync_method: syncfs }
+matriarch_all_parameters: >-
+  {{ (matriarch_fast_parameters if matriarch_is_fast | bool and matriarch_postgresql_version | int >= 14 else {})
+     | combine(matriarch_parameters | default({}), matriarch_dynamic_settings.postgresql.parameters | default({})) }}
+
 matriarch_dynamic_configuration: >-
-  {{ {'synchronous_mode': 'quorum', 'failsafe_mode': true, 'postgresql': {'use_pg_rewind': true, 'parameters': matriarch_parameters} }
+  {{ {'synchronous_mode': 'quorum', 'failsafe_mode': true, 'postgresql': {'use_pg_rewind': true, 'parameters': matriarch_all_parameters} }
+     | combine(matriarch_fast_settings if matriarch_is_fast | bool and matriarch_is_synchronous | bool else {})
      | combine({'backup': {'schedule': matriarch_backup_schedule, 'keep': matriarch_backup_keep | int} } if matriarch_backup_directory else {})
      | combine(matriarch_dynamic_settings, recursive=true) }}
 

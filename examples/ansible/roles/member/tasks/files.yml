@@ -46,3 +46,5 @@
     group: postgres
     mode: "0600"
     validate: matriarch validate %s
+  vars:
+    item: store

@@ -23,6 +23,10 @@
           matriarch_settings.
       - found: "{{ 'matriarch_members' in group_names and 'matriarch_removed' in group_names }}"
         text: "{{ inventory_hostname }} is in both matriarch_members and matriarch_removed."
+      - found: >-
+          {{ matriarch_store_kind == 'etcd' and ['store', 'etcd_root'] | select('in', matriarch_secrets) | map('extract', matriarch_secrets)
+             | map('string') | select('search', '[ \t\r\n]') | list | length > 0 }}
+        text: The passwords store and etcd_root must not contain white space, because etcdctl would cut them there.
       - found: "{{ prepare_changed | length > 0 }}"
         text: "{{ inventory_hostname }} was set up with {{ prepare_changed | to_json }}, which this playbook cannot change."
       - found: "{{ prepare_record.credentials | default(prepare_credentials_id) != prepare_credentials_id }}"
@@ -83,3 +87,14 @@
       ansible.builtin.fail:
         msg: The cluster is paused. Run `matriarch resume` first.
       when: prepare_configuration.rc == 0 and (prepare_configuration.stdout | from_json).pause | default(false) | bool
+
+    - name: Refuse to remove all parameters because a variable is missing
+      ansible.builtin.fail:
+        msg: >-
+          matriarch_parameters is not defined, but the cluster has the parameters {{ present | join(', ') }}. Check that Ansible finds
+          your group_vars. To remove these parameters, set matriarch_parameters to {}.
+      when: matriarch_parameters is undefined and prepare_configuration.rc == 0 and present | length > 0
+      vars:
+        present: >-
+          {{ (prepare_configuration.stdout | from_json).postgresql.parameters | default({})
+             | reject('in', matriarch_all_parameters | list + matriarch_fast_parameters | list) | list }}

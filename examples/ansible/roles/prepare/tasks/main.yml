@@ -1,4 +1,7 @@
 ---
+- name: Check the names in the inventory
+  ansible.builtin.import_tasks: names.yml
+
 - name: Check the systems
   ansible.builtin.import_role:
     name: matriarch.postgresql.matriarch
@@ -9,6 +12,7 @@
     prepare_address: "{{ matriarch_address }}"
     prepare_new_roles: "{{ prepare_roles | difference(prepare_record.roles | default([])) }}"
     prepare_was_member: "{{ 'matriarch_members' in prepare_record.roles | default([]) }}"
+    prepare_was_slow: "{{ prepare_record | length > 0 and not prepare_record.fast_failover | default(false) }}"
 
 - name: Refuse what cannot be applied
   ansible.builtin.import_tasks: checks.yml
@@ -34,4 +38,5 @@
       roles: "{{ prepare_record.roles | default([]) + prepare_new_roles }}"
       permanent: "{{ prepare_permanent }}"
       credentials: "{{ prepare_credentials_id }}"
-  when: prepare_new_roles | length > 0
+      fast_failover: "{{ matriarch_is_fast | bool }}"
+  when: prepare_new_roles | length > 0 or prepare_record | length > 0 and prepare_was_slow == matriarch_is_fast | bool

@@ -1,0 +1,98 @@
+"""The steps of the Ansible test that try the playbook's timings: they must be fast, and calm."""
+
+import json
+import os
+import re
+import statistics
+import time
+
+import ansible_cluster as cluster
+from ansible_site import require
+from cluster import others
+from hosts import MEMBERS, on_each, wait
+
+ROUNDS = 3
+
+
+def store_term(host):
+    """The number of the store's last election, if this host's server has won it."""
+    if host.output("systemctl is-active etcd").strip() == "active":
+        answer = host.output(f"{cluster.etcdctl(host)} endpoint status -w json 2>/dev/null")
+        status = json.loads(answer)[0]["Status"] if answer.startswith("[") else {}
+        return status["raftTerm"] if status and status.get("leader") == status["header"]["member_id"] else None
+    answer = host.output("exec 3<>/dev/tcp/127.0.0.1/2181 && printf srvr >&3 && cat <&3")
+    return int(re.search(r"Zxid: (\w+)", answer)[1], 16) >> 32 if "Mode: leader" in answer else None
+
+
+def store_leader():
+    """The host and its term."""
+    return wait("the store has a leader", lambda: next(
+        ((host, term) for host in MEMBERS if (term := store_term(host))), None), every=0.5)
+
+
+def settle():
+    wait("two quorum standbys", lambda: [
+        row["Role"] for row in cluster.members().values()].count("Quorum Standby") == 2, every=0.5)
+
+
+def switch_over(candidate):
+    cluster.leader().as_postgres(f"matriarch switchover --candidate {candidate.name} --force")
+    settle()
+
+
+def switchover():
+    with cluster.writing(switchovers=1) as client:
+        switch_over(others(cluster.leader())[0])
+    return client.gap
+
+
+def power_cut(with_store_leader):
+    # Each takeover doubles the standbys' wait for ten minutes. New agents begin afresh.
+    for host in MEMBERS:
+        host.run("systemctl kill --kill-whom=main --signal=KILL matriarch")
+        settle()
+    keeper, _ = store_leader()
+    if (cluster.leader() is keeper) != with_store_leader:
+        switch_over(keeper if with_store_leader else others(keeper)[0])
+    leader = cluster.leader()
+    with cluster.writing(switchovers=1) as client:
+        leader.cut_power()
+        client.await_commit()
+    leader.switch_on()
+    wait(f"{leader.name} rejoins", lambda: leader.name in cluster.members(), every=1)
+    settle()
+    return client.gap
+
+
+def measure():
+    settle()
+    acts = {"a switchover": switchover, "a power cut of the leader": lambda: power_cut(False),
+            "the same with the store's leader on that host": lambda: power_cut(True)}
+    gaps = {name: [act() for _ in range(ROUNDS)] for name, act in acts.items()}
+    return "no commit is lost; seconds without a write through HAProxy: " + "; ".join(
+        f"{name} {statistics.median(some):.1f} ({min(some):.1f} to {max(some):.1f})" for name, some in gaps.items())
+
+
+def stay_calm():
+    seconds = int(os.environ.get("MATRIARCH_OVERLOAD_SECONDS", "600"))
+    settle()
+    leader, before = cluster.leader(), store_leader()
+    leader.as_postgres("pgbench -i -q -s 5 app")
+    with cluster.writing(switchovers=0) as paused:
+        for host in MEMBERS * 5:
+            host.pause(1)
+            # The next pause must not add to this one.
+            paused.await_commit()
+            settle()
+    require(store_leader() == before, "a pause has caused an election in the store")
+    with cluster.writing(switchovers=0) as loaded:
+        try:
+            on_each(MEMBERS, lambda host: host.start_job("loops", "sh", "-c", "yes >/dev/null & " * 3 + "wait"))
+            began = time.monotonic()
+            leader.as_postgres(f"pgbench -n -c 16 -T {seconds} app", seconds=seconds + 120)
+            took, load = time.monotonic() - began, os.getloadavg()[0]
+        finally:
+            on_each(MEMBERS, lambda host: host.stop_job("loops"))
+    require(store_leader() == before, "the overload has caused an election in the store")
+    return (f"no failover and no election in the store during 15 pauses of 1 s ({paused.summary}), nor during "
+            f"{took:.0f} s with a load of {load:.0f} on {os.cpu_count()} processors ({loaded.summary})")

@@ -1,0 +1,62 @@
+"""Filters that find misspelled names in the inventory."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+PREFIX = "matriarch_"
+# An unknown `name`, its `path` in the inventory, and the `nearest` known name; "" if none is near.
+Unknown = dict[str, str]
+
+
+def distance(left: str, right: str) -> int:
+    """The number of insertions, deletions, replacements and swaps of adjacent characters."""
+    rows = [list(range(len(right) + 1))]
+    for i, one in enumerate(left, 1):
+        row = [i]
+        for j, other in enumerate(right, 1):
+            row.append(min(rows[-1][j] + 1, row[-1] + 1, rows[-1][j - 1] + (one != other)))
+            if i > 1 and j > 1 and (one, other) == (right[j - 2], left[i - 2]):
+                row[j] = min(row[j], rows[-2][j - 2] + 1)
+        rows.append(row)
+    return rows[-1][-1]
+
+
+def nearest(name: str, known: Iterable[str]) -> str:
+    """A short name may differ by one edit, and a longer one by two."""
+    wanted = name.lower().replace("-", "_")
+    near = [(distance(wanted, other), other) for other in known if abs(len(other) - len(wanted)) <= 2]
+    near = [(edits, other) for edits, other in near if edits <= (2 if len(other.removeprefix(PREFIX)) > 6 else 1)]
+    return min(near)[1] if near else ""
+
+
+def unknown_variables(names: Iterable[str], public: list[str], internal: list[str]) -> list[Unknown]:
+    found = [(name, nearest(name, public)) for name in names if name not in public + internal]
+    return [{"name": name, "path": name, "nearest": near} for name, near in found if near or name.startswith(PREFIX)]
+
+
+def walk(tree: Mapping[Any, Any], path: str, rows: list[list[str]], parameters: list[str]) -> Iterator[Unknown]:
+    """`rows` has the rest of each known setting below `path`. In those, `*` stands for any name."""
+    are_parameters = path.split(".")[-2].removeprefix(PREFIX).startswith("parameters")
+    known = parameters if are_parameters else [row[0] for row in rows if row[0] != "*"]
+    # A null removes a setting, perhaps a misspelled one.
+    for key, value in (item for item in tree.items() if item[1] is not None):
+        name = str(key).lower() if are_parameters else str(key)
+        is_section = isinstance(value, Mapping)
+        near = "" if name in known else nearest(name, known)
+        wanted = name if name in known else "*"
+        below = [row[1:] for row in rows if row[0] == wanted]
+        is_free = not are_parameters and ([] in below or bool(below) and is_section)
+        if near or name not in known and not is_free:
+            yield {"name": str(key), "path": f"{path}{key}", "nearest": near}
+        elif is_section and any(below):
+            yield from walk(value, f"{path}{key}.", [row for row in below if row], parameters)
+
+
+def unknown_settings(tree: Mapping[Any, Any], variable: str, settings: list[str],
+                     parameters: list[str]) -> list[Unknown]:
+    return list(walk(tree, f"{variable}.", [setting.split(".") for setting in settings], parameters))
+
+
+class FilterModule:
+    def filters(self) -> dict[str, Callable[..., list[Unknown]]]:
+        return {"unknown_variables": unknown_variables, "unknown_settings": unknown_settings}
