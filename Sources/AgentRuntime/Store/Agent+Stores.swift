@@ -83,7 +83,7 @@ extension Agent {
                 }
             }
         case .commit(let id, let change):
-            let name = setup.settings.name
+            let (name, limit) = (setup.settings.name, min(limit, machine.world.commitLimit))
             let task = Task(executorPreference: storeThread) {
                 post(.committed(id, await cluster.commit(change, as: name, session: session, within: limit)))
             }

@@ -194,6 +194,13 @@ extension World {
         leaderHealth.timeout(observedTimeout ?? TakeoverRules.observed, most: settings.ttl)
     }
 
+    /// How long a change of the store may take. etcd drops a write that it has passed to its own lost leader, and reports
+    /// that only many seconds after it has elected another.
+    package var commitLimit: Duration {
+        store.isCommitting(.takeover)
+            ? min(settings.retryTimeout, max(takeoverTimeout, .seconds(2))) : settings.retryTimeout
+    }
+
     /// The leader that could be deposed: one that has synchronous standbys.
     var watchedLeader: ClusterView.Leader? {
         guard observedTimeout != nil, lease.isNone, !isPaused, isSynchronous, let leader = view?.leader,
