@@ -17,13 +17,13 @@ package struct ServerUse: Hashable, Sendable {
     package var work: String
     /// When the newest session began.
     package var newestSession: Int64
-    /// Changes when a process of the server exits, as it does after a failed login.
-    package var exits: UInt64
+    /// How often the postmaster has woken up, as it does for each attempt to connect.
+    package var wakeUps: UInt64
     /// False if the postmaster is busy, suspended or waiting for a disk.
     package var isPostmasterAsleep: Bool
 
-    package init(work: String, newestSession: Int64, exits: UInt64, isPostmasterAsleep: Bool = true) {
-        (self.work, self.newestSession, self.exits) = (work, newestSession, exits)
+    package init(work: String, newestSession: Int64, wakeUps: UInt64, isPostmasterAsleep: Bool = true) {
+        (self.work, self.newestSession, self.wakeUps) = (work, newestSession, wakeUps)
         self.isPostmasterAsleep = isPostmasterAsleep
     }
 }

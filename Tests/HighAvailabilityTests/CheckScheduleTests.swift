@@ -29,10 +29,10 @@ struct CheckScheduleTests {
         return begun
     }
 
-    private func answer(flushed: Int64 = 0, work: Int64 = 0, newest: Int64 = 0, exits: Int64 = 0) -> SessionCheck {
+    private func answer(flushed: Int64 = 0, work: Int64 = 0, newest: Int64 = 0, wakeUps: Int64 = 0) -> SessionCheck {
         .answered(
             flushed: LSN(100 + UInt64(flushed)), isAwaited: false,
-            use: ServerUse(work: "\(work)", newestSession: newest, exits: UInt64(exits)))
+            use: ServerUse(work: "\(work)", newestSession: newest, wakeUps: UInt64(wakeUps)))
     }
 
     private func counts(_ begun: [Check: [Int64]]) -> [Int] {
@@ -64,13 +64,14 @@ struct CheckScheduleTests {
         let begun = run { second in
             .answered(
                 flushed: LSN(100), isAwaited: false,
-                use: ServerUse(work: "", newestSession: 0, exits: 0, isPostmasterAsleep: second < 100))
+                use: ServerUse(work: "", newestSession: 0, wakeUps: 0, isPostmasterAsleep: second < 100))
         }
         #expect(begun[.connection]?.first { $0 > 2 } == 104)
     }
 
-    @Test func `processes that exit without a session cause a login`() {
-        #expect(run { answer(exits: $0 < 100 ? 0 : 1) }[.login]?.first == 104)
+    @Test func `attempts to connect that leave no session cause a connection and a login`() {
+        let begun = run { answer(wakeUps: $0 < 100 ? $0 / 60 : 3) }
+        #expect([Check.connection, .login].map { begun[$0]?.first { $0 > 2 } } == [104, 104])
     }
 
     @Test func `of the short stalls of an overloaded host only the first is logged, but each long one`() {

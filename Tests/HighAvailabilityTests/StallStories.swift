@@ -68,7 +68,8 @@ struct StallStories {
             cluster.run(for: .seconds(2))
         }
         let health = try #require(leader.machine).status.health
-        #expect(health.shortStalls.map(\.lasted) == [.milliseconds(1500), .milliseconds(2500)])
+        // The first check after a commit is left out.
+        #expect(health.shortStalls.map(\.lasted) == [.milliseconds(1250), .milliseconds(2250)])
         #expect(health.stall == nil && cluster.leader == leader.name)
     }
 

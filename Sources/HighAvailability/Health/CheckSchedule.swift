@@ -30,7 +30,7 @@ struct CheckSchedule: Sendable {
         case .session, .activity: isIdle ? 5 : 1
         case .disk: isIdle || slow.contains(check) ? 5 : 1
         // Each of these costs the server a process.
-        case .connection: isIdle ? 150 : slow.contains(check) ? 5 : 1
+        case .connection: isIdle && !hasVisitors ? 150 : isIdle || slow.contains(check) ? 5 : 1
         case .login: isIdle && !hasVisitors ? 150 : isLoginRefused ? 30 : 5
         }
     }
@@ -70,7 +70,8 @@ struct CheckSchedule: Sendable {
         defer { last = next.map { ($0, instant) } }
         guard let next, let (use, before) = last else { return }
         if next.newestSession > use.newestSession { skip(.connection, provenAt: instant) }
-        hasVisitors = hasVisitors || next.exits != use.exits && knockedAt < before
+        // The postmaster also wakes up once a minute by itself.
+        hasVisitors = hasVisitors || next.wakeUps > use.wakeUps &+ 1 && knockedAt < before
         isIdle = !writes && next.work == use.work && (next.isPostmasterAsleep || knockedAt >= instant)
     }
 }

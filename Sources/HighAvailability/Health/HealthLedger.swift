@@ -61,7 +61,8 @@ package struct HealthLedger: Sendable {
     /// - Parameter isSuspect: whether another query of the agent has failed.
     package mutating func begin(at now: Instant, isSuspect: Bool = false) -> [Check] {
         let isFailing = !report(at: now).findings.isEmpty
-        if isFailing || isSuspect { schedule.isIdle = false }
+        let isOverdue = pending[.session].map { now - $0 >= HealthReport.patience } ?? false
+        if isFailing || isSuspect || isOverdue { schedule.isIdle = false }
         var due = disks.keys.map(Check.disk)
         if server != nil {
             due += [.connection, .session]

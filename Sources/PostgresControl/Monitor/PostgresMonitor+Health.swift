@@ -11,10 +11,11 @@ extension PostgresMonitor {
             do throws(PostgresError) {
                 let (connection, _) = try await connected(to: running, until: until)
                 let result = try await connection.preparedQuery(Self.flushStatement, within: until - SystemClock.now())
-                let use = running.flatMap { ProcessFacts.read($0.processID) }.map {
+                let use = running.map(\.processID).map { pid in
                     ServerUse(
                         work: result["work"] ?? "", newestSession: result["newest"].flatMap { Int64($0) } ?? 0,
-                        exits: $0.childFaults, isPostmasterAsleep: $0.state == "S")
+                        wakeUps: ProcessFacts.sum(["voluntary_ctxt_switches"], in: "/proc/\(pid)/status"),
+                        isPostmasterAsleep: ProcessFacts.read(pid)?.state == "S")
                 }
                 return .answered(
                     flushed: result["flushed"].flatMap { LSN(text: $0) }, isAwaited: result["awaited"] == "t", use: use)

@@ -9,8 +9,6 @@ struct ProcessFacts: Hashable {
     var startTicks: UInt64
     /// The processor time that it has used, in clock ticks.
     var ticks: UInt64
-    /// The page faults of its children that have exited.
-    var childFaults: UInt64
 
     /// Reads the data of a process; nil if it does not exist.
     static func read(_ processID: Int32) -> ProcessFacts? {
@@ -56,7 +54,6 @@ struct ProcessFacts: Hashable {
         self.parent = parent
         self.startTicks = ticks
         self.ticks = (UInt64(fields[11]) ?? 0) &+ (UInt64(fields[12]) ?? 0)
-        self.childFaults = UInt64(fields[8]) ?? 0
     }
 
     /// Whether it has ended, even if it is still a zombie.
