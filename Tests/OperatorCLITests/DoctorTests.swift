@@ -162,6 +162,11 @@ import Testing
             store: { ($0.primaryStartTimeout, $0.risks) = (.zero, []) }, area: .failover, grade: .fine,
             says: "after 0 s (primary_start_timeout), which can lose the last commits"),
         Row(
+            testDescription: "a crash that loses local commits",
+            host: { $0.crashRecovery = CrashRecovery(files: 1000, walBytes: 0, syncMethod: "syncfs") },
+            store: { ($0.primaryStartTimeout, $0.isSynchronous, $0.commitsLocally) = (.zero, true, true) },
+            area: .failover, grade: .warning, says: "can lose the last commits", remedy: "raise primary_start_timeout"),
+        Row(
             testDescription: "a lost host without takeovers", area: .lease, grade: .fine,
             says: "stops writes for up to 30 s", remedy: "takeover_after=2s"),
         Row(

@@ -24,19 +24,24 @@ struct CrashRecovery: Hashable, Sendable {
             + "replay \(FreeSpace.size(walBytes)) of WAL at about \(Self.megabytesPerSecond) MB/s"
     }
 
-    func finding(_ store: StoreFacts) -> DoctorFinding {
+    /// - Parameter hasWeakerCommits: whether a role or a database has commits that do not wait for standbys.
+    func finding(_ store: StoreFacts, hasWeakerCommits: Bool) -> DoctorFinding {
         let limit = store.primaryStartTimeout
         let failsOver = limit < estimate
-        var changes: [String] = []
-        if syncMethod == "fsync", syncing > .seconds(1) { changes.append("-p recovery_init_sync_method=syncfs") }
-        // Without a synchronous standby, only the recovery keeps all commits.
-        if store.isSynchronous, !failsOver, estimate > Self.failover { changes.append("-s primary_start_timeout=0") }
+        let isSafe = store.isSynchronous && !store.commitsLocally && !hasWeakerCommits
         let standby =
             "; a standby that can be promoted replaces the primary after \(limit.secondsText) (primary_start_timeout)"
-            + (store.isSynchronous ? "" : ", which can lose the last commits")
+        if failsOver, !isSafe {
+            return DoctorFinding(
+                .failover, store.isSynchronous ? .warning : .fine,
+                text + standby + ", which can lose the last commits that did not wait for a standby",
+                remedy: "to keep them, raise primary_start_timeout, so that the leader waits for the recovery")
+        }
+        var changes: [String] = []
+        if syncMethod == "fsync", syncing > .seconds(1) { changes.append("-p recovery_init_sync_method=syncfs") }
+        if isSafe, !failsOver, estimate > Self.failover { changes.append("-s primary_start_timeout=0") }
+        let remedy = "to shorten the downtime: matriarch edit-config \(changes.joined(separator: " "))"
         return DoctorFinding(
-            .failover, .fine, text + (failsOver ? standby : ""),
-            remedy: changes.isEmpty
-                ? nil : "to shorten the downtime: matriarch edit-config \(changes.joined(separator: " "))")
+            .failover, .fine, text + (failsOver ? standby : ""), remedy: changes.isEmpty ? nil : remedy)
     }
 }

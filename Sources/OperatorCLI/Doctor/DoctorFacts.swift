@@ -156,6 +156,8 @@ struct StoreFacts: Hashable, Sendable {
     var configurationComplaints: [ConfigurationComplaint] = []
     /// `synchronous_mode` is on.
     var isSynchronous = false
+    /// A member's server confirms commits without its standbys.
+    var commitsLocally = false
     var primaryStartTimeout = DynamicSettings().primaryStartTimeout
     var takeover = TakeoverFacts()
     var zones = ZoneFacts()

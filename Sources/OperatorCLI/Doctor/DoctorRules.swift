@@ -22,8 +22,8 @@ enum DoctorRules {
                 found += self.store(store) + lease(store) + shortestLease(store) + takeover(store, facts.host)
                 found += majority(store) + failover(store) + stalls(store) + zones(store) + store.maintenance
                 found += storeZones(store.zones) + partner(store)
-                if store.error == nil, let recovery = facts.host?.crashRecovery {
-                    found.append(recovery.finding(store))
+                if store.error == nil, let host = facts.host, let recovery = host.crashRecovery {
+                    found.append(recovery.finding(store, hasWeakerCommits: !host.weakerCommits.isEmpty))
                 }
             }
         }

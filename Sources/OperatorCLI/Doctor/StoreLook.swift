@@ -41,6 +41,7 @@ enum StoreLook {
         facts.timingSource = dynamic.source
         let view = ClusterCodec.view(of: snapshot)
         let members = view.members
+        facts.commitsLocally = members.contains { $0.localCommits != nil }
         facts.missingMembers = view.missingMembers
         facts.maintenance = DoctorRules.maintenance(ClusterReport(view))
         facts.zones = ZoneFacts(

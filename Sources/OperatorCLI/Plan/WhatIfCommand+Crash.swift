@@ -9,6 +9,10 @@ extension WhatIfCommand {
     func printCrash(_ live: LivePicture, scope: String?) async throws {
         let (environment, picture) = (CommandEnvironment.current, live.picture)
         guard let leader = picture.leader else { throw CommandFailure("the cluster has no leader") }
+        if picture.configuration["pause"]?.bool == true {
+            throw CommandFailure(
+                "the cluster is paused, so no agent would restart or replace a postmaster that has crashed")
+        }
         guard let path = try environment.configurationFile(connection.config),
             case let facts = try await environment.examine(path, ClusterAccess.patience),
             scope == nil || facts.settings?.scope == scope, let recovery = facts.host?.crashRecovery
@@ -20,7 +24,7 @@ extension WhatIfCommand {
         let limit = picture.settings.primaryStartTimeout
         let failsOver = limit < recovery.estimate && forecast.takesWrites
         let leaders = failsOver ? forecast.leaders : [leader]
-        let mayLose = failsOver && forecast.mayLoseCommits
+        let mayLose = failsOver && (forecast.mayLoseCommits || facts.host?.weakerCommits.isEmpty == false)
         let seconds = Int64((failsOver ? limit + CrashRecovery.failover : recovery.estimate).seconds.rounded(.up))
         var report = PlanReport(risks: failsOver ? live.risks : [], remarks: live.remarks + ["A " + recovery.text])
         report.sentences = [
