@@ -63,7 +63,8 @@ def require_secured():
     require(" 401 " in answer, f"the REST API without a password: {answer}")
     node = primary.output("/usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:2181 get /service/main/config")
     require("Insufficient permission" in node, f"ZooKeeper without a password: {node}")
-    acl = primary.run("""printf 'addauth digest %s\\ngetAcl /service/main/config\\n' "$(cat /etc/matriarch/secrets/store)" |
+    acl = primary.run("""password=$(cat /etc/matriarch/secrets/store)
+        printf 'addauth digest %s\\ngetAcl /service/main/config\\n' "$password" |
         /usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:2181""")
     require("'digest," in acl and "'x509," not in acl, "a certificate gives access to ZooKeeper without the password")
 

@@ -1,9 +1,11 @@
 """Filters that find misspelled names in the inventory."""
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 PREFIX = "matriarch_"
+ROLES = ("superuser", "replication", "rewind")
 # An unknown `name`, its `path` in the inventory, and the `nearest` known name; "" if none is near.
 Unknown = dict[str, str]
 
@@ -36,7 +38,7 @@ def unknown_variables(names: Iterable[str], public: list[str], internal: list[st
 
 def walk(tree: Mapping[Any, Any], path: str, rows: list[list[str]], parameters: list[str]) -> Iterator[Unknown]:
     """`rows` has the rest of each known setting below `path`. In those, `*` stands for any name."""
-    are_parameters = path.split(".")[-2].removeprefix(PREFIX).startswith("parameters")
+    are_parameters = re.search(r"(^matriarch_parameters|\.postgresql\.parameters\w*)\.$", path) is not None
     known = parameters if are_parameters else [row[0] for row in rows if row[0] != "*"]
     # A null removes a setting, perhaps a misspelled one.
     for key, value in (item for item in tree.items() if item[1] is not None):
@@ -54,7 +56,10 @@ def walk(tree: Mapping[Any, Any], path: str, rows: list[list[str]], parameters: 
 
 def unknown_settings(tree: Mapping[Any, Any], variable: str, settings: list[str],
                      parameters: list[str]) -> list[Unknown]:
-    return list(walk(tree, f"{variable}.", [setting.split(".") for setting in settings], parameters))
+    # The reference has `*` in place of these names.
+    spelled = [setting.replace("authentication.*", f"authentication.{role}") for setting in settings for role in ROLES]
+    spelled += [f"postgresql.recovery_conf.{name}" for name in parameters]
+    return list(walk(tree, f"{variable}.", [setting.split(".") for setting in set(spelled)], parameters))
 
 
 class FilterModule:

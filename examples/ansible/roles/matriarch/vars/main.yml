@@ -24,7 +24,7 @@ matriarch_is_fast: >-
 matriarch_is_synchronous: >-
   {{ matriarch_dynamic_settings.synchronous_mode | default('quorum') | string | lower in ['quorum', 'true', 'on', 'yes']
      and not matriarch_dynamic_settings.standby_cluster | default(none)
-     and matriarch_all_parameters.synchronous_commit | default('on') | string | lower not in ['local', 'off', 'false', 'no', '0'] }}
+     and true not in matriarch_member_hosts | map('extract', hostvars, 'prepare_commits_locally') | list }}
 # A host that pauses for 1 s is not replaced.
 matriarch_fast_settings: { takeover_after: 2s, primary_start_timeout: 0 }
 matriarch_fast_parameters: { recovery_init_sync_method: syncfs }

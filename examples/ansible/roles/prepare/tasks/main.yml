@@ -12,6 +12,9 @@
     prepare_address: "{{ matriarch_address }}"
     prepare_new_roles: "{{ prepare_roles | difference(prepare_record.roles | default([])) }}"
     prepare_was_member: "{{ 'matriarch_members' in prepare_record.roles | default([]) }}"
+    prepare_commits_locally: >-
+      {{ [matriarch_parameters | default({}), matriarch_dynamic_settings, matriarch_settings] | to_json
+         is search('"synchronous_commit": "?(local|off|false|no|0)', ignorecase=true) }}
     prepare_was_slow: "{{ prepare_record | length > 0 and not prepare_record.fast_failover | default(false) }}"
 
 - name: Refuse what cannot be applied

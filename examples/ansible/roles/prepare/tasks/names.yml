@@ -1,15 +1,22 @@
 ---
 # Nothing is installed on a new host, so the known names are in files/. parameters.txt has the first column of
 # `postgres --describe-config` of PostgreSQL 15, 17 and 18.
+- name: Refuse an empty value, which could mean no parameters or a mistake
+  ansible.builtin.fail:
+    msg: matriarch_parameters has no value. To remove all parameters, set it to {}.
+  when: matriarch_parameters | default({}) is none
+
 - name: Look for unknown variables, settings and parameters
   ansible.builtin.set_fact:
     prepare_unknown: >-
       {{ (query('ansible.builtin.varnames', '.+') | matriarch.postgresql.unknown_variables(public, internal)
           + matriarch_parameters | default({}) | matriarch.postgresql.unknown_settings('matriarch_parameters', [], parameters)
+          + dict(matriarch_secrets | list | product([''])) | matriarch.postgresql.unknown_settings('matriarch_secrets', secrets, [])
           + matriarch_dynamic_settings | matriarch.postgresql.unknown_settings('matriarch_dynamic_settings', settings, parameters)
           + matriarch_settings | matriarch.postgresql.unknown_settings('matriarch_settings', settings, parameters))
          | rejectattr('name', 'in', matriarch_own_names) | list }}
   vars:
+    secrets: [superuser, replication, api, store, etcd_root, "*"]
     shared: "{{ role_path }}/../matriarch"
     public: "{{ (lookup('ansible.builtin.file', shared ~ '/meta/argument_specs.yml') | from_yaml).argument_specs.main.options | list }}"
     internal: "{{ lookup('ansible.builtin.file', shared ~ '/vars/main.yml') | from_yaml | list }}"
