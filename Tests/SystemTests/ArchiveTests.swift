@@ -61,8 +61,10 @@ import Testing
 
         func waitForList(toSay text: String, _ isSaid: Bool = true) throws {
             try waitUntil("list \(isSaid ? "says" : "no longer says") '\(text)'", within: 60, every: 0.5) {
-                try cluster.matriarch(["list"]).output.split(whereSeparator: \.isWhitespace).joined(separator: " ")
-                    .contains(text) == isSaid
+                let said = try cluster.matriarch(["list"]).output.split(whereSeparator: \.isWhitespace)
+                    .joined(separator: " ")
+                try check(said.contains(text) == isSaid, said)
+                return true
             }
         }
 
@@ -129,6 +131,13 @@ import Testing
         try await Site.with(readsBack: false) { site in
             let (cluster, old) = (site.cluster, try site.cluster.leader())
             let standby = try #require(cluster.members.first { $0 !== old })
+            // A segment from before the standby's base backup would count as missing too, until the store has its proof.
+            let segment = try #require(LSN(text: try cluster.query(old, "select pg_current_wal_lsn()"))).bytes >> 20
+            try waitUntil("the leader has published its progress", within: 30, every: 0.5) {
+                let keys = try cluster.matriarchWithoutURL(["store", "backup", "-c", old.configuration]).output
+                let position = keys.firstMatch(of: /"position[\\": ]+([0-9A-F]+\/[0-9A-F]+)/)
+                return position.flatMap { LSN(text: String($0.1)) }.map { $0.bytes >> 20 >= segment } == true
+            }
             try site.put("down")
             let backlog = try site.segments(2, on: old)
             _ = try site.segments(1, on: old)
