@@ -96,8 +96,7 @@ build_with_headers() {
             -x c++-header "$header.h" -o "$header" 2>/dev/null || : >"$header"
     fi
     if [[ -s $header ]]; then
-        "${build[@]}" -Xcxx -include-pch -Xcxx "$header" "$@" 2>&1 | tee "$header.log"
-        ((PIPESTATUS[0])) || return 0
+        (set -o pipefail && "${build[@]}" -Xcxx -include-pch -Xcxx "$header" "$@" 2>&1 | tee "$header.log") && return 0
         grep -q -E 'PCH file|precompiled' "$header.log" || return 1
         # Another toolchain or release of the library has other flags.
         : >"$header"
