@@ -82,6 +82,18 @@ struct TakeoverStories {
         #expect(!others.contains { cluster.said($0, "leader.silent") }, "\(cluster.story())")
     }
 
+    @Test func `only the deletion of the leader key is given up before retry_timeout`() throws {
+        let (cluster, old, others) = try cluster()
+        let limits = { others.compactMap { cluster[$0].machine?.world.commitLimit } }
+        let usual = limits()
+        #expect(usual.count == 2 && usual.allSatisfy { $0 > .seconds(2) })
+        cluster.killHost(cluster[old])
+        for _ in 0..<3000 where limits() == usual { cluster.run(for: .milliseconds(1)) }
+        #expect(limits().contains(.seconds(2)), "\(cluster.story())")
+        #expect(replaced(cluster, old, within: .seconds(3)) != nil, "\(cluster.story())")
+        #expect(limits() == usual)
+    }
+
     @Test func `a pause keeps the leader`() throws {
         let (cluster, old, _) = try cluster()
         cluster.store.setConfiguration("pause", true)
