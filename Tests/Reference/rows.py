@@ -23,19 +23,22 @@ def fill_for_pgbench(bench):
 
 def make_large(bench):
     """3 GB in 60,000 files."""
+    def has_tables(host):
+        return sql(host, "select to_regclass('t20000')")[0][0]
+
     leader = bench.settle()
-    if value(leader, "select to_regclass('t1')"):
+    if has_tables(leader):
         return
-    leader.as_postgres("pgbench -i -q -I dtGp -s 200 app", seconds=900)
-    leader.as_postgres("psql -q app", seconds=900, text="""set synchronous_commit = off;
+    APPLICATION.as_postgres(f"pgbench -i -q -I dtGp -s 200 -h {leader.address} app", seconds=900)
+    APPLICATION.as_postgres(f"psql -q -h {leader.address} app", seconds=900, text="""set synchronous_commit = off;
         do $$ begin for i in 1..20000 loop
             execute format('create table t%s (a text)', i);
             if i % 500 = 0 then commit; end if;
         end loop; end $$;""")
     bench.cluster.wait_until_whole(600)
     for host in [leader, *others(leader)]:
-        wait("it has replayed all", lambda host=host: value(host, "select to_regclass('t20000')"), 600, every=1)
-        host.as_postgres("psql -c checkpoint app", seconds=600)
+        wait("it has replayed all", lambda host=host: has_tables(host), 600, every=1)
+        APPLICATION.as_postgres(f"psql -c checkpoint -h {host.address} app", seconds=600)
     os.sync()
 
 
