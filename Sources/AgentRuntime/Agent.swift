@@ -69,7 +69,8 @@ public actor Agent {
     var failingSamples = FailingSamples()
     /// The system identifier of the data that the records in `state_dir` are about.
     var notedData: String?
-    var local: Settings
+    var local: Settings { didSet { sourcedSecrets = local.tree.sourcedSecrets } }
+    private(set) lazy var sourcedSecrets = local.tree.sourcedSecrets
     var monitor: PostgresMonitor?
     /// The value of `synchronous_standby_names` that jobs write; nil: the administrator's own.
     var standbyNames: String?

@@ -1,5 +1,6 @@
 import AgentConfiguration
 import ChildProcesses
+import ClusterModel
 import ConfigurationTree
 import HighAvailability
 import Logging
@@ -16,7 +17,7 @@ extension Agent {
     /// - Parameter others: has the REST API take the new settings; returns why it could not.
     public func followSecrets(others: @Sendable () async -> String?) async {
         var reported: [String] = []
-        while (try? await Task.sleep(for: Self.secretInterval, tolerance: .seconds(1))) != nil {
+        while await waitForSecrets(hasProblems: !reported.isEmpty) {
             let problems = await configuring { await takeSecrets(others) }
             guard problems != reported else { continue }
             for problem in problems where !reported.contains(problem) { logger.warning("\(problem)") }
@@ -24,6 +25,16 @@ extension Agent {
             reported = problems
             remarks.set(problems, of: .secrets)
             yield(.wake)
+        }
+    }
+
+    /// Waits for the next interval in which there are secrets to read or problems to clear. Returns false if cancelled.
+    private func waitForSecrets(hasProblems: Bool) async -> Bool {
+        await withTaskExecutorPreference(machineTasks) {
+            while await machineThread.sleep(until: SystemClock.now().next(multipleOf: Self.secretInterval)) {
+                if hasProblems || !sourcedSecrets.isEmpty { return true }
+            }
+            return false
         }
     }
 
@@ -51,7 +62,7 @@ extension Agent {
 
     /// Returns what keeps the current value of a secret from being used.
     private func takeSecrets(_ others: @Sendable () async -> String?) async -> [String] {
-        let secrets = local.tree.sourcedSecrets
+        let secrets = sourcedSecrets
         if secrets.isEmpty { return [] }
         let readings = await blocking { Self.read(secrets, commandsOlderThan: SecretReader.commandInterval) }
         var problems = secrets.compactMap { $0.complaint(about: readings[$0])?.description }
