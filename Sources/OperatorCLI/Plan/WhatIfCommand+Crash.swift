@@ -9,7 +9,7 @@ extension WhatIfCommand {
     func printCrash(_ live: LivePicture, scope: String?) async throws {
         let (environment, picture) = (CommandEnvironment.current, live.picture)
         guard let leader = picture.leader else { throw CommandFailure("the cluster has no leader") }
-        if picture.configuration["pause"]?.bool == true {
+        if picture.configuration["pause"]?.flag == true {
             throw CommandFailure(
                 "the cluster is paused, so no agent would restart or replace a postmaster that has crashed")
         }
