@@ -16,7 +16,8 @@
           + matriarch_settings | matriarch.postgresql.unknown_settings('matriarch_settings', settings, parameters))
          | rejectattr('name', 'in', matriarch_own_names) | list }}
   vars:
-    secrets: [superuser, replication, api, store, etcd_root, "*"]
+    # A site may have further secrets, so a name such as app is a typo only if api is missing.
+    secrets: "{{ ['superuser', 'replication', 'api', 'store', 'etcd_root', '*'] | difference(matriarch_secrets | list) }}"
     shared: "{{ role_path }}/../matriarch"
     public: "{{ (lookup('ansible.builtin.file', shared ~ '/meta/argument_specs.yml') | from_yaml).argument_specs.main.options | list }}"
     internal: "{{ lookup('ansible.builtin.file', shared ~ '/vars/main.yml') | from_yaml | list }}"
