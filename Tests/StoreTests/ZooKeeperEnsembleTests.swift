@@ -52,7 +52,8 @@
             // The acquiring commit is the first proof.
             var sends: [Instant] = []
             var proven: [Instant] = []
-            for _ in 0..<5 {
+            let deadline = SystemClock.now() + .seconds(120)
+            while proven.count < 4, SystemClock.now() < deadline {
                 try await Task.sleep(for: second.renewalInterval)
                 let before = SystemClock.now()
                 switch await second.renew(holding: true, within: .seconds(5)) {
@@ -68,12 +69,16 @@
                     } else {
                         #expect(expiry - sent <= second.granted - second.renewalInterval * 2)
                     }
-                case .unknown: sends.append(before)
+                case .unknown:
+                    // No lease begins with proofs that a busy machine has delayed so much that it could not be extended.
+                    if let two = sends.dropLast().last {
+                        #expect(SystemClock.now() - two > second.renewalInterval * 5 / 2)
+                    }
+                    sends.append(before)
                 case .gone(let why): throw CaseFailure(why)
                 }
             }
-            // On a busy machine the connect may be too old for the first one.
-            #expect(proven.count >= 4)
+            #expect(proven.count == 4)
             await far.close()
         }
 
