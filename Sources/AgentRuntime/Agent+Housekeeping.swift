@@ -51,16 +51,10 @@ extension Agent {
     }
 
     /// Measures the free space on the disks that PostgreSQL writes to. The state machine hears of it once a minute, and at
-    /// once when there is little left. The check for outdated programs shares these wake-ups. An idle server needs fewer.
+    /// once when there is little left. The check for outdated programs shares these wake-ups.
     func watchDisks() async {
-        var round = 0
         repeat {
-            round += 1
-            let isDue = health.withLock { health in
-                (round.isMultiple(of: 5) || !health.ledger.isIdle || health.spaceTold.isShort)
-                    && !exchange(&health.isMeasuringSpace, with: true)
-            }
-            guard isDue else { continue }
+            guard health.withLock({ !exchange(&$0.isMeasuringSpace, with: true) }) else { continue }
             let (directory, least) = (inForce.layout.dataDirectory, inForce.machine.minimumFreeSpace)
             let checkPrograms = programCheck()
             startBlocking {
@@ -68,7 +62,7 @@ extension Agent {
                 checkPrograms()
                 self.health.withLock { $0.isMeasuringSpace = false }
             }
-        } while await machineThread.sleep(until: SystemClock.now().next(multipleOf: .seconds(2)))
+        } while await nextRound(isNeeded: health.withLock { $0.spaceTold.isShort })
     }
 
     /// Blocks.

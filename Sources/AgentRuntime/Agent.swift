@@ -78,6 +78,8 @@ public actor Agent {
     var surveys = WALSurveys()
     var archiveLook = ArchiveLook()
     nonisolated let health = Mutex(HealthChecks())
+    /// Wakes the periodic work that rests while the server is idle.
+    var restAlarm = OneShot<Void>()
     /// Runs the operator's own check, if there is one.
     var ownCheck: Task<Void, Never>?
     /// Removes what an unfinished copy has left. The next one waits for it.
@@ -375,10 +377,11 @@ public actor Agent {
             status.isSampleOld != shared.status.isSampleOld || status.tags != shared.status.tags
             || status.storeSilentSince != shared.status.storeSilentSince
         let isReloadNews = status.reloadFailure != shared.status.reloadFailure
-        shared.publish(
-            status,
-            isNews: isVote || isHealthNews || isReloadNews || !reaction.decisions.isEmpty
-                || isStatusEvent(event, before: sample))
+        let isNews =
+            isVote || isHealthNews || isReloadNews || !reaction.decisions.isEmpty
+            || isStatusEvent(event, before: sample)
+        shared.publish(status, isNews: isNews)
+        if isNews { endRest() }
     }
 
     /// Whether peers may need a new status.

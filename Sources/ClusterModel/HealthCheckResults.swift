@@ -19,6 +19,8 @@ package struct ServerUse: Hashable, Sendable {
     package var newestSession: Int64
     /// How often the postmaster has woken up, as it does for each attempt to connect.
     package var wakeUps: UInt64
+    /// The same for the autovacuum launcher. Each of its workers wakes it as often as the postmaster.
+    package var launcherWakeUps: UInt64 = 0
     /// False if the postmaster is busy, suspended or waiting for a disk.
     package var isPostmasterAsleep: Bool
 

@@ -36,15 +36,19 @@ public final class WorkerThread: Sendable {
     ///
     /// For a task that prefers this thread as its executor, no other thread wakes up. `Task.sleep` wakes three.
     @discardableResult
-    public func sleep(until instant: Instant) async -> Bool {
-        let hasExpired = OneShot<Bool>()
-        let timer = addTimer(instant) { hasExpired.finish(true) }
+    public func sleep(until instant: Instant) async -> Bool { await sleep(until: instant, or: OneShot()) }
+
+    /// The same, unless the alarm goes off earlier. The end of the sleep sets it off too.
+    @discardableResult
+    package func sleep(until instant: Instant, or alarm: OneShot<Void>) async -> Bool {
+        let timer = addTimer(instant) { alarm.finish(()) }
         defer { cancel(timer) }
-        return await withTaskCancellationHandler {
-            await hasExpired.value
+        await withTaskCancellationHandler {
+            await alarm.value
         } onCancel: {
-            hasExpired.finish(false)
+            alarm.finish(())
         }
+        return !Task.isCancelled
     }
 
     /// Runs `action` on the thread once, at that instant, in addition to other timers.

@@ -74,6 +74,31 @@ struct CheckScheduleTests {
         #expect([Check.connection, .login].map { begun[$0]?.first { $0 > 2 } } == [104, 104])
     }
 
+    @Test(arguments: [(0, nil), (2, 104)] as [(UInt64, Int64?)])
+    func `workers of autovacuum cause no login, and do not hide a client`(ofClient: UInt64, login: Int64?) {
+        let begun = run { second in
+            let ofWorkers = UInt64(second / 4 * 2)
+            var use = ServerUse(work: "", newestSession: 0, wakeUps: ofWorkers + (second < 100 ? 0 : ofClient))
+            use.launcherWakeUps = ofWorkers
+            return .answered(flushed: LSN(100), isAwaited: false, use: use)
+        }
+        #expect(begun[.login]?.first { $0 < 290 } == login)
+    }
+
+    @Test func `the agent rests only while the server is idle and no check is under way`() {
+        var ledger = HealthLedger()
+        func at(_ second: Int64) -> Instant { Instant(nanoseconds: (1000 + second) * 1_000_000_000) }
+        ledger.watch(server: 7, disks: nil, every: .seconds(2), at: at(0))
+        for second in [Int64(0), 2, 4] {
+            let checks = ledger.begin(at: at(second))
+            #expect(ledger.restsUntil == (second == 4 ? at(11) : nil))
+            if checks.contains(.connection) { ledger.connectionEnded(isAnswered: true, at: at(second)) }
+            if checks.contains(.session) { ledger.sessionEnded(answer(), at: at(second)) }
+        }
+        #expect(ledger.begin(at: at(5), isSuspect: true).contains(.session))
+        #expect(ledger.restsUntil == nil)
+    }
+
     @Test func `of the short stalls of an overloaded host only the first is logged, but each long one`() {
         var health = ServerHealth()
         func isLogged(at second: Int64, lasting seconds: Int64) -> [Bool] {

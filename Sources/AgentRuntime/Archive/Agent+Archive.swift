@@ -65,7 +65,13 @@ extension Agent {
             await count(&report)
             yield(.archiveSeen(report))
             await machineThread.sleep(until: SystemClock.now() + .seconds(15))
+            while report.waiting == 0, !report.isKnown, !usesArchive, await nextRound(isNeeded: false) {}
         }
+    }
+
+    private var usesArchive: Bool {
+        hasWALToSurvey || inForce.machine.backups != nil || archiveSetup != nil
+            || !shared.status.archive.warnings.isEmpty
     }
 
     /// Counts the WAL that waits for `archive_command`.

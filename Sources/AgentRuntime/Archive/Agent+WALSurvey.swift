@@ -18,13 +18,16 @@ struct WALSurveys {
 extension Agent {
     func watchWAL() async {
         var interval = Duration.seconds(2)
-        while await machineThread.sleep(until: SystemClock.now().next(multipleOf: interval)) {
+        while await nextRound(every: interval, isNeeded: hasWALToSurvey) {
             let began = SystemClock.now()
-            let isNeeded = machine.world.sample?.archiveMode != .off
-            if isNeeded || machine.world.archiveLedger.survey?.kept.isEmpty != true { await surveyWAL() }
+            if hasWALToSurvey { await surveyWAL() }
             // A huge backlog is not listed all the time.
             interval = SystemClock.now() - began > .milliseconds(500) ? .seconds(10) : .seconds(2)
         }
+    }
+
+    var hasWALToSurvey: Bool {
+        machine.world.sample?.archiveMode != .off || machine.world.archiveLedger.survey?.kept.isEmpty != true
     }
 
     func surveyWAL() async {

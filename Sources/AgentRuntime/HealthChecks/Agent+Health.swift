@@ -28,17 +28,6 @@ struct HealthChecks {
     var unchecked: Set<String> = []
 }
 
-extension Instant {
-    /// All agents of a host have the same clock. Without this, they would all start their checks in the same moment.
-    private static let phase = Int64.random(in: 0..<10_000_000_000)
-
-    /// The next instant of this agent's rhythm with that interval. Periodic work that waits for it shares one wake-up.
-    func next(multipleOf interval: Duration) -> Instant {
-        let step = interval.nanosecondsClamped
-        return Instant(nanoseconds: ((nanoseconds + Self.phase) / step + 1) * step - Self.phase)
-    }
-}
-
 /// Runs the built-in health checks. Each runs on a thread of its own, because any of them can hang.
 extension Agent {
     func watchHealth() async {
@@ -57,7 +46,13 @@ extension Agent {
                 dueAt = min(dueAt, now + interval)
                 pause = min(pause, max(usual / 4, .milliseconds(125)))
             }
-            await machineThread.sleep(until: now + pause)
+            let (isIdle, restsUntil) = health.withLock { ($0.ledger.isIdle, $0.ledger.restsUntil) }
+            if !isIdle { endRest() }
+            if let restsUntil, restsUntil > dueAt {
+                await rest(until: restsUntil.next(multipleOf: interval))
+            } else {
+                await machineThread.sleep(until: now + pause)
+            }
         }
     }
 

@@ -11,7 +11,7 @@ import SystemServices
 extension Agent {
     /// Tells the machine which command PostgreSQL waits for. It decides what to do about one that does not end.
     func watchRecovery(every interval: Duration = .seconds(2)) async {
-        while await machineThread.sleep(until: SystemClock.now().next(multipleOf: interval)) {
+        while await nextRound(every: interval, isNeeded: machine.world.mayRunRecoveryCommands) {
             let now = await runningRecoveryCall()
             if now != recoveryCall { yield(.recoveryCalls(now)) }
             recoveryCall = now

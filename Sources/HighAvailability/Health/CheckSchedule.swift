@@ -35,8 +35,8 @@ struct CheckSchedule: Sendable {
         }
     }
 
-    func isDue(_ check: Check, at now: Instant) -> Bool {
-        pauseFrom[check].map { now - $0 >= interval * pause(before: check) - interval / 2 } ?? true
+    func dueAt(_ check: Check) -> Instant {
+        pauseFrom[check].map { $0 + interval * pause(before: check) - interval / 2 } ?? .distantPast
     }
 
     mutating func begin(_ check: Check, at now: Instant) {
@@ -70,8 +70,9 @@ struct CheckSchedule: Sendable {
         defer { last = next.map { ($0, instant) } }
         guard let next, let (use, before) = last else { return }
         if next.newestSession > use.newestSession { skip(.connection, provenAt: instant) }
-        // The postmaster also wakes up once a minute by itself.
-        hasVisitors = hasVisitors || next.wakeUps > use.wakeUps &+ 1 && knockedAt < before
+        // The postmaster also wakes up for autovacuum, and once a minute by itself.
+        let own = max(next.launcherWakeUps, use.launcherWakeUps) - use.launcherWakeUps &+ 1
+        hasVisitors = hasVisitors || next.wakeUps > use.wakeUps &+ own && knockedAt < before
         isIdle = !writes && next.work == use.work && (next.isPostmasterAsleep || knockedAt >= instant)
     }
 }

@@ -56,6 +56,12 @@ package struct HealthLedger: Sendable {
     /// Whether no client has used the server lately, and all checks succeed.
     package var isIdle: Bool { schedule.isIdle && failed.isEmpty }
 
+    /// When the next check of an idle server is due. Nil if the server is not idle, or a check is under way.
+    package var restsUntil: Instant? {
+        guard isIdle, pending.isEmpty else { return nil }
+        return ([.connection, .session, .login] + disks.keys.map(Check.disk)).map(schedule.dueAt).min()
+    }
+
     /// Begins the checks that are due and not under way, and returns them.
     ///
     /// - Parameter isSuspect: whether another query of the agent has failed.
@@ -71,7 +77,7 @@ package struct HealthLedger: Sendable {
         }
         due = due.filter { check in
             let isUrgent = failed[check] != nil || check == .activity || check == .session && (isFailing || isSuspect)
-            return pending[check] == nil && (isUrgent || schedule.isDue(check, at: now))
+            return pending[check] == nil && (isUrgent || now >= schedule.dueAt(check))
         }
         for check in due {
             pending[check] = now

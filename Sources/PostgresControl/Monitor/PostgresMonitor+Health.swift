@@ -12,10 +12,11 @@ extension PostgresMonitor {
                 let (connection, _) = try await connected(to: running, until: until)
                 let result = try await connection.preparedQuery(Self.flushStatement, within: until - SystemClock.now())
                 let use = running.map(\.processID).map { pid in
-                    ServerUse(
+                    var use = ServerUse(
                         work: result["work"] ?? "", newestSession: result["newest"].flatMap { Int64($0) } ?? 0,
-                        wakeUps: ProcessFacts.sum(["voluntary_ctxt_switches"], in: "/proc/\(pid)/status"),
-                        isPostmasterAsleep: ProcessFacts.read(pid)?.state == "S")
+                        wakeUps: ProcessFacts.sleeps(of: pid), isPostmasterAsleep: ProcessFacts.read(pid)?.state == "S")
+                    use.launcherWakeUps = result["launcher"].flatMap { Int32($0) }.map(ProcessFacts.sleeps) ?? 0
+                    return use
                 }
                 return .answered(
                     flushed: result["flushed"].flatMap { LSN(text: $0) }, isAwaited: result["awaited"] == "t", use: use)
@@ -121,7 +122,8 @@ extension PostgresMonitor {
               bool_or(lower(a.wait_event) IN ('walwrite', 'walsync', 'walinitwrite', 'walinitsync'))
           END AS awaited,
           concat(pg_last_wal_replay_lsn(), max(a.state_change), CASE WHEN bool_or(a.state = 'active') THEN now() END) AS work,
-          (extract(epoch FROM max(a.backend_start)) * 1000)::bigint AS newest
+          (extract(epoch FROM max(a.backend_start)) * 1000)::bigint AS newest,
+          (SELECT max(l.pid) FROM pg_stat_get_activity(NULL) l WHERE l.backend_type = 'autovacuum launcher') AS launcher
         FROM pg_stat_get_activity(NULL) a WHERE a.backend_type = 'client backend' AND a.pid <> pg_backend_pid()
         """
 }

@@ -36,17 +36,23 @@ struct ProcessFacts: Hashable {
     }
 
     /// The sum of some counters in a file such as /proc/PID/io.
-    static func sum(_ names: [Substring], in path: String) -> UInt64 {
-        ((try? Files.readText(path)) ?? "").split(separator: "\n").reduce(0) { sum, line in
-            let words = line.split { $0 == ":" || $0.isWhitespace }
-            return words.count == 2 && names.contains(words[0]) ? sum &+ (UInt64(words[1]) ?? 0) : sum
+    static func sum(_ names: [String], in path: String) -> UInt64 {
+        // Comparing bytes is many times faster than comparing characters.
+        ((try? Files.read(path)) ?? []).split(separator: UInt8(ascii: "\n")).reduce(0) { sum, line in
+            guard names.contains(where: { line.starts(with: $0.utf8) }) else { return sum }
+            return sum &+ (UInt64(String(decoding: line.drop { !(48...57).contains($0) }, as: UTF8.self)) ?? 0)
         }
+    }
+
+    /// How often a process has gone to sleep.
+    static func sleeps(of processID: Int32) -> UInt64 {
+        sum(["voluntary_ctxt_switches"], in: "/proc/\(processID)/status")
     }
 
     /// Parses the line; the program's name is in parentheses and may contain anything.
     init?(stat text: String) {
-        guard let close = text.lastIndex(of: ")") else { return nil }
-        let fields = text[text.index(after: close)...].split(separator: " ")
+        guard let close = text.utf8.lastIndex(of: UInt8(ascii: ")")) else { return nil }
+        let fields = text.utf8[close...].dropFirst().split(separator: UInt8(ascii: " ")).map(Substring.init)
         guard fields.count > 19, let state = fields[0].first, let parent = Int32(fields[1]),
             let ticks = UInt64(fields[19])
         else { return nil }

@@ -8,7 +8,7 @@ extension ServerActivity {
             guard let title = try? Files.readText("/proc/\(pid)/cmdline"), let facts = ProcessFacts.read(pid) else {
                 continue
             }
-            var sleeps: UInt64 { ProcessFacts.sum(["voluntary_ctxt_switches"], in: "/proc/\(pid)/status") }
+            var sleeps: UInt64 { ProcessFacts.sleeps(of: pid) }
             if facts.state == "D", isSession(title) { activity.waitingSessions[pid] = sleeps }
             let isStartup = RecoveryProgress.isStartup(title)
             guard isStartup || title.contains(": checkpointer") else { continue }
