@@ -76,7 +76,7 @@ public actor Agent {
     var standbyNames: String?
     var jobTasks: [EffectID: Task<Void, Never>] = [:]
     var surveys = WALSurveys()
-    var archiveLook = ArchiveLook()
+    var archiveLook = ArchiveInspection()
     nonisolated let health = Mutex(HealthChecks())
     /// Wakes the periodic work that rests while the server is idle.
     var restAlarm = OneShot<Void>()

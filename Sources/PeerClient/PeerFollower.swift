@@ -94,7 +94,7 @@ struct PeerFollower: Sendable {
             guard response.status == .ok,
                 response.headers.first(name: "content-type")?.hasPrefix("application/x-ndjson") == true
             else { return .unsupported }
-            var lines = LineSplitter(maximum: Self.maximumLine)
+            var lines = StreamLines(maximum: Self.maximumLine)
             for try await part in response.body {
                 for line in try lines.add(part.readableBytesView) {
                     guard let object = (try? JSONValue.parse(line))?.object else {
@@ -225,7 +225,7 @@ private final class LastWord: Sendable {
 }
 
 /// Splits a stream of bytes into lines.
-struct LineSplitter {
+struct StreamLines {
     struct TooLong: Error, CustomStringConvertible {
         var description: String { "a line that is too long" }
     }

@@ -207,7 +207,7 @@ public final class RESTServer: Service {
     private static func bindableHosts(_ host: String) async throws -> [String] {
         if host.isEmpty || host == "*" { return ["::", "0.0.0.0"] }
         let bare = host.hasPrefix("[") && host.hasSuffix("]") ? String(host.dropFirst().dropLast()) : host
-        let addresses = await HostResolver.addresses(of: bare, within: .seconds(5))
+        let addresses = await ClientAddresses.addresses(of: bare, within: .seconds(5))
         guard !addresses.isEmpty else {
             throw RESTServerError(
                 "restapi.listen: the host '\(bare)' cannot be resolved; use an address of this host, or leave the host empty for all addresses"
@@ -243,7 +243,7 @@ public final class RESTServer: Service {
 
     private func loadAccess(_ settings: RESTSettings) async {
         let (access, problems) = await AccessControl.make(settings) { host in
-            await HostResolver.addresses(of: host, within: .seconds(5))
+            await ClientAddresses.addresses(of: host, within: .seconds(5))
         }
         for problem in problems { logger.warning("\(problem)") }
         state.withLock { $0.access = access }

@@ -35,7 +35,7 @@ struct RequestHandler: Sendable {
     private let journals = SharedWork<[JSONValue]>()
     private let samples = SharedWork<PostgresSample?>()
     private let views = SharedWork<ClusterView?>()
-    private let members = MemberHosts { await HostResolver.addresses(of: $0, within: .seconds(2)) }
+    private let members = MemberHosts { await ClientAddresses.addresses(of: $0, within: .seconds(2)) }
     var now: @Sendable () -> Instant = SystemClock.now
     var wallTime: @Sendable () -> WallTime = SystemClock.wallTime
 

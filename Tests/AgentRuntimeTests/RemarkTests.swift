@@ -9,7 +9,7 @@ struct RemarkTests {
     private static let now = Instant(nanoseconds: 1_000_000_000_000)
 
     @Test func `an archive that could not be looked at yet is not missing`() {
-        var look = ArchiveLook()
+        var look = ArchiveInspection()
         look.begin(at: Self.now)
         look.end(nil, at: Self.now)
         #expect(look.report(at: Self.now).look == 0)
@@ -20,7 +20,7 @@ struct RemarkTests {
     }
 
     @Test func `an archive that took its time before may take it again`() {
-        var look = ArchiveLook()
+        var look = ArchiveInspection()
         look.begin(at: Self.now)
         #expect(look.report(at: Self.now + .seconds(30)).failure == nil)
         #expect(look.report(at: Self.now + .seconds(50)).failure == "it does not answer")

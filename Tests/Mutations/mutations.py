@@ -21,68 +21,68 @@ class Found(NamedTuple):
     ci: bool = False
 
 
-ACKNOWLEDGED = "HighAvailability/Election/AcknowledgedRules.swift"
-STANDBYPACE = "HighAvailability/Slots/StandbyPace.swift"
-STANDBYSLOTS = "HighAvailability/Slots/HAMachine+StandbySlots.swift"
-TERMSTART = "HighAvailability/Lease/HAMachine+TermStart.swift"
-ARCHIVE = "HighAvailability/Archive/ArchiveRules.swift"
-LEDGER = "HighAvailability/Archive/ArchiveLedger.swift"
-BOOTSTRAP = "HighAvailability/Bootstrap/BootstrapRules.swift"
-COMMITPOINT = "HighAvailability/Restore/CommitPoint.swift"
-CUTOVER = "HighAvailability/Restore/CutOverRules.swift"
-RESTORE = "HighAvailability/Restore/RestoreRules.swift"
-CLUSTERRECORDS = "ClusterModel/ClusterRecords.swift"
-DEADLINES = "HighAvailability/Lease/LeaseDeadlines.swift"
-DEMOTION = "HighAvailability/Lease/DemotionRules.swift"
-ELIGIBILITY = "HighAvailability/Election/Eligibility.swift"
+ACKNOWLEDGED = "HighAvailability/Leadership/Election/AcknowledgedRules.swift"
+STANDBYPACE = "HighAvailability/Replication/Slots/StandbyPace.swift"
+STANDBYSLOTS = "HighAvailability/Replication/Slots/HAMachine+StandbySlots.swift"
+TERMSTART = "HighAvailability/Leadership/Lease/HAMachine+TermStart.swift"
+ARCHIVE = "HighAvailability/Replication/Archive/ArchiveRules.swift"
+LEDGER = "HighAvailability/Replication/Archive/ArchiveLedger.swift"
+BOOTSTRAP = "HighAvailability/Leadership/Bootstrap/BootstrapRules.swift"
+COMMITPOINT = "HighAvailability/Maintenance/Restore/CommitPoint.swift"
+CUTOVER = "HighAvailability/Maintenance/Restore/CutOverRules.swift"
+RESTORE = "HighAvailability/Maintenance/Restore/RestoreRules.swift"
+CLUSTERRECORDS = "ClusterModel/Keys/ClusterRecords.swift"
+DEADLINES = "HighAvailability/Leadership/Lease/LeaseDeadlines.swift"
+DEMOTION = "HighAvailability/Leadership/Lease/DemotionRules.swift"
+ELIGIBILITY = "HighAvailability/Leadership/Election/Eligibility.swift"
 FACTS = "HighAvailability/World+Facts.swift"
-FAILSAFE = "HighAvailability/Failsafe/HAMachine+Failsafe.swift"
-FAILSAFEFACTS = "HighAvailability/Failsafe/World+Failsafe.swift"
-FAILSAFERULES = "HighAvailability/Failsafe/FailsafeRules.swift"
-FOLLOW = "HighAvailability/Following/FollowRules.swift"
-REWINDORCOPY = "HighAvailability/Rejoin/RewindOrCopy.swift"
-TIMELINEPROOF = "HighAvailability/Following/TimelineProof.swift"
-FORMERSYNC = "HighAvailability/Promotion/HAMachine+FormerSync.swift"
-FORMERNAME = "HighAvailability/Identity/HAMachine+FormerName.swift"
-GRANTS = "HighAvailability/Failsafe/HAMachine+Grants.swift"
-HISTORY = "HighAvailability/Records/LeaderRecord+History.swift"
-GUARD = "HighAvailability/Guard/HAMachine+Guard.swift"
+FAILSAFE = "HighAvailability/Coordination/Failsafe/HAMachine+Failsafe.swift"
+FAILSAFEFACTS = "HighAvailability/Coordination/Failsafe/World+Failsafe.swift"
+FAILSAFERULES = "HighAvailability/Coordination/Failsafe/FailsafeRules.swift"
+FOLLOW = "HighAvailability/Replication/Following/FollowRules.swift"
+REWINDORCOPY = "HighAvailability/Replication/Rejoin/RewindOrCopy.swift"
+TIMELINEPROOF = "HighAvailability/Replication/Following/TimelineProof.swift"
+FORMERSYNC = "HighAvailability/Leadership/Promotion/HAMachine+FormerSync.swift"
+FORMERNAME = "HighAvailability/Coordination/Identity/HAMachine+FormerName.swift"
+GRANTS = "HighAvailability/Coordination/Failsafe/HAMachine+Grants.swift"
+HISTORY = "HighAvailability/Coordination/Records/LeaderRecord+History.swift"
+GUARD = "HighAvailability/Leadership/Guard/HAMachine+Guard.swift"
 GUARDLEASE = "CLeaseGuard/lease.c"
 GUARDRULES = "CLeaseGuard/rules.c"
-GUARDSTATE = "HighAvailability/Guard/GuardState.swift"
-HANDOVER = "HighAvailability/Handover/HandoverRules.swift"
-JOB = "HighAvailability/Server/JobRules.swift"
-JOBS = "HighAvailability/Server/HAMachine+Jobs.swift"
-LEASE = "HighAvailability/Lease/HAMachine+Lease.swift"
-LINK = "HighAvailability/Store/StoreLink.swift"
-MAJORITY = "HighAvailability/Election/MajorityRules.swift"
-MIGRATION = "HighAvailability/Migration/HAMachine+Migration.swift"
+GUARDSTATE = "HighAvailability/Leadership/Guard/GuardState.swift"
+HANDOVER = "HighAvailability/Leadership/Handover/HandoverRules.swift"
+JOB = "HighAvailability/PostgreSQL/Server/JobRules.swift"
+JOBS = "HighAvailability/PostgreSQL/Server/HAMachine+Jobs.swift"
+LEASE = "HighAvailability/Leadership/Lease/HAMachine+Lease.swift"
+LINK = "HighAvailability/Coordination/Store/StoreLink.swift"
+MAJORITY = "HighAvailability/Leadership/Election/MajorityRules.swift"
+MIGRATION = "HighAvailability/Maintenance/Migration/HAMachine+Migration.swift"
 MODELSTORE = "Simulation/Models/ModelStore.swift"
-MIGRATIONRULES = "HighAvailability/Migration/MigrationRules.swift"
+MIGRATIONRULES = "HighAvailability/Maintenance/Migration/MigrationRules.swift"
 MODELOPERATORS = "Simulation/Faults/SimulatedCluster+Operators.swift"
-MOVING = "HighAvailability/Migration/StoreMigration.swift"
-NEXTSTORE = "HighAvailability/Migration/HAMachine+NextStore.swift"
-ORDERS = "HighAvailability/Operator/OrderRules.swift"
-PROMOTION = "HighAvailability/Promotion/HAMachine+Promotion.swift"
-ELECTION = "HighAvailability/Election/ElectionRules.swift"
-READS = "HighAvailability/Store/StoreReads.swift"
-RECORDS = "HighAvailability/Records/LeaderRecord.swift"
-ROLLBACK = "HighAvailability/ReturnedStore/HAMachine+Rollback.swift"
-SESSIONCHANGE = "HighAvailability/Store/HAMachine+SessionChange.swift"
+MOVING = "HighAvailability/Maintenance/Migration/StoreMigration.swift"
+NEXTSTORE = "HighAvailability/Maintenance/Migration/HAMachine+NextStore.swift"
+ORDERS = "HighAvailability/Maintenance/Operator/OrderRules.swift"
+PROMOTION = "HighAvailability/Leadership/Promotion/HAMachine+Promotion.swift"
+ELECTION = "HighAvailability/Leadership/Election/ElectionRules.swift"
+READS = "HighAvailability/Coordination/Store/StoreReads.swift"
+RECORDS = "HighAvailability/Coordination/Records/LeaderRecord.swift"
+ROLLBACK = "HighAvailability/Coordination/ReturnedStore/HAMachine+Rollback.swift"
+SESSIONCHANGE = "HighAvailability/Coordination/Store/HAMachine+SessionChange.swift"
 SIMULATEDSTORE = "Simulation/Cluster/SimulatedCluster+Store.swift"
-STALL = "HighAvailability/Health/StallRules.swift"
-STARTTIMEOUT = "HighAvailability/Server/PrimaryStartTimeout.swift"
-SERVER = "HighAvailability/Server/Samples.swift"
-SERVEREVENTS = "HighAvailability/Server/HAMachine+Server.swift"
-STATEDISK = "HighAvailability/Storage/StateDisk.swift"
-STOPPING = "HighAvailability/Stopping/StoppingRules.swift"
-SYNCHRONY = "HighAvailability/Synchrony/HAMachine+Synchrony.swift"
-SYNCHRONYRULES = "HighAvailability/Synchrony/SynchronyRules.swift"
-TAKEOVER = "HighAvailability/Election/TakeoverRules.swift"
-SYNCHRONYSTATE = "HighAvailability/Synchrony/Synchrony.swift"
-TERMEND = "HighAvailability/Lease/HAMachine+TermEnd.swift"
-UNFENCED = "HighAvailability/Pause/HAMachine+Unfenced.swift"
-VOTING = "HighAvailability/Election/VotingRules.swift"
+STALL = "HighAvailability/PostgreSQL/Health/StallRules.swift"
+STARTTIMEOUT = "HighAvailability/PostgreSQL/Server/PrimaryStartTimeout.swift"
+SERVER = "HighAvailability/PostgreSQL/Server/Samples.swift"
+SERVEREVENTS = "HighAvailability/PostgreSQL/Server/HAMachine+Server.swift"
+STATEDISK = "HighAvailability/PostgreSQL/Storage/StateDisk.swift"
+STOPPING = "HighAvailability/Maintenance/Stopping/StoppingRules.swift"
+SYNCHRONY = "HighAvailability/Replication/Synchrony/HAMachine+Synchrony.swift"
+SYNCHRONYRULES = "HighAvailability/Replication/Synchrony/SynchronyRules.swift"
+TAKEOVER = "HighAvailability/Leadership/Election/TakeoverRules.swift"
+SYNCHRONYSTATE = "HighAvailability/Replication/Synchrony/Synchrony.swift"
+TERMEND = "HighAvailability/Leadership/Lease/HAMachine+TermEnd.swift"
+UNFENCED = "HighAvailability/Maintenance/Pause/HAMachine+Unfenced.swift"
+VOTING = "HighAvailability/Leadership/Election/VotingRules.swift"
 
 MUTATIONS = [
     ("deadline-late", DEADLINES,
@@ -151,7 +151,7 @@ MUTATIONS = [
      "        if @ { return .wait(\"race.acquire\", \"\") }\n        return Claim(.elected,",
      "the winner of a race does not take the lead",
      Found(by="not healthy within")),
-    ("candidate-only", "HighAvailability/Election/HeadStart.swift",
+    ("candidate-only", "HighAvailability/Leadership/Election/HeadStart.swift",
      "            guard name != world.me, !world.peers",
      "            if @, name != world.me { return .wait(\"race.holdBack\", \"\") }\n            guard name != world.me, !world.peers",
      "the lead is kept free for a candidate that never takes it"),
@@ -301,7 +301,7 @@ MUTATIONS = [
      "        guard let since = world.rollback.loss?.seenAt, world.lease.isNone",
      "        guard !@, let since = world.rollback.loss?.seenAt, world.lease.isNone",
      "a store that was set back or emptied is raced for at once"),
-    ("acquire-ignores-migration", ["HighAvailability/Election/Claim+Transaction.swift", NEXTSTORE, MIGRATIONRULES],
+    ("acquire-ignores-migration", ["HighAvailability/Leadership/Election/Claim+Transaction.swift", NEXTSTORE, MIGRATIONRULES],
      [".leaderAbsent, .statusVersion(view.statusVersion), .migrationVersion(view.migrationVersion)]", "        guard mark.state == .moved else {", "        guard let mark = world.view?.migration, world.lease.isNone else { return nil }"],
      [".leaderAbsent, .statusVersion(view.statusVersion),\n            @ ? .leaderAbsent : .migrationVersion(view.migrationVersion)]", "        guard !@, mark.state == .moved else {", "        guard !@, let mark = world.view?.migration, world.lease.isNone else { return nil }"],
      "the lead is taken in a store that has been left",
@@ -483,7 +483,7 @@ MUTATIONS = [
      "        if let other = self.members.first(", "        if !@, let other = self.members.first(",
      "a majority is enough although a member does not know the rule",
      Found("schedules --only 'a Patroni joins'", by="all members are needed", at=0)),
-    ("majority-of-half", "ClusterModel/FailsafeListAndMajority.swift",
+    ("majority-of-half", "ClusterModel/Keys/FailsafeListAndMajority.swift",
      "agreeing * 2 > members.count", "agreeing * 2 + (@ ? 1 : 0) > members.count",
      "a leader goes on with half of the members",
      Found("schedules --only 'half of the members'", by="outlives the store's promise", at=0)),
@@ -527,23 +527,23 @@ MUTATIONS = [
      "world.synchrony.write(@ && world.store.trouble != nil ? SynchronousNames.noStandby : world.namesToStartWith, isStart",
      "a leader that cannot reach the store restarts PostgreSQL without synchronous standbys",
      Found("schedules --only 'before it learns of the end'", by="completes a commit after its term", at=1, ci=True)),
-    ("replaced-primary-leads", [DEMOTION, "HighAvailability/Election/Claim.swift"],
+    ("replaced-primary-leads", [DEMOTION, "HighAvailability/Leadership/Election/Claim.swift"],
      ["            guard isComingUp, view.systemIdentifier != nil else { return nil }", "        if let refusal { return refusal }"],
      ["            if @, world.lease.isNone, world.isViewFresh {\n                return Claim(.primary).authorize(Verdict(\"race.acquire\", .action, \"\"), world)\n            }\n            guard isComingUp, view.systemIdentifier != nil else { return nil }", "        if !@ || grounds != .primary, let refusal { return refusal }"],
      "a running primary takes a free leader key, although another leader has replaced it",
      Found("schedules --only 'beside its primary'", by="leads again as the primary that it was", at=0, ci=True)),
-    ("released-before-checkpoint", "HighAvailability/Handover/HAMachine+Handover.swift",
+    ("released-before-checkpoint", "HighAvailability/Leadership/Handover/HAMachine+Handover.swift",
      "            let notice = CandidateChoice.notice(world, among: candidates)\n",
      "            if @ { commit(ClusterChange(if: [.leaderIsOurs], [.releaseLeader]), .lastRelease) }\n"
      "            let notice = CandidateChoice.notice(world, among: candidates)\n",
      "a switchover deletes the leader key before it stops PostgreSQL",
      Found("--handovers", by="deletes the leader key in a transaction", at=3, ci=True)),
-    ("released-by-switchover", "HighAvailability/Handover/HAMachine+Handover.swift",
+    ("released-by-switchover", "HighAvailability/Leadership/Handover/HAMachine+Handover.swift",
      "        case .handOver(let candidates):\n",
      "        case .handOver(let candidates):\n            if @ { send(.release(newID())) }\n",
      "a switchover releases the leader key before it stops PostgreSQL",
      Found("--handovers", by="releases the leader key while it can acknowledge", at=3, ci=True)),
-    ("handover-of-no-term", "HighAvailability/Election/Candidacy.swift",
+    ("handover-of-no-term", "HighAvailability/Leadership/Election/Candidacy.swift",
      "fence: notice.term)", "fence: @ ? Fence(era: 0, number: 1) : notice.term)",
      "a promotion after a switchover is recorded under a number that is not that of the term before",
      Found("--handovers", by="promoted without a marker", at=3, ci=True)),
@@ -599,23 +599,23 @@ MUTATIONS = [
      "        guard view.systemIdentifier != nil, let sync", "        guard !@, view.systemIdentifier != nil, let sync",
      "an agent that restarts believes the `/sync` of a store that went back",
      Found("schedules --only 'goes back to an earlier leader'", by="outdated /sync", at=0, ci=True)),
-    ("restarted-outsider-registers", "HighAvailability/Election/RegistrationRules.swift",
+    ("restarted-outsider-registers", "HighAvailability/Leadership/Election/RegistrationRules.swift",
      "        guard isSynchronous, syncInForce.isEmpty", "        guard !@, isSynchronous, syncInForce.isEmpty",
      "a standby that was promoted by hand registers the cluster after its agent has restarted",
      Found("schedules --only 'the store is emptied, and its agent'", by="acknowledged", at=0)),
-    ("lost-cluster-never-registered", "HighAvailability/Election/RegistrationRules.swift",
+    ("lost-cluster-never-registered", "HighAvailability/Leadership/Election/RegistrationRules.swift",
      "            guard let identifier = world.systemIdentifier,\n", "            guard !@, let identifier = world.systemIdentifier,\n",
      "a standby that remembers the cluster does not register it in an emptied store",
      Found("--faults storeEmptied killHost switchover", by="not healthy within")),
-    ("excluded-primary-registers", "HighAvailability/Election/RegistrationRules.swift",
+    ("excluded-primary-registers", "HighAvailability/Leadership/Election/RegistrationRules.swift",
      "        let isExcluded = !world", "        let isExcluded = !@ && !world",
      "a primary that the lost `/sync` did not name registers the cluster and leads",
      Found(by="lost in synchronous mode", at=18088)),
-    ("copy-without-room-never-repeated", "HighAvailability/Bootstrap/BootstrapRules.swift",
+    ("copy-without-room-never-repeated", "HighAvailability/Leadership/Bootstrap/BootstrapRules.swift",
      "lackOfRoom, world.now < lack.nextAt {", "lackOfRoom, @ || world.now < lack.nextAt {",
      "a synchronous standby that had no room for a copy does not try again",
      Found("--synchronous", by="not healthy within")),
-    ("standby-leader-without-room-stays", "HighAvailability/StandbyCluster/StandbyClusterRules.swift",
+    ("standby-leader-without-room-stays", "HighAvailability/Replication/StandbyCluster/StandbyClusterRules.swift",
      "        if let lack = world.rejoin.lackOfRoom,", "        if @, world.rejoin.lackOfRoom != nil { return nil }\n        if let lack = world.rejoin.lackOfRoom,",
      "the leader of a standby cluster keeps the key although only another member has room for a copy",
      Found("--standby", by="not healthy within")),
@@ -623,7 +623,7 @@ MUTATIONS = [
      "        guard world.job != nil, case .ending", "        guard !@, world.job != nil, case .ending",
      "a leader keeps its key for as long as the start of PostgreSQL waits for a disk",
      Found("schedules --only 'restart waits for a disk'", by="takes writes", at=0)),
-    ("hanging-marker-keeps-key", "HighAvailability/Storage/StateDisk.swift",
+    ("hanging-marker-keeps-key", "HighAvailability/PostgreSQL/Storage/StateDisk.swift",
      "        return hasWaited &&", "        return !@ && hasWaited &&",
      "a candidate whose state_dir hangs keeps the key, because the former primary waits for it and is no successor",
      Found("schedules --only 'disk hangs, and the leader reboots'", by="clients can write", at=0)),
@@ -638,7 +638,7 @@ MUTATIONS = [
       "        guard !@, world.term != nil, world.migration == nil, world.isLeaderKeyOurs, world.isViewFresh,"],
      "a new agent resumes the term although the last one's cut-over may still arrive",
      Found("schedules --only 'cut-over is delayed'", by="a late cut-over moves the cluster", at=0)),
-    ("refused-request-stays", "HighAvailability/Handover/HAMachine+Handover.swift",
+    ("refused-request-stays", "HighAvailability/Leadership/Handover/HAMachine+Handover.swift",
      "        guard let view = world.view, view.failover != nil,", "        guard !@, let view = world.view, view.failover != nil,",
      "a request that the leader has refused stays in the store",
      Found(by="a request is left in the store", at=47)),
@@ -653,11 +653,11 @@ MUTATIONS = [
      "            !@, !world.has(acknowledged.toLead(world.me), of: acknowledged)",
      "a member that `/sync` names leads, whatever its data is",
      Found("schedules --only 'standby is restored from a backup'", by="lost", at=0, ci=True)),
-    ("zone-forgotten-in-a-step", "HighAvailability/Synchrony/SynchronousPlan.swift",
+    ("zone-forgotten-in-a-step", "HighAvailability/Replication/Synchrony/SynchronousPlan.swift",
      "        guard settings.isZoneStrict, hasZone else", "        guard !@, settings.isZoneStrict, hasZone else",
      "standbys of the leader's zone are named before the number is raised",
      Found("schedules --only 'other zone is stalled'", by="zone", at=0, ci=True)),
-    ("failed-promotion-keeps-sync", [FORMERSYNC, STATEDISK, "HighAvailability/Election/Candidacy.swift"],
+    ("failed-promotion-keeps-sync", [FORMERSYNC, STATEDISK, "HighAvailability/Leadership/Election/Candidacy.swift"],
      ["        return record.formerSync", "        guard isRunningStandby, !isStandbyCluster,", "        if stateDisk.provenAt <"],
      ["        return @ ? nil : record.formerSync", "        guard !@, isRunningStandby, !isStandbyCluster,",
       "        if !@, stateDisk.provenAt <"],
@@ -684,7 +684,7 @@ MUTATIONS = [
      "        guard world.settings.stallTimeout == nil,", "        guard !@, world.settings.stallTimeout == nil,",
      "by default an asynchronous leader gives way to a standby that lacks WAL",
      Found("schedules --only 'by default no commit is lost'", by="can lose commits", at=0, ci=True)),
-    ("stall-failover-in-pause", [STALL, "HighAvailability/Health/HAMachine+Health.swift"],
+    ("stall-failover-in-pause", [STALL, "HighAvailability/PostgreSQL/Health/HAMachine+Health.swift"],
      ["        if world.isPaused { return .stay(", "        guard world.term != nil, !world.isPaused,"],
      ["        if !@, world.isPaused { return .stay(", "        guard world.term != nil, @ || !world.isPaused,"],
      "a stalled leader gives way during a pause",
@@ -705,7 +705,7 @@ MUTATIONS = [
      "        if world.server.mayAcknowledge || world.wasPrimary,", "        if !@, world.server.mayAcknowledge || world.wasPrimary,",
      "a flush position from before the stall passes for proof that no commit is lost",
      Found("schedules --only 'by default no commit is lost'", by="can lose commits", at=2, ci=True)),
-    ("restart-hides-stall", "HighAvailability/Health/HAMachine+Health.swift",
+    ("restart-hides-stall", "HighAvailability/PostgreSQL/Health/HAMachine+Health.swift",
      "{ term == nil ? shouldServe : hasServed }", "{ @ || term == nil ? shouldServe : hasServed }",
      "a request for a restart turns off the checks of a stalled primary",
      Found("schedules --only 'restarts the stalled primary'", by="takes writes", at=0, ci=True)),
@@ -739,63 +739,63 @@ MUTATIONS = [
      "let sample = world.sample, !world.isSampleOld else", "let sample = world.sample, @ || !world.isSampleOld else",
      "a standby whose PostgreSQL no longer answers competes with its last position",
      Found("schedules --only 'best standby is frozen'", by="by an old sample", at=1, ci=True)),
-    ("report-never-cancelled", "HighAvailability/Blockers/ReplayRules.swift",
+    ("report-never-cancelled", "HighAvailability/Leadership/Blockers/ReplayRules.swift",
      "        guard let wait = sample.replayWait, let standstill", "        guard !@, let wait = sample.replayWait, let standstill",
      "a promotion waits for a query that blocks replay",
      Found("schedules --only 'reports block replay'", by="writes stop", at=3, ci=True)),
-    ("every-standby-cancels", "HighAvailability/Blockers/ReplayRules.swift",
+    ("every-standby-cancels", "HighAvailability/Leadership/Blockers/ReplayRules.swift",
      "return isCandidate ||", "return @ || isCandidate ||",
      "a standby cancels queries although another member is to lead",
      Found("schedules --only 'reports block replay'", by="although it is not to lead", at=0, ci=True)),
-    ("stop-before-replay", "HighAvailability/Election/Candidacy.swift",
+    ("stop-before-replay", "HighAvailability/Leadership/Election/Candidacy.swift",
      "        if let replay = ReplayRules", "        if !@, let replay = ReplayRules",
      "the primary stops while its candidate has much WAL to replay",
      Found("schedules --only 'reports block replay'", by="writes stop", at=2)),
-    ("client-holds-shutdown", "HighAvailability/Blockers/ShutdownRules.swift",
+    ("client-holds-shutdown", "HighAvailability/Leadership/Blockers/ShutdownRules.swift",
      "        if victims.isEmpty { return }", "        if @ || victims.isEmpty { return }",
      "a shutdown waits for a WAL client that does not confirm",
      Found("schedules --only 'WAL client does not'", by="writes stop", at=0, ci=True)),
-    ("successor-loses-sender", "HighAvailability/Blockers/ShutdownRules.swift",
+    ("successor-loses-sender", "HighAvailability/Leadership/Blockers/ShutdownRules.swift",
      "        case .successor: return nil", "        case .successor: return @ ? usualPatience : nil",
      "the WAL sender of the candidate is ended like any other",
      Found("schedules --only 'slow link'", by="which is to lead", at=0, ci=True)),
-    ("progress-does-not-count", "HighAvailability/Handover/Handover.swift",
+    ("progress-does-not-count", "HighAvailability/Leadership/Handover/Handover.swift",
      "max(since, advance?.at ?? since)", "@ ? since : max(since, advance?.at ?? since)",
      "a switchover is taken back while its candidate still receives WAL",
      Found("schedules --only 'slow link'", by="the switchover answers", at=0)),
-    ("bypass-ignores-history", "HighAvailability/Recovery/ArchiveBypass.swift",
+    ("bypass-ignores-history", "HighAvailability/PostgreSQL/RecoveryCommands/ArchiveBypass.swift",
      "phase = hasTimeline ? .off", "phase = hasTimeline && !@ ? .off",
      "a candidate does without an archive that has the history of its next timeline",
      Found("schedules --only 'the archive hangs'", by="which has its timeline", at=1)),
-    ("bypass-in-a-failover", "HighAvailability/Recovery/ArchiveBypass.swift",
+    ("bypass-in-a-failover", "HighAvailability/PostgreSQL/RecoveryCommands/ArchiveBypass.swift",
      "!lease.isNone && !bypass.hasAllWAL", "!@ && !lease.isNone && !bypass.hasAllWAL",
      "a member that lacks the last WAL is promoted without asking the archive",
      Found("schedules --only 'the archive hangs'", by="without the shutdown checkpoint", at=3)),
-    ("old-move-forbids-takeover", "ClusterModel/MigrationMark.swift",
+    ("old-move-forbids-takeover", "ClusterModel/Keys/MigrationMark.swift",
      "{ state != .here }", "{ @ || state != .here }",
      "the key of a finished migration counts as a running one",
      Found("schedules --only 'after a move'", by="takes writes", at=0)),
-    ("exit-keeps-key", "HighAvailability/Stopping/StoppingRules.swift",
+    ("exit-keeps-key", "HighAvailability/Maintenance/Stopping/StoppingRules.swift",
      "                if world.isLeaderKeyOurs, world.view", "                if !@, world.isLeaderKeyOurs, world.view",
      "an agent exits after one attempt to release the leader key",
      Found("schedules --only 'agent exits'", by="takes writes", at=0)),
-    ("bypass-outlives-agent", "HighAvailability/Recovery/ArchiveBypass.swift",
+    ("bypass-outlives-agent", "HighAvailability/PostgreSQL/RecoveryCommands/ArchiveBypass.swift",
      "        sample.bypassesArchive && isInFiles", "        !@ && sample.bypassesArchive && isInFiles",
      "an agent that restarts during a switchover leaves restore_command suspended",
      Found("--handovers", by="without the archive", at=330)),
-    ("stuck-candidate-awaited", "HighAvailability/Blockers/ShutdownRules.swift",
+    ("stuck-candidate-awaited", "HighAvailability/Leadership/Blockers/ShutdownRules.swift",
      "        if wait.stage == .beforeCheckpoint {", "        if !@, wait.stage == .beforeCheckpoint {",
      "a shutdown waits for a candidate that receives nothing",
      Found("schedules --only 'stops receiving'", by="writes stop", at=1)),
-    ("laggard-keeps-request", "HighAvailability/Handover/HAMachine+Handover.swift",
+    ("laggard-keeps-request", "HighAvailability/Leadership/Handover/HAMachine+Handover.swift",
      "?.isSwitchover == true && !world.isPaused", "?.isSwitchover == true && !world.isPaused && !@",
      "the named candidate leads after a crash although it lacks WAL",
      Found("schedules --only 'stops receiving'", by="leads without", at=2)),
-    ("ordered-candidate-dropped", "HighAvailability/Blockers/ShutdownRules.swift",
+    ("ordered-candidate-dropped", "HighAvailability/Leadership/Blockers/ShutdownRules.swift",
      "let isDispensable = handover", "let isDispensable = @ || handover",
      "the WAL sender of a candidate is ended although that leads in any case",
      Found("schedules --only 'ordered failover pauses'", by="leads in any case", at=0)),
-    ("replay-hides-progress", "HighAvailability/Handover/HAMachine+Handover.swift",
+    ("replay-hides-progress", "HighAvailability/Leadership/Handover/HAMachine+Handover.swift",
      "status.receivedPosition ?? position", "@ ? position : status.receivedPosition ?? position",
      "a candidate's progress is judged by a position that has jumped to the end of the segment",
      Found("schedules --only 'slow link'", by="the switchover answers", at=0)),
@@ -865,11 +865,11 @@ MUTATIONS = [
      "        if (!@ && lease->frozen) return moved ? MG_REFUSED_FROZEN : MG_UNCHANGED;",
      "deadlines move while PostgreSQL is being stopped",
      Found("--steps 1 --mode safety", by="a guard with a mad agent", at=4, ci=True)),
-    ("every-timeline-verified", "HighAvailability/Lineage/Lineage.swift",
+    ("every-timeline-verified", "HighAvailability/Replication/Lineage/Lineage.swift",
      "-> Bool { timeline.number <= 1 ||", "-> Bool { @ || timeline.number <= 1 ||",
      "a standby cluster takes a timeline from a promotion by hand for the remote cluster's",
      Found("--standby --having promoteByHand", by="streams from another timeline", at=749)),
-    ("promoted-standby-leader-stays", ["HighAvailability/StandbyCluster/StandbyClusterRules.swift"] * 2,
+    ("promoted-standby-leader-stays", ["HighAvailability/Replication/StandbyCluster/StandbyClusterRules.swift"] * 2,
      ["        guard world.isPromotedInStandbyCluster,", "        if !sample.isInRecovery { return demote("],
      ["        guard !@, world.isPromotedInStandbyCluster,", "        if !sample.isInRecovery { return @ ? nil : demote("],
      "the leader of a standby cluster stays a primary after a promotion by hand",
@@ -899,7 +899,7 @@ MUTATIONS = [
      "        holdsBackClients && standbyPace[member] == .late", "        !@ && holdsBackClients && standbyPace[member] == .late",
      "logical replication clients wait for ever for a voter that receives no WAL",
      Found("schedules --only 'quorum: a standby fails'", by="the logical client still waits", at=0, ci=True)),
-    ("slots-written-for-ever", "HighAvailability/Slots/StandbySlots.swift",
+    ("slots-written-for-ever", "HighAvailability/Replication/Slots/StandbySlots.swift",
      "-> Bool { text != nil && text != sample.standbySlots", "-> Bool { @ && !sample.isInRecovery && !sample.failoverSlots.isEmpty || text != nil && text != sample.standbySlots",
      "the leader reloads its configuration without end",
      Found("schedules --only 'asynchronous: a standby fails'", by="keeps reloading", at=0, ci=True)),
@@ -907,7 +907,7 @@ MUTATIONS = [
      "        guard notedAt != nil else", "        guard @ || notedAt != nil else",
      "a restart of the leader's agent makes all standbys ineligible",
      Found("schedules --only 'asynchronous: the leader restarts'", by="becomes ineligible", at=0, ci=True)),
-    ("quorum-raised-again", "HighAvailability/Synchrony/HAMachine+Synchrony.swift",
+    ("quorum-raised-again", "HighAvailability/Replication/Synchrony/HAMachine+Synchrony.swift",
      " && !isLowered\n", " && (@ || !isLowered)\n",
      "the quorum alternates between one and two while a standby stands still",
      Found("schedules --only 'one of two required standbys'", by="clients can write", at=0, ci=True)),
@@ -943,7 +943,7 @@ MUTATIONS = [
      "return isBeyond || world.restore.startedFor", "return isBeyond || !@ && world.restore.startedFor",
      "a standby that has not reached the target goes on with the abandoned WAL",
      Found("schedules --only 'restore: a standby has not reached'", by="is started for the restored history", at=0)),
-    ("rewind-across-restore", "HighAvailability/Rejoin/RewindOrCopy.swift",
+    ("rewind-across-restore", "HighAvailability/Replication/Rejoin/RewindOrCopy.swift",
      "usesRewind, world.missedRestore == nil", "usesRewind, @ || world.missedRestore == nil",
      "standbys are rewound after a restore",
      Found("schedules --only 'restore: and undo'", by="is rewound across a restore", at=0, ci=True)),
@@ -955,7 +955,7 @@ MUTATIONS = [
      "guard let missing = view.missingMembers.first,", "guard !@, let missing = view.missingMembers.first,",
      "the last standby removes its former data while the other one is down",
      Found("schedules --only 'restore: no standby has room'", by="without data at the same time", at=1)),
-    ("restore-needs-synchronous-standby", "HighAvailability/Handover/CandidateChoice.swift",
+    ("restore-needs-synchronous-standby", "HighAvailability/Leadership/Handover/CandidateChoice.swift",
      "if isNamed, world.isCuttingOver(peer.name) {", "if !@, isNamed, world.isCuttingOver(peer.name) {",
      "a restore is impossible on a standby that is not synchronous",
      Found("schedules --only 'restore: and undo'", by="the restore is committed", at=1)),
@@ -979,7 +979,7 @@ MUTATIONS = [
      "return data.isPrimary ? data.names", "return !@ && data.isPrimary ? data.names",
      "a former primary recycles its queue as a standby",
      Found("schedules --only 'archive: switchovers'", by="which is not archived", at=0)),
-    ("guard-kills-archive-command", "HighAvailability/Guard/HAMachine+Guard.swift",
+    ("guard-kills-archive-command", "HighAvailability/Leadership/Guard/HAMachine+Guard.swift",
      "if world.guardian.owesEnd, world.guardian.posture", "if !@, world.guardian.owesEnd, world.guardian.posture",
      "the last deadline of a term that was handed over kills archive_command",
      Found("schedules --only 'archive: the last command'", by="a planned stop has torn", at=0, ci=True)),

@@ -86,12 +86,12 @@ import Testing
     }
 
     @Test func linesAreCutWhereverThePartsAre() throws {
-        var splitter = LineSplitter(maximum: 10)
+        var splitter = StreamLines(maximum: 10)
         #expect(try splitter.add("ab".utf8).isEmpty)
         #expect(try splitter.add("c\nd\n\n".utf8) == [Array("abc".utf8), Array("d".utf8)])
         #expect(try splitter.add("\nxy".utf8).isEmpty)
         #expect(try splitter.add("\n".utf8) == [Array("xy".utf8)])
-        #expect(throws: LineSplitter.TooLong.self) { try splitter.add("01234567890".utf8) }
+        #expect(throws: StreamLines.TooLong.self) { try splitter.add("01234567890".utf8) }
     }
 
     @Test func settingsDoNotTellPasswords() {

@@ -9,7 +9,7 @@ import PostgresControl
 import SystemServices
 
 /// When the agent looks into the archive, and what it saw last.
-struct ArchiveLook {
+struct ArchiveInspection {
     private var last = ArchiveReport()
     private var began: Instant?
     private var looks = 0

@@ -334,7 +334,7 @@ final class GuardLink: Sendable {
     }
 
     /// Stops PostgreSQL outside of a job. If the guard hangs, signals PostgreSQL directly.
-    func stop(_ mode: HighAvailability.StopMode) {
+    func stop(_ mode: StopMode) {
         state.withLock { if mode == .immediate, $0.client == nil { $0.owesStop = true } }
         if let pid = client?.latestStatus.postmaster, pid > 1 { kill(pid, mode == .fast ? SIGINT : SIGQUIT) }
         Task {

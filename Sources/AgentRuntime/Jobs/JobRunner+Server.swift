@@ -103,7 +103,7 @@ extension JobRunner {
         }
     }
 
-    func stop(_ mode: HighAvailability.StopMode) async throws(PostgresError) -> JobEnd {
+    func stop(_ mode: StopMode) async throws(PostgresError) -> JobEnd {
         let server = postmaster(.none)
         guard let process = server.running() else { return .done }
         if !hasAskedHooks { _ = await ask(inForce.effective.postgresql.beforeStop, "before_stop") }

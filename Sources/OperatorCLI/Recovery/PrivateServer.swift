@@ -82,7 +82,7 @@ struct PrivateServer: Sendable {
     }
 
     /// Shuts the server down, if it is running. That also happens if the caller's task is cancelled.
-    func stop(_ mode: StopMode = .fast) async throws {
+    func stop(_ mode: ShutdownMode = .fast) async throws {
         if let process = Postmaster.running(dataDirectory: place.data) {
             let sockets = sockets
             kill(process.processID, mode.signal)

@@ -60,7 +60,7 @@ public enum StartOutcome: Hashable, Sendable {
 }
 
 /// PostgreSQL's shutdown modes.
-public enum StopMode: String, Hashable, Sendable, CaseIterable {
+public enum ShutdownMode: String, Hashable, Sendable, CaseIterable {
     /// SIGTERM: waits until the clients disconnect.
     case smart
     /// SIGINT: ends all sessions and writes a checkpoint.
@@ -81,7 +81,7 @@ public enum StopMode: String, Hashable, Sendable, CaseIterable {
 public enum StopOutcome: Hashable, Sendable {
     /// The server was not running.
     case wasStopped
-    case stopped(by: StopMode)
+    case stopped(by: ShutdownMode)
     /// Still running after the last mode's time: only the guard's SIGKILL is left.
     case stillRunning
 }
@@ -180,7 +180,7 @@ public struct Postmaster: Sendable {
     /// Stops the server: tries each mode in order, with its time limit.
     ///
     public func stop(
-        _ process: RunningPostmaster, plan: [(mode: StopMode, time: Duration)]
+        _ process: RunningPostmaster, plan: [(mode: ShutdownMode, time: Duration)]
     ) async throws(PostgresError) -> StopOutcome {
         guard process.isRunning else { return .wasStopped }
         for (mode, time) in plan {
@@ -211,7 +211,7 @@ public struct Postmaster: Sendable {
         guard process.isRunning else { return .wasStopped }
         let until = SystemClock.now() + time
         do throws(PostgresError) {
-            try await control.signal(StopMode.fast.signal, to: process)
+            try await control.signal(ShutdownMode.fast.signal, to: process)
         } catch {
             if !process.isRunning { return .stopped(by: .fast) }
             throw error

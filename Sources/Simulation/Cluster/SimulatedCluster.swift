@@ -144,7 +144,7 @@ package final class SimulatedCluster {
     /// The branches that operators have created by promoting a standby.
     var branchesByHand: Set<Int> = []
 
-    private var queue = EventQueue()
+    private var queue = SimulatedEvents()
     private var lastBranch = 0
     var lastRequest: UInt64 = 0
     private(set) var steps = 0
@@ -216,7 +216,7 @@ package final class SimulatedCluster {
 
     /// Ends the simulation: drops all scheduled actions, which retain the cluster.
     package func end() {
-        queue = EventQueue()
+        queue = SimulatedEvents()
         fault = nil
         onLine = nil
         aliens = [:]

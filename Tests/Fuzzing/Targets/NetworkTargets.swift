@@ -14,7 +14,7 @@ extension FuzzTarget {
     static let peer = FuzzTarget("peer", reads: "a peer's status documents and stream, its URL, the cluster document") {
         bytes in
         func lines(_ pieces: [ArraySlice<UInt8>]) throws -> [[UInt8]] {
-            var splitter = LineSplitter(maximum: 1 << 20)
+            var splitter = StreamLines(maximum: 1 << 20)
             return try pieces.flatMap { try splitter.add($0) }
         }
         let whole = try lines([bytes[...]])

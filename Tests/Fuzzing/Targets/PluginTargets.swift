@@ -15,7 +15,7 @@ extension FuzzTarget {
     {
         bytes in
         func lines(_ pieces: [ArraySlice<UInt8>]) -> [String] {
-            var splitter = ChildProcesses.LineSplitter(limit: 64)
+            var splitter = LineSplitter(limit: 64)
             return pieces.flatMap { splitter.lines(adding: $0) } + [splitter.rest()].compactMap { $0 }
         }
         let whole = lines([bytes[...]])

@@ -2,7 +2,7 @@ import ClusterModel
 
 /// The scheduled actions, ordered by time and then by the order in which they were added. The binary heap holds plain
 /// numbers; the actions are stored beside it.
-struct EventQueue {
+struct SimulatedEvents {
     private struct Item {
         var at: Int64
         var number: UInt64

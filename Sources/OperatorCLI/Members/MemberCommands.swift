@@ -113,7 +113,7 @@ struct RestartOptions: ParsableArguments {
         }
         guard !chosen.isEmpty else { throw CommandFailure("no member matches") }
         if any, let one = chosen.randomElement() { chosen = [one] }
-        return RollingRestart.order(chosen)
+        return RestartSequence.order(chosen)
     }
 
     func run(_ access: ClusterAccess) async throws {

@@ -2,7 +2,7 @@ import ClusterModel
 import ClusterReports
 
 /// Restarts several members without taking the cluster down.
-enum RollingRestart {
+enum RestartSequence {
     /// How long a replica may take until it streams again.
     static let patience = Duration.seconds(120)
 

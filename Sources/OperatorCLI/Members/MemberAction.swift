@@ -37,7 +37,7 @@ enum MemberAction {
                 let left = members[(index + 1)...].map(\.name).joined(separator: ", ")
                 if left.isEmpty { break }
                 let obstacle =
-                    failed.isEmpty ? try await RollingRestart.settle(member, access) : "\(member.name) failed"
+                    failed.isEmpty ? try await RestartSequence.settle(member, access) : "\(member.name) failed"
                 if let obstacle { throw CommandFailure("\(obstacle): not continuing with \(left)") }
             }
         }

@@ -5,7 +5,7 @@ import SystemServices
 ///
 /// Requests from outside cause lookups. With a thread for each, a DNS server that does not answer would let them use up
 /// the process's threads.
-enum HostResolver {
+enum ClientAddresses {
     private static let pool: NIOThreadPool = {
         let pool = NIOThreadPool(numberOfThreads: 2)
         pool.start()
