@@ -73,7 +73,7 @@ extension Agent {
             shared.answer(id, answer)
         case .probeDuplicate(let url):
             let peers = self.peers
-            let own = machine.world.identity.instance
+            let own = machine.identity.instance
             Task {
                 let isAlive = await peers.isAlive(apiURL: url, besides: own, within: .seconds(3))
                 yield(.duplicateProbed(isAlive: isAlive))
@@ -253,8 +253,7 @@ extension Agent {
         case .endTerm:
             link.endTerm()
         case .posture(let posture):
-            let term = machine.world.term
-            link.posture(posture, term: term?.fence, grace: term?.deadlines.granted ?? .seconds(30))
+            link.posture(posture, term: machine.duties.term, grace: machine.duties.lease)
         default: break
         }
     }
@@ -283,17 +282,16 @@ extension Agent {
         var runner = makeRunner { yield(.jobProgress(id, $0)) }
         runner.shutDown = { yield(.shutDown(id, $0)) }
         runner.shutdownWaits = { yield(.shutdownWaits(id, $0)) }
-        runner.isSuccessorReceiving = { await self.machine.world.isSuccessorReceiving }
+        runner.isSuccessorReceiving = { await self.machine.duties.isSuccessorReceiving }
         runner.hasAskedHooks = hasAskedHooks
         runner.monitor = monitor
         hasAskedHooks = false
-        let judged = machine.world.control
         // No other member archives the backlog then, and one of the standbys may lead a remote cluster.
-        if job == .demote || machine.world.handover?.candidates.isEmpty == true { runner.lingering = .seconds(30) }
+        if job == .demote || runner.inputs.lacksSuccessor { runner.lingering = .seconds(30) }
         surveys.changes += 1
-        let upstream = machine.world.sample?.upstream
+        let upstream = machine.status.sample?.upstream
         jobTasks[id] = Task { [runner] in
-            if case .start(.primary) = job, let judged, await self.reportsOtherData(than: judged) {
+            if case .start(.primary) = job, let judged = runner.inputs.judgedData, await self.reportsOtherData(than: judged) {
                 yield(.jobEnded(id, .failed("the data directory has changed since PostgreSQL stopped")))
                 return self.forget(id)
             }
@@ -334,10 +332,9 @@ extension Agent {
 
     /// An operator may have restored a backup since the machine was told what is in the data directory. Tells it if so.
     private func reportsOtherData(than judged: ControlData) async -> Bool {
-        guard machine.world.settings.synchronous.isOn else { return false }
         let (directory, state) = (inForce.layout.dataDirectory, self.state)
         let facts = await blocking { DataFacts.look(directory, state) }
-        guard case .initialized(let now) = facts, !machine.world.isServerUp,
+        guard case .initialized(let now) = facts, !machine.duties.isServerUp,
             (now.checkpoint, now.timeline, now.state) != (judged.checkpoint, judged.timeline, judged.state)
         else { return false }
         yield(.server(.down(facts, exit: nil)))
@@ -376,7 +373,7 @@ extension Agent {
 
     private func readHistory(_ id: EffectID) {
         let directory = inForce.layout.dataDirectory
-        let timeline = machine.world.sample?.timeline ?? Timeline(1)
+        let timeline = machine.status.sample?.timeline ?? Timeline(1)
         let yield = self.yield
         let logger = self.logger
         Task {

@@ -36,7 +36,7 @@ extension Agent {
             }
             await runner.rememberPlaces()
             // Without a view the other members are not known.
-            if machine.world.view != nil { await runner.renewPassfile(for: machine.world.leaderTarget) }
+            if status.view != nil { await runner.renewPassfile(for: machine.jobInputs.leader) }
             await listKeptData()
             if lockout != nil { await checkAccess() }
             await seekStrayTimeline()

@@ -249,7 +249,7 @@ public actor Agent {
             }
         }
         // Before the tasks end, because they hold the connection to the guard.
-        if !machine.world.isServerUp, exit?.code == 0 {
+        if !machine.duties.isServerUp, exit?.code == 0 {
             await finish("the guard", within: .seconds(5)) { [link] in await link.leave() }
         }
         tasks.cancel()
@@ -355,43 +355,43 @@ public actor Agent {
     private func handle(_ event: Event) {
         if case .server(.down) = event, let monitor { Task { await monitor.disconnect() } }
         // A process of PostgreSQL may have crashed.
-        if case .sampleFailed = event, machine.world.sample != nil, !reportHealth() { beginChecks(isSuspect: true) }
-        let sample = machine.world.sample
+        let before = shared.status
+        if case .sampleFailed = event, before.sample != nil, !reportHealth() { beginChecks(isSuspect: true) }
         let reaction = machine.handle(event, at: Self.moment())
-        noteData()
+        var status = machine.status
+        noteData(status.systemIdentifier)
         for decision in reaction.decisions { log(decision) }
         for effect in reaction.effects { perform(effect) }
         let yield = self.yield
         machineThread.setTimer(reaction.wakeAt) { yield(.wake) }
         logStanding()
-        var status = machine.status
         status.configurationRemarks = remarks.all
         status.reloadFailure = remarks.first(of: .reload)
         status.certificateEnds = certificateEnds.mapValues(\.end)
         // The others wait for this vote.
         let isVote =
-            status.hasLetGo != shared.status.hasLetGo || status.ballot != shared.status.ballot
-            || status.silentTerm != shared.status.silentTerm
+            status.hasLetGo != before.hasLetGo || status.ballot != before.ballot
+            || status.silentTerm != before.silentTerm
         // Time alone changes these.
         let isHealthNews =
-            status.isSampleOld != shared.status.isSampleOld || status.tags != shared.status.tags
-            || status.storeSilentSince != shared.status.storeSilentSince
-        let isReloadNews = status.reloadFailure != shared.status.reloadFailure
+            status.isSampleOld != before.isSampleOld || status.tags != before.tags
+            || status.storeSilentSince != before.storeSilentSince
+        let isReloadNews = status.reloadFailure != before.reloadFailure
         let isNews =
             isVote || isHealthNews || isReloadNews || !reaction.decisions.isEmpty
-            || isStatusEvent(event, before: sample)
+            || isStatusEvent(event, before: before.sample, after: status.sample)
         shared.publish(status, isNews: isNews)
         if isNews { endRest() }
     }
 
     /// Whether peers may need a new status.
-    private func isStatusEvent(_ event: Event, before: PostgresSample?) -> Bool {
+    private func isStatusEvent(_ event: Event, before: PostgresSample?, after: PostgresSample?) -> Bool {
         switch event {
         case .wake, .peer, .peerLate, .peerPunctual, .peerAnswers, .peerSilent, .peerEnded, .store(_, .renewed),
             .store(_, .changed), .store(_, .glimpse), .health, .ownCheckEnded, .walSurveyed:
             return false
         case .sample:
-            guard var same = before, let sample = machine.world.sample else { return true }
+            guard var same = before, let sample = after else { return true }
             same.takenAt = sample.takenAt
             return same != sample
         default: return true
@@ -425,10 +425,10 @@ public actor Agent {
     /// Has the callback scripts told.
     func tell(_ call: CallbackCall) {
         guard let action = CallbackEvent.Action(rawValue: call.action.rawValue) else { return }
-        let identity = machine.world.identity
+        let identity = machine.identity
         var event = CallbackEvent(
             id: String(UInt64.random(in: .min ... .max), radix: 36), action: action, role: call.role,
-            scope: identity.scope, member: identity.name, fence: call.fence, time: machine.world.wall)
+            scope: identity.scope, member: identity.name, fence: call.fence, time: SystemClock.wallTime())
         event.oldRole = call.oldRole
         event.timeline = call.timeline
         event.position = call.position

@@ -44,6 +44,13 @@ import Testing
         #expect(isCurrent, "run MATRIARCH_RECORD=1 Tests/run.sh pure --filter ManualTests")
     }
 
+    /// Otherwise the simulator would test a copy of what the runtime takes from the machine.
+    @Test func `the runtime does not read the machine's world`() throws {
+        let all = try files(in: ["Sources/AgentRuntime", "Sources/MatriarchMain"], ending: ".swift")
+        #expect(all.count > 40)
+        #expect(try all.filter { try text($0).contains(".world") } == [])
+    }
+
     @Test func `each rule's code has one row, and each row a rule`() throws {
         var used: Set<String> = []
         for file in try files(in: ["Sources/HighAvailability"], ending: ".swift") {

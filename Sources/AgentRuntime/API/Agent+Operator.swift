@@ -34,7 +34,7 @@ extension Agent {
 
     /// Takes a new sample of PostgreSQL, which the state machine sees too.
     public func freshSample(within limit: Duration) async -> PostgresSample? {
-        guard machine.world.isServerUp, !machine.world.server.isKilled, let monitor else { return nil }
+        guard machine.duties.maySample, let monitor else { return nil }
         guard case .success(let sample) = await monitor.sample(within: limit) else { return nil }
         yield(.sample(sample))
         return sample

@@ -70,7 +70,7 @@ extension Agent {
     }
 
     private var usesArchive: Bool {
-        hasWALToSurvey || inForce.machine.backups != nil || archiveSetup != nil
+        machine.duties.hasWALToSurvey || inForce.machine.backups != nil || archiveSetup != nil
             || !shared.status.archive.warnings.isEmpty
     }
 
@@ -78,7 +78,7 @@ extension Agent {
     private func count(_ report: inout ArchiveReport) async {
         let directory = inForce.layout.dataDirectory
         (report.waiting, report.waitingFor) = (0, .zero)
-        guard machine.world.isRunningPrimary,
+        guard machine.duties.countsArchiveQueue,
             let queue = await blocking({ (try? UnarchivedWAL.queue(dataDirectory: directory)) ?? nil })
         else { return }
         report.waiting = queue.count
@@ -89,10 +89,10 @@ extension Agent {
     private func look(into setup: ArchiveSetup) async -> ArchiveReport? {
         var report = ArchiveReport()
         // The archive is sorted by it, and PostgreSQL may not have told it since the agent started.
-        guard let identifier = machine.world.systemIdentifier else { return nil }
+        guard let identifier = status.systemIdentifier else { return nil }
         report.isKnown = true
         do {
-            let content = try await setup.archive().content(of: identifier, before: machine.world.foreignTimeline)
+            let content = try await setup.archive().content(of: identifier, before: machine.jobInputs.foreignTimeline)
             report.missing = content.missing
             report.lastBackupAt = content.backups.filter(\.isComplete).map(\.startedAt).max()
             report.backupStart = content.backups.newest?.start

@@ -18,28 +18,21 @@ struct WALSurveys {
 extension Agent {
     func watchWAL() async {
         var interval = Duration.seconds(2)
-        while await nextRound(every: interval, isNeeded: hasWALToSurvey) {
+        while await nextRound(every: interval, isNeeded: machine.duties.hasWALToSurvey) {
             let began = SystemClock.now()
-            if hasWALToSurvey { await surveyWAL() }
+            if machine.duties.hasWALToSurvey { await surveyWAL() }
             // A huge backlog is not listed all the time.
             interval = SystemClock.now() - began > .milliseconds(500) ? .seconds(10) : .seconds(2)
         }
     }
 
-    var hasWALToSurvey: Bool {
-        machine.world.sample?.archiveMode != .off || machine.world.archiveLedger.survey?.kept.isEmpty != true
-    }
-
     func surveyWAL() async {
-        let world = machine.world
-        // During a pause, an operator may be rewinding stopped data.
-        guard !surveys.isRunning, world.job == nil || world.isServerUp, world.isServerUp || !world.isPaused else {
-            return
-        }
+        let duties = machine.duties
+        guard !surveys.isRunning, duties.maySurvey else { return }
         surveys.isRunning = true
         defer { surveys.isRunning = false }
         let (changes, runner) = (surveys.changes, self.runner)
-        guard var survey = await runner.surveyWAL(on: world.isRunningStandby ? world.sample?.timeline : nil) else {
+        guard var survey = await runner.surveyWAL(on: duties.standbyTimeline) else {
             return
         }
         let oldest = survey.names(.ready).first
@@ -73,8 +66,7 @@ extension Agent {
 
     /// A copy of the data that is promoted for a test may archive a timeline, which standbys would take for the latest.
     func seekStrayTimeline() async {
-        guard machine.world.isServerUp, machine.world.server.recovery.leftOut.isEmpty,
-            let timeline = machine.world.foreignTimeline,
+        guard let timeline = machine.duties.timelineToSeek,
             let isFound = await runner.hasArchived(timeline, within: .seconds(10))
         else { return }
         yield(.strayTimelineSought(timeline, isFound: isFound))

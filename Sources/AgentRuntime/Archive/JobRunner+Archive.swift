@@ -34,7 +34,7 @@ extension JobRunner {
     func keepUnarchivedWAL(upTo leader: TimelineAncestry? = nil) async {
         guard let survey = await surveyWAL() else { return }
         surveyed(survey)
-        let all = ArchiveRules.toKeep(survey, leader: leader, published: archiveProgress).filter {
+        let all = ArchiveRules.toKeep(survey, leader: leader, published: inputs.archiveProgress).filter {
             !survey.kept.contains($0)
         }
         let names = Array(all.prefix(max(0, ArchiveRules.mostCopies - survey.kept.count)))

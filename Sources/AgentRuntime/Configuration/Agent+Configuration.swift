@@ -188,9 +188,9 @@ extension Agent {
         var setup = self.setup
         setup.settings = settings
         var identity = setup.identity
-        identity.nonce = machine.world.identity.nonce
-        identity.instance = machine.world.identity.instance
-        if identity != machine.world.identity { yield(.identity(identity)) }
+        identity.nonce = machine.identity.nonce
+        identity.instance = machine.identity.instance
+        if identity != machine.identity { yield(.identity(identity)) }
         let credentials = setup.peerClientSettings
         let failure = await blocking { [peers] () -> String? in
             do {
@@ -210,7 +210,7 @@ extension Agent {
     /// How long this agent may hang. As the leader, it is replaced while its lease still lasts.
     private var longestHang: Duration {
         let lease = machine.status.leaseLasts
-        return machine.world.term == nil ? lease : max(lease / 4, .seconds(1))
+        return machine.duties.term == nil ? lease : max(lease / 4, .seconds(1))
     }
 
     /// Calls `tell` periodically on the state machine's thread, with the time after which this agent counts as hung.
@@ -236,35 +236,20 @@ extension Agent {
         setup.settings = local
         var runner = JobRunner(
             setup: setup, inForce: inForce, link: link, catalog: catalog, standbyNames: standbyNames,
-            leader: machine.world.leaderTarget, doomedSlots: machine.world.doomedByPromotion,
-            trustsRemoteArchive: machine.world.trustsRemoteArchive,
-            leftOut: Set(machine.world.server.recovery.leftOut.map(\.rawValue)),
-            systemIdentifier: machine.world.view?.systemIdentifier, logger: logger,
+            inputs: machine.jobInputs, logger: logger,
             judgeOldData: { [shared, yield] missing, isReady in
                 await shared.askAboutOldData { yield(.copyLacksRoom($0, missing, isReady: isReady)) }
             },
             progress: progress)
-        runner.standbySlots = machine.world.standbySlots.text
-        runner.bypassesArchive = machine.world.bypass.isOn
-        runner.restoredPrimary = machine.world.restoredPrimary
-        runner.formerTimelines = machine.world.formerTimelines
-        runner.unwantedTimeline = machine.world.unwantedTimeline
-        runner.archiveProgress = machine.world.view?.status?.archive
         runner.surveyed = { [yield] in yield(.walSurveyed($0)) }
-        runner.foreignTimeline = machine.world.foreignTimeline
-        runner.strayTimeline = machine.world.strayTimeline
         runner.foundStray = { [yield] in yield(.strayTimelineSought($0, isFound: true)) }
         runner.judge = judge
         runner.lastStart = lastStart
-        if machine.world.logicalSlots.isSynchronizing { runner.inForce.layout.copiesLogicalSlots = true }
-        runner.inForce.layout.otherServers = otherServers
-        return runner
-    }
-
-    /// The servers of the other members and of a remote cluster.
-    private var otherServers: [ServerEndpoint] {
-        let members = machine.world.otherMembers.compactMap { $0.connURL.flatMap(ServerEndpoint.init(url:)) }
+        if runner.inputs.copiesLogicalSlots { runner.inForce.layout.copiesLogicalSlots = true }
         let remote = inForce.machine.standbyCluster?.servers ?? []
-        return members + remote.map { ServerEndpoint(host: $0.host, port: $0.port) }
+        runner.inForce.layout.otherServers =
+            runner.inputs.otherServers.compactMap(ServerEndpoint.init(url:))
+            + remote.map { ServerEndpoint(host: $0.host, port: $0.port) }
+        return runner
     }
 }

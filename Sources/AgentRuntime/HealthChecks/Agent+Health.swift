@@ -35,7 +35,7 @@ extension Agent {
         while !Task.isCancelled {
             let now = SystemClock.now()
             let isFailing = reportHealth()
-            let usual = machine.world.checkInterval
+            let usual = machine.duties.checkInterval
             let interval = isFailing ? min(usual, HealthReport.patience) : usual
             var pause = min(dueAt - now, interval)
             if pause <= .zero {
@@ -56,7 +56,7 @@ extension Agent {
         }
     }
 
-    private var checkedPostmaster: Int32? { machine.world.checksServer ? link.client?.latestStatus.postmaster : nil }
+    private var checkedPostmaster: Int32? { machine.duties.checksServer ? link.client?.latestStatus.postmaster : nil }
 
     /// Begins the checks that are due, and returns whether there are any.
     ///
@@ -71,7 +71,7 @@ extension Agent {
     /// Tells the machine of the checks that do not succeed, and returns whether there are any.
     @discardableResult func reportHealth() -> Bool {
         let (now, postmaster) = (SystemClock.now(), checkedPostmaster)
-        let (checksDisks, interval) = (machine.world.checksDisks, machine.world.checkInterval)
+        let (checksDisks, interval) = (machine.duties.checksDisks, machine.duties.checkInterval)
         let (report, wasFailing) = health.withLock { health in
             health.ledger.watch(server: postmaster, disks: checksDisks ? health.disks : nil, every: interval, at: now)
             let report = health.ledger.report(at: now)
@@ -151,7 +151,7 @@ extension Agent {
     }
 
     private func warn(cannotCheck path: String, _ why: String) {
-        guard machine.world.isServerUp, health.withLock({ $0.unchecked.insert(path).inserted }) else { return }
+        guard machine.duties.isServerUp, health.withLock({ $0.unchecked.insert(path).inserted }) else { return }
         logger.warning("cannot check whether the file system of \(path) completes writes: \(why)")
     }
 }

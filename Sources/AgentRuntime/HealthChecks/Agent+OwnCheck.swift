@@ -34,17 +34,7 @@ extension Agent {
     private var ownCheckSituation: OwnCheckRunner.Situation {
         let settings = inForce.effective.local.healthCheck
         return OwnCheckRunner.Situation(
-            interval: settings.interval, timeout: settings.timeout, role: ownCheckRole,
+            interval: settings.interval, timeout: settings.timeout, role: machine.duties.ownCheckRole,
             environment: inForce.childEnvironment)
-    }
-
-    /// Nil while the check does not run.
-    private var ownCheckRole: MemberRole? {
-        guard machine.world.runsOwnCheck else { return nil }
-        let leads = machine.world.term != nil
-        let leadsStandbys = leads && inForce.effective.dynamic.isStandbyCluster
-        let isInRecovery = machine.world.sample?.isInRecovery ?? (!leads || leadsStandbys)
-        if !isInRecovery { return .primary }
-        return leadsStandbys ? .standbyLeader : .replica
     }
 }

@@ -17,12 +17,12 @@ extension JobRunner {
         var runner = self
         switch job {
         case .start(.standby), .restart(.standby):
-            guard strayTimeline == nil, let foreignTimeline, !leftOut.contains("restore_command"),
+            guard inputs.strayTimeline == nil, let foreignTimeline = inputs.foreignTimeline, !inputs.leftOut.contains(.restore),
                 await hasArchived(foreignTimeline, within: .seconds(3)) == true
             else { break }
             logger.warning(
                 "not following timeline \(foreignTimeline) in the archive, which the cluster has not reached")
-            runner.strayTimeline = foreignTimeline
+            runner.inputs.strayTimeline = foreignTimeline
             foundStray(foreignTimeline)
         default: break
         }
@@ -31,7 +31,7 @@ extension JobRunner {
             if let failure { logger.warning("PostgreSQL's parameters are checked only in part: \(failure)") }
             runner.catalog?.judged = judged
         }
-        if !layout.replication.older.isEmpty, let leader, let login = await acceptedLogin(at: leader) {
+        if !layout.replication.older.isEmpty, let leader = inputs.leader, let login = await acceptedLogin(at: leader) {
             runner.inForce.layout.replication = login
         }
         return runner

@@ -22,7 +22,7 @@ extension JobRunner {
         case .standby(let upstream):
             try await finishDemotion()
             await keepUnarchivedWAL()
-            if let restoredPrimary { try await discardAbandonedWAL(following: restoredPrimary) }
+            if let primary = inputs.restoredPrimary { try await discardAbandonedWAL(following: primary) }
             tell(
                 try await files.prepareStart(
                     as: .standby(try standbySettings(upstream)), synchronousStandbyNames: standbyNames))
@@ -37,7 +37,7 @@ extension JobRunner {
             server.layout.startOverrides = lastStart.overrides(layout, version: catalog?.majorVersion)
             if lastStart.isHBAFaulty { newerHBA = try await files.takeLastHBA() }
         }
-        if isStandby, let formerTimelines, let unwantedTimeline {
+        if isStandby, let formerTimelines = inputs.formerTimelines, let unwantedTimeline = inputs.unwantedTimeline {
             let target = await firstKnown(of: formerTimelines)
             if let target, target > unwantedTimeline,
                 let (control, _) = try await ControlFile.load(dataDirectory: layout.dataDirectory)
@@ -175,13 +175,13 @@ extension JobRunner {
     ) async throws(PostgresError) -> JobEnd {
         guard let client = link.client else { return .failed("the guard is not connected") }
         try await TimelineNumbers.leaveOut(dataDirectory: layout.dataDirectory, from: from, to: target)
-        if !doomedSlots.isEmpty {
+        if !inputs.doomedSlots.isEmpty {
             do throws(PostgresError) {
                 try await PostgresOperations(layout: layout, logger: logger).change(
-                    logicalSlots: doomedSlots.map(LogicalSlotChange.dropAtOnce))
+                    logicalSlots: inputs.doomedSlots.map(LogicalSlotChange.dropAtOnce))
             } catch {
                 // The primary tries again before anything else.
-                logger.warning("cannot drop \(doomedSlots.joined(separator: ", ")) before the promotion: \(error)")
+                logger.warning("cannot drop \(inputs.doomedSlots.joined(separator: ", ")) before the promotion: \(error)")
             }
         }
         let server = postmaster(.promoting, fence)

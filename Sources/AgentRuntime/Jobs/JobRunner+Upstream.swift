@@ -8,15 +8,15 @@ import PostgresControl
 extension JobRunner {
     func standbySettings(_ upstream: UpstreamTarget?) throws(PostgresError) -> StandbySettings {
         var settings = try settings(of: upstream)
-        settings.leftOut = leftOut
-        settings.bypassesArchive = bypassesArchive
-        settings.strayTimeline = strayTimeline
+        settings.leftOut = Set(inputs.leftOut.map(\.rawValue))
+        settings.bypassesArchive = inputs.bypassesArchive
+        settings.strayTimeline = inputs.strayTimeline
         return settings
     }
 
     private func settings(of upstream: UpstreamTarget?) throws(PostgresError) -> StandbySettings {
         let section = inForce.effective.standbyCluster
-        if upstream == nil, !trustsRemoteArchive { return StandbySettings(upstream: nil) }
+        if upstream == nil, !inputs.trustsRemoteArchive { return StandbySettings(upstream: nil) }
         var settings = StandbySettings(
             upstream: nil, restoreCommand: section?.restoreCommand,
             archiveCleanupCommand: section?.archiveCleanupCommand)

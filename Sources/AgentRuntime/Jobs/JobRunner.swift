@@ -18,16 +18,7 @@ struct JobRunner: Sendable {
     var catalog: SettingsCatalog?
     /// The value of `synchronous_standby_names` to write; nil: the administrator's own.
     let standbyNames: String?
-    /// The leader, from which a standby gets copies of logical slots; nil if there is none.
-    let leader: UpstreamTarget?
-    /// Copies of logical slots that a promotion has to drop.
-    let doomedSlots: [String]
-    /// Whether a standby without an upstream may read the remote cluster's archive.
-    let trustsRemoteArchive: Bool
-    /// Settings of a standby's recovery that have no effect, because their commands do not end.
-    let leftOut: Set<String>
-    /// The cluster's, as the store has it; nil before the cluster is registered.
-    let systemIdentifier: String?
+    var inputs: JobInputs
     let logger: Logger
     /// Asks the machine whether the old data may be removed before the new copy exists. Takes what is missing on the disk, and
     /// whether the data would be removed at once. Returns the reason to keep it; nil if it may go.
@@ -42,21 +33,7 @@ struct JobRunner: Sendable {
     /// How long a primary waits for its standbys and its archiver after its shutdown checkpoint.
     var lingering = Duration.seconds(1)
     var surveyed: @Sendable (WALSurvey) -> Void = { _ in }
-    /// What the leader has published.
-    var archiveProgress: ArchiveProgress?
-    /// The timeline that the archive must not have, and the same if it does.
-    var foreignTimeline: Timeline?
-    var strayTimeline: Timeline?
     var foundStray: @Sendable (Timeline) -> Void = { _ in }
-    /// Whether a standby does without `restore_command` for a switchover.
-    var bypassesArchive = false
-    /// The primary whose history a standby must be given, because of an in-place restore.
-    var restoredPrimary: UpstreamTarget?
-    /// The timelines that a standby may follow instead of the newest, which is that of a revoked restore; the best first.
-    var formerTimelines: [Timeline]?
-    var unwantedTimeline: Timeline?
-    /// The value of `synchronized_standby_slots` to write; nil: the administrator's own.
-    var standbySlots: String?
     /// Whether `before_stop` has run already.
     var hasAskedHooks = false
     /// Has the agent's permanent session with its server.
@@ -148,7 +125,7 @@ struct JobRunner: Sendable {
     var files: PostgresConfigurationFiles {
         var files = PostgresConfigurationFiles(layout: layout, catalog: catalog)
         let isExplicit = inForce.effective.dynamic.managesStandbySlots == true
-        files.standbySlots = standbySlots.map { StandbySlotsValue($0, overridesSite: isExplicit) }
+        files.standbySlots = inputs.standbySlots.map { StandbySlotsValue($0, overridesSite: isExplicit) }
         return files
     }
 
@@ -206,8 +183,8 @@ struct JobRunner: Sendable {
                     }, logger: logger)
             },
             progress: { reporter.take($0) }, logger: logger)
-        context.systemIdentifier = systemIdentifier
-        context.foreignTimeline = foreignTimeline
+        context.systemIdentifier = inputs.systemIdentifier
+        context.foreignTimeline = inputs.foreignTimeline
         return context
     }
 }

@@ -14,9 +14,9 @@ extension Agent {
     /// Returns the work that compares the running programs with the installed ones, and tells the machine of a change.
     /// That work blocks, and must not run twice at the same time.
     func programCheck() -> @Sendable () -> Void {
-        let known = machine.world.outdatedPrograms
+        let known = status.outdatedPrograms
         let layout = inForce.layout
-        let postmaster = machine.world.isServerUp ? link.state.withLock { $0.told } : nil
+        let postmaster = machine.duties.isServerUp ? link.state.withLock { $0.told } : nil
         let guardProcess = link.client?.latestStatus.pid
         let installedGuard = setup.settings.guardProcess.executable ?? GuardClient.defaultExecutable
         return { [self] in

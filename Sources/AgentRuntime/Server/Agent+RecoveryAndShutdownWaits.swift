@@ -11,7 +11,7 @@ import SystemServices
 extension Agent {
     /// Tells the machine which command PostgreSQL waits for. It decides what to do about one that does not end.
     func watchRecovery(every interval: Duration = .seconds(2)) async {
-        while await nextRound(every: interval, isNeeded: machine.world.mayRunRecoveryCommands) {
+        while await nextRound(every: interval, isNeeded: machine.duties.watchesRecovery) {
             let now = await runningRecoveryCall()
             if now != recoveryCall { yield(.recoveryCalls(now)) }
             recoveryCall = now
@@ -19,12 +19,12 @@ extension Agent {
     }
 
     private func runningRecoveryCall() async -> RecoveryCall? {
-        guard machine.world.mayRunRecoveryCommands, let postmaster = link.client?.latestStatus.postmaster else {
+        guard machine.duties.watchesRecovery, let postmaster = link.client?.latestStatus.postmaster else {
             return nil
         }
         let directory = inForce.layout.dataDirectory
         // The history of the new timeline is written after the archive was asked for the last time.
-        let history = machine.world.timelineToCome.map(TimelineAncestry.fileName)
+        let history = machine.duties.timelineToCome.map(TimelineAncestry.fileName)
         return await blocking {
             let progress = RecoveryProgress.read(postmaster: postmaster)
             guard let process = progress.restoreCommand else { return nil }
@@ -75,7 +75,7 @@ extension Agent {
     /// After a standby has left its upstream, ends the slot synchronization worker that still waits for that server.
     func endStaleSlotWorker() async {
         let patience = Duration.seconds(2)
-        guard machine.world.sample?.serverVersion ?? 0 >= 170_000, (try? await Task.sleep(for: patience)) != nil,
+        guard status.sample?.serverVersion ?? 0 >= 170_000, (try? await Task.sleep(for: patience)) != nil,
             let pid = try? await monitor?.staleSlotWorker(olderThan: patience, within: .seconds(2))
         else { return }
         logger.info("terminating the slot synchronization worker (process \(pid)), which waits for the former upstream")

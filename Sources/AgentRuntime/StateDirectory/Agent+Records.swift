@@ -34,8 +34,8 @@ extension Agent {
     }
 
     /// Notes whose data there is before anything is recorded about it.
-    func noteData() {
-        guard let identifier = machine.world.systemIdentifier, identifier != notedData else { return }
+    func noteData(_ identifier: String?) {
+        guard let identifier, identifier != notedData else { return }
         notedData = identifier
         let (state, cluster, logger) = (self.state, setup.root, self.logger)
         stateQueue.async {

@@ -83,7 +83,7 @@ extension Agent {
                 }
             }
         case .commit(let id, let change):
-            let (name, limit) = (setup.settings.name, min(limit, machine.world.commitLimit))
+            let (name, limit) = (setup.settings.name, min(limit, machine.duties.commitLimit))
             let task = Task(executorPreference: storeThread) {
                 post(.committed(id, await cluster.commit(change, as: name, session: session, within: limit)))
             }
@@ -118,7 +118,7 @@ extension Agent {
     private func open(_ id: EffectID, _ lifetime: Duration, resume: Bool, _ connection: StoreConnection) {
         let link = connection.id
         let isCurrent = link == current.id
-        if link.store != current.id.store, machine.world.migration?.id != connection.migration?.id {
+        if link.store != current.id.store, machine.status.storeMigration.running != connection.migration?.id {
             return yield(.store(link, .sessionFailed(id, "another migration was prepared in the meantime")))
         }
         change(link) { $0.opening = id }

@@ -110,7 +110,7 @@ extension SimulatedCluster {
             node.wal.restartpoint = node.wal.restartpoint ?? node.wal.end
             let data = walSurvey(node)
             deliverInOrder(node, .walSurveyed(data))
-            let published = node.machine?.world.view?.status?.archive
+            let published = node.jobInputs?.archiveProgress
             for name in ArchiveRules.toKeep(data, leader: source.map { walSurvey($0).history }, published: published) {
                 node.wal.kept.insert(name)
                 node.wal.files[name] = .done

@@ -107,7 +107,7 @@ extension SimulatedCluster {
             return after(.milliseconds(20)) { [unowned self, unowned node] in self.linger(node, since: since, done) }
         }
         guard !slow.isEmpty, node.postgres.run != nil,
-            now - since < .seconds(1) || node.machine?.world.isSuccessorReceiving == true
+            now - since < .seconds(1) || node.machine?.duties.isSuccessorReceiving == true
         else { return after(lingers, done) }
         for standby in slow {
             let next = LSN(standby.postgres.lsn.bytes + (standby.postgres.linkRate ?? 0))

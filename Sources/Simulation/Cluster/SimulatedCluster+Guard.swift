@@ -49,8 +49,8 @@ extension SimulatedCluster {
             case .paused: MG_MODE_PAUSED
             case .resumed: MG_MODE_RESUMED
             }
-        let term = node.machine?.world.term
-        if let why = ask(node, MG_EVENT_MODE, mode, term?.fence, lasting: term?.deadlines.granted ?? .seconds(30)) {
+        let duties = node.machine?.duties
+        if let why = ask(node, MG_EVENT_MODE, mode, duties?.term, lasting: duties?.lease ?? .zero) {
             deliverInOrder(node, .postureRefused(posture, why), after: .milliseconds(1))
         } else {
             deliverInOrder(node, .postureTaken(posture), after: .milliseconds(1))

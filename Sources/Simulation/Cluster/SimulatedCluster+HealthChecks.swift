@@ -47,9 +47,9 @@ extension SimulatedCluster {
         guard var checks = node.healthChecks, node.hasMachine else { return }
         defer { node.healthChecks = checks }
         let (time, run) = (node.local(instant), node.postgres.run)
-        let server = node.machine?.world.checksServer == true ? run.map { Int32(truncatingIfNeeded: $0.started) } : nil
+        let server = node.machine?.duties.checksServer == true ? run.map { Int32(truncatingIfNeeded: $0.started) } : nil
         checks.ledger.watch(
-            server: server, disks: node.machine?.world.checksDisks == true ? ["/data": true] : nil, at: time)
+            server: server, disks: node.machine?.duties.checksDisks == true ? ["/data": true] : nil, at: time)
         checks.rounds += 1
         let isSilent = node.isServerFrozen || node.sickness == .postmasterStopped
         for check in exchange(&checks.waiting, with: []) + checks.ledger.begin(at: time) {

@@ -106,6 +106,7 @@ extension SimulatedCluster {
     func startJob(_ node: SimulatedMember, _ id: EffectID, _ job: Job, _ fault: Mishap?) {
         if node.job != nil { complain("\(node.name): \(job.name) while a job runs") }
         node.job = (id, job, node.instance)
+        node.jobInputs = node.machine?.jobInputs
         let instance = node.instance
         // The cluster owns the scheduled actions, so they must not retain the cluster.
         let later: Later = { [unowned self, unowned node] delay, action in
@@ -145,8 +146,8 @@ extension SimulatedCluster {
             }
             return
         }
-        let bypasses = node.machine?.world.bypass.isOn == true
-        node.standbySlots = node.machine?.world.standbySlots.text
+        let bypasses = node.jobInputs?.bypassesArchive == true
+        node.standbySlots = node.jobInputs?.standbySlots
         switch job {
         case .bootstrap: runBootstrap(node, id, later)
         case .postBootstrap: runPostBootstrap(node, id, later)
@@ -282,7 +283,7 @@ extension SimulatedCluster {
             if fence != nil { self.lastPrimary = node }
             self.ask(node, MG_EVENT_STARTED, mode, fence)
             if case .standby(let upstream) = role { _ = node.postgres.run?.follow(upstream) }
-            node.postgres.run?.leftOut = node.machine?.world.server.recovery.leftOut ?? []
+            node.postgres.run?.leftOut = node.jobInputs?.leftOut ?? []
             self.takeUpNames(node, isStart: true)
             self.deliverInOrder(node, .server(.running(pid: 1, isAdopted: false)))
             self.becomeReady(node, id, started, node.postgres.startTakes)

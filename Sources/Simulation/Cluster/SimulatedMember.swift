@@ -63,6 +63,8 @@ package final class SimulatedMember {
     var standbyNames: String?
     /// The value of `synchronized_standby_slots` that the running job writes.
     var standbySlots: String?
+    /// Those of the last job, from when it began.
+    var jobInputs: JobInputs?
     /// PostgreSQL does not start with its configured settings.
     package var hasBadSettings = false
     /// The agent starts PostgreSQL with the settings with which it last ran.
