@@ -1,5 +1,6 @@
 import ClusterModel
 import Dispatch
+import Synchronization
 
 /// Runs code that blocks, such as file access, outside of the few threads that Swift's tasks share.
 ///
@@ -24,6 +25,15 @@ public func blocking<Value: Sendable, Failure: Error>(
 
 /// Starts code that blocks, and does not wait for it.
 public func startBlocking(_ work: @escaping @Sendable () -> Void) {
-    // A serial queue has its own thread; global and concurrent queues share theirs with Swift's tasks.
-    DispatchQueue(label: "matriarch.blocking").async(execute: work)
+    guard let thread = spareThreads.withLock({ $0.popLast() }) ?? (try? WorkerThread("blocking")) else {
+        // Dispatch may get a thread later. A serial queue has its own; the others share theirs with Swift's tasks.
+        return DispatchQueue(label: "matriarch.blocking").async(execute: work)
+    }
+    thread.add {
+        work()
+        spareThreads.withLock { if $0.count < 4 { $0.append(thread) } }
+    }
 }
+
+/// Threads without work. Dispatch ends its own after 5 s, so the checks of an idle server would always need new ones.
+private let spareThreads = Mutex<[WorkerThread]>([])

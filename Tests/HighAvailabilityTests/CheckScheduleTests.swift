@@ -43,6 +43,11 @@ struct CheckScheduleTests {
         #expect(counts(run { _ in answer() }) == [61, 61, 61, 3, 1])
     }
 
+    @Test func `a single WAL record causes neither a connection nor a login, but continued work does`() {
+        #expect(counts(run { answer(flushed: $0 / 100) }).suffix(2) == [3, 1])
+        #expect(run { answer(flushed: max($0, 100)) }[.login]?.first == 106)
+    }
+
     @Test func `readers prove nothing about the disks and the postmaster`() {
         #expect(counts(run { answer(work: $0) }) == [300, 300, 300, 300, 59])
     }

@@ -6,7 +6,9 @@ struct CheckSchedule: Sendable {
 
     var interval = Duration.zero
     /// Whether the last two session checks have shown no work between them.
-    var isIdle = false
+    var isIdle: Bool { busyRounds == 0 }
+    /// How many session checks in a row have not found the server idle.
+    private var busyRounds = 2
     /// A refused login may add lines to the server's log.
     var isLoginRefused = false
     /// From when the pause before each check counts.
@@ -21,17 +23,24 @@ struct CheckSchedule: Sendable {
 
     mutating func restart(at now: Instant) {
         (pauseFrom, slow, last) = ([.login: now], [], nil)
-        (isIdle, isLoginRefused) = (false, false)
+        (busyRounds, isLoginRefused) = (2, false)
+    }
+
+    /// Something is amiss, so all checks run at their usual intervals.
+    mutating func alert() {
+        busyRounds = 2
     }
 
     /// In intervals.
     private func pause(before check: Check) -> Int {
-        switch check {
+        // An idle server writes a WAL record now and then, which says nothing about new sessions.
+        let isUnvisited = busyRounds < 2 && !hasVisitors
+        return switch check {
         case .session, .activity: isIdle ? 5 : 1
         case .disk: isIdle || slow.contains(check) ? 5 : 1
         // Each of these costs the server a process.
-        case .connection: isIdle && !hasVisitors ? 150 : isIdle || slow.contains(check) ? 5 : 1
-        case .login: isIdle && !hasVisitors ? 150 : isLoginRefused ? 30 : 5
+        case .connection: isUnvisited ? 150 : isIdle || slow.contains(check) ? 5 : 1
+        case .login: isUnvisited ? 150 : isLoginRefused ? 30 : 5
         }
     }
 
@@ -68,11 +77,12 @@ struct CheckSchedule: Sendable {
     /// Takes what a session check has seen; nil if it cannot tell that the server is idle.
     mutating func note(_ next: ServerUse?, writes: Bool, at instant: Instant) {
         defer { last = next.map { ($0, instant) } }
-        guard let next, let (use, before) = last else { return }
+        guard let next, let (use, before) = last else { return alert() }
         if next.newestSession > use.newestSession { skip(.connection, provenAt: instant) }
         // The postmaster also wakes up for autovacuum, and once a minute by itself.
         let own = max(next.launcherWakeUps, use.launcherWakeUps) - use.launcherWakeUps &+ 1
         hasVisitors = hasVisitors || next.wakeUps > use.wakeUps &+ own && knockedAt < before
-        isIdle = !writes && next.work == use.work && (next.isPostmasterAsleep || knockedAt >= instant)
+        busyRounds = writes || next.work != use.work ? min(busyRounds + 1, 2) : 0
+        if !next.isPostmasterAsleep, knockedAt < instant { alert() }
     }
 }

@@ -68,7 +68,7 @@ package struct HealthLedger: Sendable {
     package mutating func begin(at now: Instant, isSuspect: Bool = false) -> [Check] {
         let isFailing = !report(at: now).findings.isEmpty
         let isOverdue = pending[.session].map { now - $0 >= HealthReport.patience } ?? false
-        if isFailing || isSuspect || isOverdue { schedule.isIdle = false }
+        if isFailing || isSuspect || isOverdue { schedule.alert() }
         var due = disks.keys.map(Check.disk)
         if server != nil {
             due += [.connection, .session]
@@ -113,7 +113,7 @@ package struct HealthLedger: Sendable {
 
     package mutating func sessionEnded(_ result: SessionCheck, at now: Instant) {
         guard let began = end(.session, at: now) else { return }
-        schedule.isIdle = false
+        if case .answered = result {} else { schedule.alert() }
         switch result {
         case .answered(let position, let isAwaited, let use):
             hasAnswered.session = true
@@ -122,7 +122,7 @@ package struct HealthLedger: Sendable {
             if hasAdvanced, wasKnown {
                 for (path, holdsWAL) in disks where holdsWAL { schedule.skip(.disk(path), provenAt: began) }
             }
-            schedule.note(use, writes: hasAdvanced || isAwaited, at: began)
+            schedule.note(isAwaited ? nil : use, writes: hasAdvanced, at: began)
             note(isAwaited && !hasAdvanced ? .walNotFlushed : nil, of: .session, began: began)
         case .recovering: note(.recovering, of: .session, began: began)
         case .shuttingDown(let position):
