@@ -72,7 +72,7 @@ public enum ConfigurationLoader {
 
     /// The settings that a running agent applies after a reload, with a warning for each change that needs a restart.
     ///
-    /// Scope, name, namespace, store, directories, thread pools and the bootstrap section keep their values.
+    /// Scope, name, namespace, store, directories and thread pools keep their values.
     /// - Parameter storeIsTaken: the running store has accepted its new section, so that it needs no restart.
     public static func reloading(
         _ running: Settings, with newer: Settings, storeIsTaken: Bool = false
@@ -131,7 +131,7 @@ public enum ConfigurationLoader {
     /// The settings that keep their values until the agent is restarted, and the sections that have names of the user's own.
     private static let fixed: [[String]] = {
         let keys = SettingsTable.rows.filter {
-            [.agentRestart, .newCluster].contains($0.effect) && $0.kind != .mapping
+            $0.effect == .agentRestart && $0.kind != .mapping
         }
         .map { Array($0.key.split(separator: ".").map(String.init).prefix { $0 != "*" }) }
         return Set(keys).filter { key in !keys.contains { $0.count < key.count && key.starts(with: $0) } }

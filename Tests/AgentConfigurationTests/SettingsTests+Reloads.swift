@@ -103,6 +103,13 @@ extension SettingsTests {
         #expect(loaded.settings != nil)
     }
 
+    @Test func `a change of the section bootstrap needs no restart`() throws {
+        let running = try #require(Samples.load(Samples.minimal + "bootstrap: {dcs: {ttl: 30}}\n").settings)
+        let newer = try #require(Samples.load(Samples.minimal + "bootstrap: {dcs: {ttl: 40}}\n").settings)
+        let (settings, complaints) = ConfigurationLoader.reloading(running, with: newer)
+        #expect(complaints.isEmpty && settings.bootstrap?.dynamic == ["ttl": 40])
+    }
+
     @Test func `a reload applies what can change and warns about the rest`() throws {
         let running = try #require(Samples.load(Samples.minimal).settings)
         let newer = try #require(
