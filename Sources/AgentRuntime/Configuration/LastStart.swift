@@ -113,11 +113,7 @@ extension Agent {
             note(sampleError: error)
             if error.isLockout { return note(lockout: Lockout(reason: error.description, isBlind: true)) }
             guard error.kind == .notAuthorized, !error.isFailedQuery else { return }
-            remarks.set(
-                [
-                    "postgresql.authentication.superuser: PostgreSQL refuses the login of \(inForce.layout.superuser.user); correct "
-                        + "the password in this member's file and run `matriarch reload`"
-                ], of: .logins)
+            remarks.set([error.refusedLogin(of: inForce.layout.superuser.user)], of: .logins)
         }
     }
 

@@ -39,4 +39,14 @@ extension Agent {
 extension PostgresError {
     /// Whether the reason is no password, but a rule that is missing or rejects the login.
     var isLockout: Bool { kind == .notAuthorized && message.contains("pg_hba.conf") }
+
+    /// The remark about a login that has failed. Any fatal error can do that, such as a full disk, so the error is quoted.
+    func refusedLogin(of user: String) -> String {
+        let quote = String(message.firstRange(of: "FATAL").map { message[$0.lowerBound...] } ?? message[...]).prefix(
+            300)
+        guard message.contains("password") else { return "PostgreSQL refuses the agent's login: \(quote)" }
+        return
+            "postgresql.authentication.superuser: PostgreSQL refuses the login of \(user); correct the password in this "
+            + "member's file and run `matriarch reload` (\(quote))"
+    }
 }
