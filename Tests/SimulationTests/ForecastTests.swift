@@ -99,6 +99,17 @@ struct ForecastTests {
 
     typealias Change = @Sendable (inout ClusterPicture.Member) -> Void
 
+    @Test func `a leader with a full disk is still the leader when the switchover is requested`() {
+        var settings = MachineSettings()
+        settings.minimumFreeSpace = 256 << 20
+        let picture = Self.picture(settings: settings) {
+            if $0.status.name == "pg1" { $0.keptFromLeadingBy = ["its disk is nearly full"] }
+        }
+        let forecast = picture.forecast(.switchover(leader: "pg1", candidate: nil, scheduledAt: nil))
+        #expect(forecast.answer?.isSuccess == true, "\(forecast.answer?.text ?? "")")
+        #expect(picture.successors()?.fit.sorted() == ["pg2", "pg3"])
+    }
+
     static let refusals: [(String, Change)] = [
         ("its tags forbid a promotion", { $0.status.tags = Tags(["nofailover": true]) }),
         ("bytes behind", { $0.status.position = LSN(0x100_0000) }),

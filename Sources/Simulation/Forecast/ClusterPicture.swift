@@ -90,7 +90,10 @@ extension SimulatedCluster {
         // WAL up to this position counts as lost if a later leader does not have it.
         let branch = ModelPostgres.Branch(picture.timeline)
         if picture.settings.standbyCluster == nil { clients.highest[branch.number] = (picture.position, now, false) }
-        for member in picture.members where member.answers { start(member) }
+        for member in picture.members where member.answers {
+            start(self[member.status.name], resume: true)
+            if member.status.name != picture.leader { repeatObstacles(of: member) }
+        }
     }
 
     private func add(_ member: ClusterPicture.Member, _ picture: ClusterPicture) -> SimulatedMember {
@@ -136,9 +139,8 @@ extension SimulatedCluster {
         return entry
     }
 
-    private func start(_ member: ClusterPicture.Member) {
+    func repeatObstacles(of member: ClusterPicture.Member) {
         let node = self[member.status.name]
-        start(node, resume: true)
         if member.lacksWatchdog {
             deliver(node, .watchdogChecked("the member reports that it has none"), after: .milliseconds(5))
         }

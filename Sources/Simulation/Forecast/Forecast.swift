@@ -136,7 +136,7 @@ extension ClusterPicture {
         private let picture: ClusterPicture
         /// The members whose disk hangs.
         private var stalled: Set<String> = []
-        /// The leader's current stall is injected only when the scenario starts. Otherwise the leader could be
+        /// The leader's current stall and obstacles are injected only when the scenario starts. Otherwise the leader could be
         /// replaced while the simulated cluster settles.
         private var hasBegun = false
 
@@ -168,7 +168,10 @@ extension ClusterPicture {
         private func begin() {
             if hasBegun { return }
             hasBegun = true
-            for member in picture.members where member.status.name == picture.leader { repeatStall(of: member) }
+            for member in picture.members where member.status.name == picture.leader && member.answers {
+                repeatStall(of: member)
+                cluster.repeatObstacles(of: member)
+            }
         }
 
         var living: [SimulatedMember] { cluster.all.filter { !$0.isHostDown } }
