@@ -116,8 +116,8 @@ let package = Package(
         core(
             "PeerClient",
             [
-                "ClusterModel", "SystemServices", "NetworkClients", "PluginInterfaces", httpClient, nioCore, nioHTTP,
-                nioPosix, nioSSL, logging,
+                "ClusterModel", "HighAvailability", "SystemServices", "NetworkClients", "PluginInterfaces", httpClient,
+                nioCore, nioHTTP, nioPosix, nioSSL, logging,
             ]),
         core("LeaseGuard", ["ClusterModel", "SystemServices", "CLeaseGuard", logging]),
         // Processes and store servers on one machine: for `matriarch demo` and the tests.
@@ -225,7 +225,7 @@ let package = Package(
                 "RESTServer", "ClusterModel", "ConfigurationTree", "HighAvailability", "PeerClient", "PluginInterfaces",
                 logging, serviceLifecycle,
             ]),
-        tests("ClusterReportsTests", ["ClusterReports", "ClusterModel"]),
+        tests("ClusterReportsTests", ["ClusterReports", "ClusterModel", "HighAvailability"]),
         tests(
             "OperatorCLITests",
             [

@@ -16,9 +16,20 @@ extension StringProtocol {
         while let last = text.last, last.isWhitespace { text = text.dropLast() }
         return String(text)
     }
+
+    /// `standby_leader` as `Standby Leader`.
+    package var asTitle: String {
+        split(separator: "_").map { $0.prefix(1).uppercased() + $0.dropFirst() }.joined(separator: " ")
+    }
 }
 
 extension Duration {
+    /// `12 s`, `5 min` or `3 h`.
+    var ageText: String {
+        let seconds = (milliseconds + 500) / 1000
+        return seconds < 120 ? "\(seconds) s" : seconds < 7200 ? "\(seconds / 60) min" : "\(seconds / 3600) h"
+    }
+
     /// `3 s` or `1.5 s`: rounded to tenths of a second.
     package var secondsText: String {
         let tenths = (milliseconds + 50) / 100

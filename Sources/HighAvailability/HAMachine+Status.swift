@@ -87,6 +87,7 @@ extension HAMachine {
         status.progress = world.job?.progress
         status.nextRunBy = reaction.wakeAt
         status.decisions = recent
+        status.activity = activity
         if world.restore.cutOver != nil || world.restoreInForce?.state == .committed {
             status.restoreStep = world.jobs.lastFailure.map { "retrying after a failure: \($0)" } ?? lastVerdict?.text
         }

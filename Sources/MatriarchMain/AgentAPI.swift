@@ -21,6 +21,8 @@ struct AgentAPI: AgentControl {
 
     func journal() async -> [JSONValue] { await agent.journal.read() }
 
+    func keep(_ decision: Decision) { agent.journal.add(decision) }
+
     func freshSample(within limit: Duration) async -> PostgresSample? { await agent.freshSample(within: limit) }
 
     func perform(_ request: OperatorRequest) async -> OperatorAnswer { await agent.perform(request) }

@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 public import ClusterModel
+import HighAvailability
 public import Logging
 import NIOCore
 import NIOHTTP1
@@ -99,9 +100,14 @@ public final class PeerClient: Sendable {
                 request.headers.replaceOrAdd(name: "content-type", value: "application/json")
                 request.body = .bytes(ByteBuffer(string: body.serialized()))
             }
+            let settings = credentials.withLock { $0.settings }
+            for case (let name, let text?) in [("operator", settings.operatorName), ("reason", settings.reason)]
+            where method != "GET" {
+                let encoded = text.utf8.prefix(300).map { ($0 < 16 ? "%0" : "%") + String($0, radix: 16) }
+                request.headers.add(name: "x-matriarch-" + name, value: encoded.joined())
+            }
             let deadline = SystemClock.now() + within
             var answer = try await execute(request, within: within)
-            let settings = credentials.withLock { $0.settings }
             if answer.status == 401, method == "GET", DiagnosticEndpoints.contain(path),
                 settings.readsProtectedDecisions, let username = settings.username, let password = settings.password
             {

@@ -19,6 +19,9 @@ public struct PeerClientSettings: Hashable, Sendable {
     public var verification: Verification
     /// Whether to send the password to a member that requires it for reading its decisions (`restapi.protect_decisions`).
     public var readsProtectedDecisions = false
+    /// Who makes the changes, and why, for the members' logs.
+    public var operatorName: String?
+    public var reason: String?
 
     public init(
         username: String? = nil, password: String? = nil, certificatePath: String? = nil, keyPath: String? = nil,

@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 import ClusterModel
+import HighAvailability
 import Logging
 import NIOCore
 import NIOHTTP1

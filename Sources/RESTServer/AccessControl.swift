@@ -10,6 +10,8 @@ struct AccessControl: Sendable {
     private var wantsCertificate: Bool
     /// The base64 of `user:password`.
     private var credentials: [UInt8]?
+    /// The user whom these credentials admit.
+    private(set) var user: String?
     /// See ``RESTSettings/protectsDecisions``.
     private(set) var protectsDecisions = true
 
@@ -41,7 +43,7 @@ struct AccessControl: Sendable {
             wantsCertificate: settings.isTLS && settings.verifyClient != .none,
             credentials: settings.username.flatMap { user in
                 settings.password.map { Array(Base64.encode("\(user):\($0.value)".utf8).utf8) }
-            }, protectsDecisions: settings.protectsDecisions)
+            }, user: settings.password == nil ? nil : settings.username, protectsDecisions: settings.protectsDecisions)
         return (control, problems)
     }
 

@@ -45,6 +45,9 @@ public protocol AgentControl: Sendable {
     /// The decisions that this member has kept on disk, oldest first, in the form of `GET /decisions`.
     func journal() async -> [JSONValue]
 
+    /// Keeps the record of a request with them.
+    func keep(_ decision: Decision)
+
     /// Begins to replace the agent with the installed program, or answers why it does not.
     func upgradeAgent() async -> OperatorAnswer
 
@@ -58,6 +61,8 @@ extension AgentControl {
     public func answer(_ question: PageQuestion) async -> JSONObject { ["error": "this agent has no web page"] }
 
     public func journal() async -> [JSONValue] { [] }
+
+    public func keep(_ decision: Decision) {}
 
     public func upgradeAgent() async -> OperatorAnswer {
         OperatorAnswer(.notProcessable, "this agent cannot replace itself")

@@ -30,6 +30,9 @@ struct HTTPTransport: Sendable {
         }
         let body = BodyReader(request.body)
         let patience = settings.bodyTimeout
+        func header(_ name: String) -> String? {
+            request.head.headerFields.first { $0.name.canonicalName == name }.map { QueryItems.decoded($0.value) }
+        }
         let asked = RESTRequest(
             method: request.method.rawValue, path: parts.first.map(String.init) ?? "/",
             query: QueryItems(parts.count > 1 ? parts[1] : ""),
@@ -41,7 +44,14 @@ struct HTTPTransport: Sendable {
             readBody: { limit throws(BodyProblem) in
                 try await body.read(limit: limit, within: patience)
             },
-            wantsFresh: request.head.headerFields[.cacheControl]?.lowercased().contains("no-cache") == true)
+            wantsFresh: request.head.headerFields[.cacheControl]?.lowercased().contains("no-cache") == true,
+            certificateName: {
+                // The library shows the names only in this text.
+                let text = (try? await channel.nioSSL_peerCertificate().get())?.description.dropLast()
+                let names = text?.split(separator: ";").dropFirst() ?? []
+                let common = names.first { $0.hasPrefix("common_name=") }?.replacing("common_name=", with: "CN=")
+                return (common ?? names.last).map(String.init)
+            }, operatorName: header("x-matriarch-operator"), reason: header("x-matriarch-reason"))
         var answer = await withTaskExecutorPreference(RequestHandler.isReport(asked) ? reports : nil) {
             await handler.answer(asked)
         }

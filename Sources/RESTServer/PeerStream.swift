@@ -32,7 +32,7 @@ struct PeerStream: Sendable {
         for await _ in wakes {
             let now = now()
             let status = control.status()
-            let document = StatusDocument.make(status: status, now: now)
+            let document = MemberReport.document(status: status, now: now)
             let isSent = pacer.shallSend(document, now: now)
             if isSent { try await write(JSONValue.object(document).serialized() + "\n") }
             beat.statusWasLookedAt(isSent: isSent, now: now)

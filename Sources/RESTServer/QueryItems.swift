@@ -29,7 +29,7 @@ public struct QueryItems: Hashable, Sendable, ExpressibleByDictionaryLiteral {
         items.filter { $0.name.hasPrefix("tag_") }.map { (String($0.name.dropFirst(4)), $0.value) }
     }
 
-    private static func decoded(_ text: some StringProtocol) -> String {
+    static func decoded(_ text: some StringProtocol) -> String {
         var bytes: [UInt8] = []
         var rest = Array(text.utf8)[...]
         while let byte = rest.popFirst() {

@@ -72,6 +72,11 @@ struct RESTRequest: Sendable {
     var readBody: @Sendable (_ limit: Int) async throws(BodyProblem) -> [UInt8]
     /// `Cache-Control: no-cache`.
     var wantsFresh = false
+    /// The subject of that certificate.
+    var certificateName: @Sendable () async -> String? = { nil }
+    /// Who the client says that it acts for, and why.
+    var operatorName: String?
+    var reason: String?
 
     /// `patroni` of `/patroni/anything`.
     var firstSegment: String {

@@ -72,8 +72,10 @@ struct RequestHandler: Sendable {
         case "cluster":
             let status = control.status()
             // In failsafe mode the cached view is authoritative: no member can change the cluster.
-            guard let view = await view() ?? (status.isFailsafeActive ? status.view : nil) else {
-                return .errorPage(502)
+            let mayBeOutdated = request.query["outdated"] == "true"
+            let limit: Duration? = mayBeOutdated ? .seconds(status.storeSilentSince == nil ? 3 : 1) : nil
+            guard let view = await view(within: limit) ?? (status.isFailsafeActive ? status.view : nil) else {
+                return mayBeOutdated ? .json(.object(ClusterDocument.outdated(status))) : .errorPage(502)
             }
             var document = ClusterDocument.make(view: view, scope: status.scope)
             if status.isFailsafeActive { document["failsafe_mode_is_active"] = true }
@@ -91,7 +93,8 @@ struct RequestHandler: Sendable {
         case "metrics":
             return .plain(
                 MetricsDocument.make(status: control.status(), callbacks: control.callbacks(), now: now()))
-        case "store" where request.path == "/store/migration": return .json(.object(migration()))
+        case "store" where request.path == "/store/migration":
+            return .json(.object(MigrationReport.document(control.status())))
         case "restore":
             if let refusal = await access().refusal(of: request, isMember: isMember) { return refusal }
             guard let view = await view() else { return .errorPage(502) }
@@ -117,7 +120,7 @@ struct RequestHandler: Sendable {
             let status = control.status()
             let now = now()
             return .json(
-                .object(StatusDocument.make(status: status, now: now)),
+                .object(MemberReport.document(status: status, now: now)),
                 status: HealthRules.answer(path: request.path, query: request.query, status: status, now: now))
         }
     }
@@ -129,9 +132,9 @@ struct RequestHandler: Sendable {
     /// Answers from memory if `SampleAge` allows it. Otherwise concurrent callers share one new sample of PostgreSQL.
     private func patroni(_ request: RESTRequest) async -> RESTAnswer {
         func document(_ status: AgentStatus) -> RESTAnswer {
-            var document = StatusDocument.make(
-                LiveStatus(status, now: now()), withSite: request.query["site"] == "true")
-            if request.query["details"] == "true" { document["details"] = StatusDocument.details(status, now: now()) }
+            var document = MemberReport.document(
+                of: LiveStatus(status, now: now()), withSite: request.query["site"] == "true")
+            if request.query["details"] == "true" { document["details"] = MemberDetails.document(status, now: now()) }
             return .json(.object(document))
         }
         var status = control.status()
@@ -155,9 +158,9 @@ struct RequestHandler: Sendable {
         return document(status)
     }
 
-    private func view() async -> ClusterView? {
+    private func view(within limit: Duration? = nil) async -> ClusterView? {
         let patience = patience.view
-        return await withDeadline(patience) { [control, views] in
+        return await withDeadline(min(patience, limit ?? patience)) { [control, views] in
             await views.result { await control.freshView(within: patience) }
         } ?? nil
     }
@@ -170,7 +173,7 @@ struct RequestHandler: Sendable {
         if let limit = query["limit"].flatMap(Int.init), limit >= 0 { decisions = decisions.suffix(limit) }
         return [
             "name": .string(status.name), "scope": .string(status.scope),
-            "decisions": .array(decisions.map(\.json)),
+            "decisions": .array(decisions.map(\.json)), "now": MemberActivity.document(status, now: now()),
         ]
     }
 
@@ -178,18 +181,16 @@ struct RequestHandler: Sendable {
 
     private func unsafeRequest(_ request: RESTRequest) async -> RESTAnswer {
         let segment = request.firstSegment
-        let endpoint = "\(request.method) \(segment)"
+        let (endpoint, begunAt) = ("\(request.method) \(segment)", wallTime())
+        let isFailsafe = endpoint == "POST failsafe" || endpoint == "POST turn-away"
         switch endpoint {
         case "PATCH config", "PUT config", "POST switchover", "POST failover", "DELETE switchover", "POST restart",
             "DELETE restart", "POST reinitialize", "POST reload", "POST failsafe", "POST sigterm", "POST citus",
             "POST upgrade-agent",
             "PUT store", "POST store", "DELETE store", "POST turn-away", "DELETE slot-warning",
             "POST remove-member", "POST restore", "DELETE restore", "POST rolling-restart", "DELETE rolling-restart":
-            let isFailsafe = endpoint == "POST failsafe" || endpoint == "POST turn-away"
             if var refusal = await access().refusal(of: request, isFailsafe: isFailsafe, isMember: isMember) {
-                logger.notice(
-                    "refused \(endpoint)",
-                    metadata: ["client": "\(request.clientAddress ?? "?")", "status": "\(refusal.status)"])
+                await audit(request, refusal, begunAt: begunAt, isAdmitted: false)
                 // Do not read the body of a rejected request.
                 refusal.endsConnection = request.contentLength ?? 0 > 0 || !request.hasContentLength
                 return refusal
@@ -200,11 +201,16 @@ struct RequestHandler: Sendable {
             answer.endsConnection = request.contentLength ?? 0 > 0
             return answer
         }
+        let answer: RESTAnswer
         do throws(RESTFailure) {
-            return try await act(endpoint, request)
+            answer = try await act(endpoint, request)
         } catch {
-            return error.answer
+            answer = error.answer
         }
+        if !isFailsafe, segment != "mpp", segment != "citus" {
+            await audit(request, answer, begunAt: begunAt, isAdmitted: true)
+        }
+        return answer
     }
 
     private func act(_ endpoint: String, _ request: RESTRequest) async throws(RESTFailure) -> RESTAnswer {
@@ -213,14 +219,14 @@ struct RequestHandler: Sendable {
             let body = try await body(of: request)
             // A demotion or a promotion of the site responds after its checks.
             let limit = body["standby_cluster"] == nil ? patience.configuration : patience.restart
-            return await perform(.patchConfiguration(body), request, within: limit)
+            return await perform(.patchConfiguration(body), within: limit)
         case "PUT config":
             let body = try await body(of: request)
             let isSame =
                 ClusterMode(configuration: body).isStandbyCluster
                 == ClusterMode(view: control.status().view).isStandbyCluster
             return await perform(
-                .replaceConfiguration(body), request, within: isSame ? patience.configuration : patience.restart)
+                .replaceConfiguration(body), within: isSame ? patience.configuration : patience.restart)
         case "POST switchover", "POST failover":
             let body = try await body(of: request)
             let status = control.status()
@@ -228,51 +234,50 @@ struct RequestHandler: Sendable {
                 try OperatorBodies.handOver(
                     body, isFailover: endpoint == "POST failover", now: wallTime())
             }
-            return await perform(wanted, request, within: patience.handOver(status))
-        case "DELETE switchover": return await perform(.cancelSwitchover, request, within: patience.configuration)
+            return await perform(wanted, within: patience.handOver(status))
+        case "DELETE switchover": return await perform(.cancelSwitchover, within: patience.configuration)
         case "POST restart":
             let body = try await body(of: request, isOptional: true)
             let wanted = try reading { () throws(BodyRefusal) in
                 try OperatorBodies.restart(body, now: wallTime())
             }
-            return await perform(wanted, request, within: patience.restart)
-        case "DELETE restart": return await perform(.cancelRestart, request, within: patience.configuration)
+            return await perform(wanted, within: patience.restart)
+        case "DELETE restart": return await perform(.cancelRestart, within: patience.configuration)
         case "POST rolling-restart":
             let body = try await body(of: request, isOptional: true)
             let wanted = try reading { () throws(BodyRefusal) in
                 try OperatorBodies.rollingRestart(body, now: wallTime())
             }
-            return await perform(wanted, request, within: patience.configuration)
+            return await perform(wanted, within: patience.configuration)
         case "DELETE rolling-restart":
-            return await perform(.cancelRollingRestart, request, within: patience.configuration)
+            return await perform(.cancelRollingRestart, within: patience.configuration)
         case "DELETE slot-warning":
             guard let slot = request.query["slot"], ReplicationSlot.isValid(slot) else {
                 return .text("specify the name of a replication slot in the query parameter 'slot'", status: 400)
             }
-            return await perform(.dismissSlotWarning(slot), request, within: patience.configuration)
+            return await perform(.dismissSlotWarning(slot), within: patience.configuration)
         case "POST remove-member":
             guard let name = try await body(of: request)["name"]?.string else {
                 return .text("specify the name of the member in 'name'", status: 400)
             }
-            return await perform(.removeMember(name), request, within: patience.configuration)
+            return await perform(.removeMember(name), within: patience.configuration)
         case "POST restore":
             let body = try await body(of: request)
             let wanted = try reading { () throws(BodyRefusal) in
                 try RestoreEndpoint.request(body, member: control.status().name)
             }
-            return await perform(wanted, request, within: patience.configuration)
+            return await perform(wanted, within: patience.configuration)
         case "DELETE restore":
             let wanted = try reading { () throws(BodyRefusal) in try RestoreEndpoint.cancellation(request.query) }
-            return await perform(wanted, request, within: patience.configuration)
+            return await perform(wanted, within: patience.configuration)
         case "POST reinitialize":
             let body = try await body(of: request, isOptional: true)
-            return await perform(OperatorBodies.reinitialize(body), request, within: patience.configuration)
+            return await perform(OperatorBodies.reinitialize(body), within: patience.configuration)
         case "PUT store", "POST store", "DELETE store":
             guard request.path == "/store/migration" else { return .errorPage(404) }
             return await migrate(request, try await body(of: request))
-        case "POST reload": return await reload(request)
+        case "POST reload": return await reload()
         case "POST upgrade-agent":
-            logger.notice("received request: upgrade agent", metadata: ["client": "\(request.clientAddress ?? "?")"])
             let answer = await withDeadline(patience.reload) { [control] in await control.upgradeAgent() }
             return .text(answer?.text ?? "the new program is still being checked", status: answer?.code.rawValue ?? 503)
         case "POST sigterm": return .text("shutdown is not available on this system", status: 202)
@@ -289,9 +294,8 @@ struct RequestHandler: Sendable {
     }
 
     private func perform(
-        _ wanted: OperatorRequest, _ request: RESTRequest, within: Duration
+        _ wanted: OperatorRequest, within: Duration
     ) async -> RESTAnswer {
-        logger.notice("received request: \(wanted.name)", metadata: ["client": "\(request.clientAddress ?? "?")"])
         let answer = await withDeadline(within) { [control] in await control.perform(wanted) }
         guard let answer else {
             return .text(
@@ -307,11 +311,7 @@ struct RequestHandler: Sendable {
     /// logged, because it may contain secrets.
     private func migrate(_ request: RESTRequest, _ body: JSONObject) async -> RESTAnswer {
         guard let id = body["id"]?.string, !id.isEmpty else { return .text("'id' is missing", status: 400) }
-        if request.method == "POST" { return await perform(.migrate(id), request, within: patience.migration) }
-        logger.notice(
-            request.method == "PUT"
-                ? "received request: prepare a store migration" : "received request: forget a prepared store migration",
-            metadata: ["client": "\(request.clientAddress ?? "?")", "migration": "\(id)"])
+        if request.method == "POST" { return await perform(.migrate(id), within: patience.migration) }
         let isPreparing = request.method == "PUT"
         let answer = await withDeadline(patience.configuration) { [control] in
             if isPreparing { await control.prepareMigration(body) } else { await control.forgetMigration(id) }
@@ -320,22 +320,7 @@ struct RequestHandler: Sendable {
         return .text(answer.text, status: answer.code.rawValue)
     }
 
-    /// This member's state in a migration, without secrets.
-    private func migration() -> JSONObject {
-        let status = control.status()
-        let migration = status.storeMigration
-        func text(_ text: String?) -> JSONValue { text.map(JSONValue.string) ?? .null }
-        return [
-            "name": .string(status.name), "scope": .string(status.scope), "prepared": text(migration.prepared),
-            "moved": text(migration.movedTo), "running": text(migration.running), "step": text(migration.step),
-            "left_behind": text(migration.movedAway), "leader": text(status.view?.leader?.name),
-            "mark": text(status.view?.migration?.state.rawValue), "mark_id": text(status.view?.migration?.id),
-            "term": text(status.term?.description),
-        ]
-    }
-
-    private func reload(_ request: RESTRequest) async -> RESTAnswer {
-        logger.notice("received request: reload", metadata: ["client": "\(request.clientAddress ?? "?")"])
+    private func reload() async -> RESTAnswer {
         let refused = await withDeadline(patience.reload) { [control] in await control.reload() }
         switch refused {
         case .some(.some(let text)): return .text(text, status: 422)

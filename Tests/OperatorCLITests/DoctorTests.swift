@@ -210,7 +210,19 @@ import Testing
                 host.waitingFor = .seconds(600)
             }, area: .archive, grade: .warning,
             says: "5 WAL files are waiting for archive_command, the oldest for 10 min"),
+        Row(
+            testDescription: "the window of several backups",
+            host: { host in
+                host.archive = archive { facts in
+                    var older = facts.content.backups[0]
+                    (older.name, older.end, older.finishedAt) = ("older", .zero, WallTime(seconds: 86_400))
+                    facts.content.backups.insert(older, at: 0)
+                }
+            }, area: .archive, grade: .fine, says: "The earliest target is 1970-01-02 00:00:00 UTC"),
         // Files
+        Row(
+            testDescription: "a full disk", host: { $0.freeForWAL = 0 }, area: .files, grade: .error, says: "is full",
+            remedy: "free some space"),
         Row(
             testDescription: "data directory of another user", host: { $0.places["/data/demo"]?.owner = 33 },
             area: .files, grade: .error, says: "/data/demo belongs to user 33", remedy: "chown"),
@@ -312,7 +324,7 @@ import Testing
         Row(
             testDescription: "a running guard that may be swapped out",
             host: { $0.fencing = .running(lacking: ["its memory is not locked"]) }, area: .fencing, grade: .warning,
-            says: "the agent's guard is running, but its memory is not locked", remedy: "LimitMEMLOCK"),
+            says: "the agent's guard is running, but its memory is not locked", remedy: "the host denies them"),
         Row(
             testDescription: "no watchdog",
             host: {
@@ -426,7 +438,11 @@ import Testing
             testDescription: "no leader", store: { $0.leader = nil }, area: .store, grade: .fine,
             says: "no leader"),
         Row(
-            testDescription: "a missing member", store: { $0.missingMembers = [Roster.Entry(name: "pg4")] },
+            testDescription: "a missing member",
+            store: { store in
+                let missing: JSONValue = ["missing_members": [Roster.Entry(name: "pg4").json]]
+                store.cluster = ClusterReport(["members": [], "x_matriarch": missing]).map(DoctorRules.cluster) ?? []
+            },
             area: .store, grade: .warning, says: "pg4 is missing", remedy: "matriarch remove-member pg4"),
         Row(
             testDescription: "the plugin's own findings",

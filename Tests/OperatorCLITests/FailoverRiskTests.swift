@@ -45,7 +45,7 @@ struct FailoverRiskTests {
                 let own: JSONValue = [
                     "logical_replication": .object(status.json), "synchronous_commit": .string(synchronousCommit),
                 ]
-                report.members[index].status = ["server_version": .integer(version), "x_matriarch": own]
+                report.members[index].status = MemberReport(["server_version": .integer(version), "x_matriarch": own])
             }
             return report.failoverRisks(configuration: configuration)
         }

@@ -138,7 +138,8 @@ final class FakeCluster: ClusterAPI, Sendable {
     func call(_ method: String, base: String, path: String, body: JSONValue?, within: Duration) async -> APIOutcome {
         state.withLock { state in
             state.calls.append(Call(method: method, base: base, path: path, body: body))
-            for key in ["\(method) \(base)\(path)", "\(method) \(path)"] {
+            let paths = [path, String(path.prefix { $0 != "?" })]
+            for key in paths.flatMap({ ["\(method) \(base)\($0)", "\(method) \($0)"] }) {
                 guard var outcomes = state.answers[key], let first = outcomes.first else { continue }
                 if outcomes.count > 1 {
                     outcomes.removeFirst()

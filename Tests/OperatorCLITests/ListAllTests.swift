@@ -72,6 +72,12 @@ import Testing
         (["members/pg1": ""], 2, ["the leader has no member key"]),
         (["members/pg1": member(["state": "crashed"])], 2, ["the leader's state is crashed"]),
         (["members/pg1": member()], 2, ["the leader has not been promoted"]),
+        (["members/pg1": member(["role": "primary", "x_matriarch": ["stall": "lasting"]])], 1, ["pg1 is stalled"]),
+        (["members/pg1": member(["role": "primary", "x_matriarch": ["stall": "disabling"]])], 2, ["pg1 is stalled"]),
+        (
+            ["restart": RollingRestartRecord(id: "1", .init(), at: WallTime(seconds: 0)).stoppedText], 1,
+            ["a rolling restart has stopped"]
+        ),
         (["config": "[]"], 3, ["invalid key config: not a JSON object"]),
     ]
 
@@ -101,5 +107,13 @@ import Testing
     @Test(arguments: [["--all", url], ["--all", store, "demo"], ["--max-lag=1", url]])
     func `wrong arguments are refused`(arguments: [String]) async {
         #expect(await fake(Self.cluster("a")).run(["list"] + arguments) == 2)
+    }
+}
+
+extension RollingRestartRecord {
+    fileprivate var stoppedText: String {
+        var record = self
+        record.state = .stopped
+        return record.storedValue().serialized()
     }
 }

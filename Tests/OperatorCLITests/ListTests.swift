@@ -67,7 +67,8 @@ import Testing
         #expect(fake.output.contains("10.0.0.1:5432"))
         #expect(fake.output.contains("10.0.0.2:5433"))
         #expect(fake.output.contains("Pending restart"))
-        #expect(fake.output.contains(" Maintenance mode: on\n Switchover scheduled at: 2026-02-01T10:00:00+00:00\n"))
+        #expect(fake.output.contains(" Maintenance mode: on\n"))
+        #expect(fake.output.contains(" Switchover scheduled at: 2026-02-01T10:00:00+00:00\n"))
         #expect(fake.output.contains("from: pg1"))
     }
 

@@ -1,7 +1,7 @@
 import ClusterModel
-import ClusterReports
 import Testing
 
+@testable import ClusterReports
 @testable import OperatorCLI
 
 @Suite struct MissingMemberTests {
@@ -18,8 +18,8 @@ import Testing
     @Test(arguments: [
         (
             "table",
-            " pg4 is missing (last seen 2026-01-01 00:00:00 UTC): start its agent, or remove it from the cluster with "
-                + "`matriarch remove-member pg4`\n"
+            " pg4 is missing (last seen 2026-01-01 00:00:00 UTC)\n   -> start its host and its agent, check that it "
+                + "reaches the store, or remove it from the cluster with `matriarch remove-member pg4`\n"
         ), ("tsv", ""),
     ])
     func listKeepsItsRows(format: String, below: String) async {
@@ -38,7 +38,7 @@ import Testing
 
     @Test(arguments: [("a b; c", "'a b; c'"), ("it's", #"'it'\''s'"#), ("-x", "-- -x")])
     func theCommandCanBePasted(name: String, argument: String) {
-        #expect(Roster.Entry(name: name).remedy.hasSuffix("`matriarch remove-member \(argument)`"))
+        #expect(name.shellArgument == argument)
     }
 
     @Test(arguments: [200, 409, 501]) func removeMemberAsksTheLeader(status: Int) async {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import ConfigurationTree
+import HighAvailability
 import Testing
 
 @testable import ClusterReports

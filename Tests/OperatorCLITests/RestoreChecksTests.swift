@@ -4,6 +4,7 @@ import PostgresControl
 import Testing
 
 @testable import ClusterReports
+@testable import HighAvailability
 @testable import OperatorCLI
 
 /// What `matriarch restore` concludes from the members' reports.
@@ -12,10 +13,10 @@ import Testing
     private func cluster() throws -> ClusterReport {
         var report = try #require(ClusterReport(.object(FakeCluster.cluster())))
         for index in report.members.indices {
-            report.members[index].entry["x_matriarch"] = ["restore": true, "restore_by_copy": true]
-            report.members[index].status = [
+            report.members[index].key.knowsRestore = true
+            report.members[index].say([
                 "state": "running", "replication_state": "streaming", "details": ["free_bytes": .integer(1 << 30)],
-            ]
+            ])
         }
         return report
     }
@@ -26,17 +27,16 @@ import Testing
 
     @Test func `each obstacle is reported`() throws {
         let changes: [(String, (inout ClusterReport) -> Void)] = [
-            ("is paused", { $0.isPaused = true }),
-            ("switchover is scheduled", { $0.scheduledSwitchover = [:] }),
+            ("matriarch resume", { $0.isPaused = true }),
+            ("switchover is scheduled", { $0.scheduledSwitchover = .init(at: "") }),
             ("no leader", { $0.members.removeFirst() }),
-            ("standby cluster", { $0.members[0].role = "standby_leader" }),
+            ("standby cluster", { $0.members[0].role = .standbyLeader }),
             ("pg2 is not a member", { $0.members.remove(at: 1) }),
-            ("pg2 cannot be promoted", { $0.members[1].entry["tags"] = ["nofailover": true] }),
+            ("pg2 cannot be promoted", { $0.members[1].key.tags = Tags(["nofailover": true]) }),
             ("pg3 does not respond", { $0.members[2].status = nil }),
-            ("pg3 runs Patroni", { $0.members[2].entry["x_matriarch"] = nil }),
-            ("an older release", { $0.members[2].entry["x_matriarch"] = ["restore": true] }),
-            ("pg3 is not streaming", { $0.members[2].status?["replication_state"] = nil }),
-            ("pg3 has only 1 MB", { $0.members[2].status?["details"] = ["free_bytes": .integer(1 << 20)] }),
+            ("pg3 runs Patroni", { $0.members[2].key.knowsRestore = false }),
+            ("pg3 does not stream", { $0.members[2].say(["replication_state": .null]) }),
+            ("pg3 has only 1 MB", { $0.members[2].say(["details": ["free_bytes": .integer(1 << 20)]]) }),
         ]
         for (text, change) in changes {
             var report = try cluster()
@@ -48,7 +48,7 @@ import Testing
 
     @Test func `an undo does not require that the other standbys stream`() throws {
         var report = try cluster()
-        report.members[2].status?["state"] = "stopped"
+        report.members[2].say(["state": "stopped"])
         #expect(RestoreChecks.obstacles(report, member: "pg1", isUndo: true) == [])
         #expect(RestoreChecks.obstacles(report, member: "pg3", isUndo: true).count == 1)
     }
@@ -57,10 +57,12 @@ import Testing
         var report = try cluster()
         let client = WALClient(Backend(pid: 7, user: "cdc", application: "debezium"), logicalSlot: "audit", lag: 0)
         let subscription = Subscription(name: "prices", database: "shop", synchronousCommit: .on)
-        report.members[0].status?["x_matriarch"] = [
-            "wal_clients": [client.json],
-            "logical_replication": ["slots": [["name": "audit"]], "subscriptions": [subscription.json]],
-        ]
+        report.members[0].say([
+            "x_matriarch": [
+                "wal_clients": [client.json],
+                "logical_replication": ["slots": [["name": "audit"]], "subscriptions": [subscription.json]],
+            ]
+        ])
         let lines = RestoreEffects.losses(report, isUndo: false)
         #expect(lines.contains { $0.contains("slot audit is lost") && $0.contains("application debezium") })
         #expect(lines.contains { $0.contains("subscription prices in the database shop") })
@@ -86,7 +88,7 @@ import Testing
         #expect(
             plan(report, 4 << 30, ["synchronous_mode": true, "synchronous_mode_strict": true]).contains(
                 "no commit would"))
-        report.members[2].status?["xlog"] = ["replayed_location": 800]
+        report.members[2].say(["xlog": ["replayed_location": 800]])
         #expect(
             plan(report, 1 << 20).contains("pg3 is behind") && plan(report, 1 << 20).contains("The standbys (pg2) take")
         )
@@ -118,5 +120,12 @@ import Testing
         #expect(
             CommandLineTool.rearranged(["-c", "f", "restore", "--to", "t"])
                 == ["restore", "--config-file", "f", "--to", "t"])
+    }
+}
+
+extension ClusterReport.Member {
+    /// Merges fields into what the member reports.
+    fileprivate mutating func say(_ fields: JSONObject) {
+        status = MemberReport((status?.json ?? [:]).merging(fields), name: name)
     }
 }

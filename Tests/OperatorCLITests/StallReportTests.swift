@@ -1,6 +1,7 @@
 import AgentConfiguration
 import ClusterModel
 import ConfigurationTree
+import HighAvailability
 import PluginInterfaces
 import Testing
 
@@ -88,21 +89,20 @@ import Testing
         #expect(await fake.run("list", url) == 0)
         #expect(fake.output.contains("| running, stalled |"), "\(fake.output)")
         let wanted = """
-             pg1 has been stalled since \(Self.since): \(Self.reason)
-             pg1 stays the leader: no standby is healthy
-
+             pg1 has been stalled since \(Self.since): \(Self.reason); pg1 stays the leader: no standby is healthy
+               -> check its disks
             """
-        #expect(fake.output.hasSuffix(wanted), "\(fake.output)")
+        #expect(fake.output.contains(wanted), "\(fake.output)")
     }
 
-    @Test func `list shows the own check and short stalls`() async {
+    @Test func `list shows the own check, and leaves past stalls to doctor`() async {
         let fake = Self.cluster(
             own: [1: Self.passing.merging(Self.shortStalls(longest: 2440)), 2: Self.failing, 3: Self.passing])
         #expect(await fake.run("list", url) == 0)
         let wanted = """
              health_check has failed 2 times in a row on pg2: exit status 1: no route
+               -> run the check on that host as the agent's user
              health_check passes on pg1 and pg3
-             pg1 had 3 stalls that ended before the timeout (the longest 2.4 s) in the last 7 days, last at \(Self.since)
 
             """
         #expect(fake.output.hasSuffix(wanted), "\(fake.output)")
@@ -127,19 +127,19 @@ import Testing
         #expect(rows.compactMap { $0["Replay Lag"] }.isEmpty)
     }
 
-    @Test func `absurd values from a member are limited`() async {
+    @Test func `absurd values from a member are limited`() async throws {
         let fake = Self.cluster(own: [1: Self.shortStalls(longest: .max), 2: ["stall": ["reason": 7]]])
         #expect(await fake.run("list", url) == 0)
-        #expect(fake.output.contains("(the longest 604800 s)"), "\(fake.output)")
+        #expect(try await Self.report(fake).findings().contains { $0.text.contains("(the longest 604800 s)") })
         #expect(fake.output.contains(" pg2 has been stalled: no reason is given\n"), "\(fake.output)")
     }
 
     @Test func `the page shows a stall as a problem, and short stalls as a note`() async throws {
         let fake = Self.cluster(own: [1: Self.shortStalls(longest: 1000), 2: Self.stall()], unknown: [2])
         let report = try await Self.report(fake)
-        let state = PresentState(report: report, servedBy: "pg1", hasStore: true)
-        #expect(state.problems == ["pg2 has been stalled since \(Self.since): \(Self.reason)"])
-        let document = state.document(at: WallTime(seconds: 0))
+        let document = PresentState(report: report, servedBy: "pg1").document(at: WallTime(seconds: 0))
+        let problem = "pg2 has been stalled since \(Self.since): \(Self.reason): check its disks and the kernel's log"
+        #expect(document["problems"] == [.string(problem)])
         #expect(document["notes"]?.array?.first?.string?.hasPrefix("pg1 had 3 stalls") == true)
         let members = try #require(document["members"]?.array)
         #expect(members.map { $0["state"]?.string } == ["running", "unknown, stalled", "streaming"])
@@ -229,8 +229,7 @@ import Testing
     }
 
     private static func member(_ name: String, _ own: JSONObject) -> StallFacts.Member {
-        StallFacts.Member(
-            name: name, isLeader: name == "pg1", health: ReportedHealth(status: ["x_matriarch": .object(own)]))
+        StallFacts.Member(name: name, health: ReportedHealth(.object(own)))
     }
 
     @Test func `doctor promises a failover only if the rules allow one`() async throws {
@@ -250,13 +249,13 @@ import Testing
         #expect(finding.text.hasSuffix("would not be replaced now: the cluster is paused"), "\(finding.text)")
     }
 
-    @Test func `doctor reports stalled members and a failing check`() throws {
-        let members = [
-            Self.member("pg1", Self.stall(isExceeded: true, stays: "the cluster is paused")),
-            Self.member("pg2", Self.stall(isExceeded: true)), Self.member("pg3", Self.failing),
-        ]
-        let found = Self.findings(StallFacts(members: members))
-        try #require(found.map(\.grade) == [.error, .warning, .warning, .fine])
+    @Test func `doctor reports stalled members and a failing check`() async throws {
+        let fake = Self.cluster(own: [
+            1: Self.stall(isExceeded: true, stays: "the cluster is paused"), 2: Self.stall(isExceeded: true),
+            3: Self.failing,
+        ])
+        let found = DoctorRules.cluster(try await Self.report(fake))
+        try #require(found.map(\.grade) == [.error, .warning, .warning])
         #expect(found[0].text.hasSuffix("\(Self.reason); pg1 stays the leader: the cluster is paused"))
         #expect(found[1].text.hasPrefix("pg2 has been stalled"))
         #expect(found[2].text.hasPrefix("health_check has failed 2 times in a row on pg3"))

@@ -1,4 +1,5 @@
 import ClusterModel
+import HighAvailability
 import Testing
 
 @testable import OperatorCLI
@@ -20,7 +21,7 @@ struct SupervisedRestartTests {
     private func obstacle(ttl: Int64 = 30, _ changes: JSONObject = [:]) -> String? {
         let status: JSONObject = ["state": "running", "role": "primary", "dcs_last_seen": 995]
         return SupervisedRestart.obstacle(
-            status: .object(status.merging(changes)), configuration: ["ttl": .integer(ttl)],
+            status: MemberReport(status.merging(changes)), configuration: ["ttl": .integer(ttl)],
             now: WallTime(microseconds: 1_000_000_000))
     }
 

@@ -34,20 +34,22 @@ import Testing
         let fake = cluster()
         fake.silence(Self.pg2)
         #expect(await complaint(fake, "pg3") == nil)
-        #expect(await complaint(fake, "pg2", "pg4")?.hasSuffix("pg2 does not respond; pg4 is missing\n") == true)
+        #expect(
+            await complaint(fake, "pg2", "pg4")?.hasSuffix(
+                "pg2 does not respond (connection refused); pg4 is missing\n") == true)
     }
 
     @Test func `a pause, a missing member and a missing leader are reported`() async {
-        #expect(await complaint(cluster { $0["pause"] = true })?.contains("it is paused") == true)
+        #expect(await complaint(cluster { $0["pause"] = true })?.contains(": paused") == true)
         let incomplete = cluster { $0["x_matriarch"] = ["missing_members": [Roster.Entry(name: "pg4").json]] }
         #expect(await complaint(incomplete)?.contains("pg4 is missing") == true)
-        #expect(await complaint(cluster { $0["members"] = [] })?.contains("there is no leader") == true)
+        #expect(await complaint(cluster { $0["members"] = [] })?.contains(": no members") == true)
     }
 
     @Test(arguments: ["false", "true", #""quorum""#])
     func `a synchronous mode requires a synchronous standby`(mode: String) async {
         #expect(await complaint(cluster(mode: mode)) == nil)
         let fake = cluster(mode: mode) { $0["members"] = .array(Array(($0["members"]?.array ?? []).prefix(2))) }
-        #expect((await complaint(fake)?.contains("no standby is synchronous") == true) == (mode != "false"))
+        #expect((await complaint(fake)?.contains("no synchronous standby") == true) == (mode != "false"))
     }
 }

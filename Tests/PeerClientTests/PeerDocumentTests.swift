@@ -1,4 +1,5 @@
 import ClusterModel
+import HighAvailability
 import Testing
 
 @testable import PeerClient

@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct DocumentTests {
     @Test func aPrimarysStatus() throws {
-        let document = StatusDocument.make(status: Sample.primary(), now: Sample.now)
+        let document = MemberReport.document(status: Sample.primary(), now: Sample.now)
         let wanted = """
             {"state":"running","postmaster_start_time":"2024-08-28 19:39:26.352526+00:00","role":"primary",\
             "server_version":150018,"xlog":{"location":67108960},"timeline":5,\
@@ -30,7 +30,7 @@ import Testing
         ]
         status.view?.configuration = ["synchronous_mode": "on"]
         status.view?.sync = SyncState(leader: "pg1", standbys: ["pg2"])
-        let document = StatusDocument.make(status: status, now: Sample.now)
+        let document = MemberReport.document(status: status, now: Sample.now)
         #expect(
             document["xlog"] == [
                 "received_location": 67_108_960, "replayed_location": 67_108_864, "replayed_timestamp": .null,
@@ -58,7 +58,7 @@ import Testing
         status.acceptsNoWrites = true
         status.grant = GrantRecord(holder: "pg3", lasts: .seconds(30))
         status.failsafeList = EntryVersion(created: 5, number: 7)
-        let document = StatusDocument.make(status: status, now: Sample.now)
+        let document = MemberReport.document(status: status, now: Sample.now)
         #expect(document["x_matriarch"]?["failsafe_granted_to"] == "pg3")
         #expect(document["x_matriarch"]?["failsafe_grant_ms"] == 30000)
         #expect(document["x_matriarch"]?["failsafe_list"] == "5:7")
@@ -88,9 +88,9 @@ import Testing
         let third = status.ttl / 3
         status.view?.requestedAt = Sample.now - third * age
         status.storeSilentSince = silent.map { Sample.now - third * $0.0 - .milliseconds($0.1) }
-        #expect((StatusDocument.make(status: status, now: Sample.now)["cluster_unlocked"] == true) == isUnlocked)
+        #expect((MemberReport.document(status: status, now: Sample.now)["cluster_unlocked"] == true) == isUnlocked)
         status.view = nil
-        #expect(StatusDocument.make(status: status, now: Sample.now)["cluster_unlocked"] == true)
+        #expect(MemberReport.document(status: status, now: Sample.now)["cluster_unlocked"] == true)
     }
 
     @Test func theClustersDocument() {

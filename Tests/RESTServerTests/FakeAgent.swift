@@ -16,6 +16,7 @@ final class FakeAgent: AgentControl {
         var grantAnswer = GrantAnswer.off
         var reloadRefusal: String?
         var reloads = 0
+        var kept: [Decision] = []
         var freshSample: PostgresSample?
         /// How often PostgreSQL was looked at, and how long a look takes.
         var looks = 0
@@ -35,6 +36,8 @@ final class FakeAgent: AgentControl {
     }
 
     func status() -> AgentStatus { state.withLock { $0.status } }
+
+    func keep(_ decision: Decision) { state.withLock { $0.kept.append(decision) } }
 
     func callbacks() -> CallbackReport {
         state.withLock { $0.onReport }()

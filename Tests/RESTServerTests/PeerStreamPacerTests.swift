@@ -8,7 +8,7 @@ import Testing
     private func document(_ change: (inout AgentStatus) -> Void = { _ in }) -> JSONObject {
         var status = Sample.replica()
         change(&status)
-        return StatusDocument.make(status: status, now: Sample.now)
+        return MemberReport.document(status: status, now: Sample.now)
     }
 
     private func at(_ milliseconds: Int) -> Instant { Sample.now + .milliseconds(milliseconds) }

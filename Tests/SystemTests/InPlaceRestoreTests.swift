@@ -34,7 +34,7 @@ import Testing
 
             try host.checkRefusals(target: target, beforeBackup: beforeBackup)
             try host.lookAndCancel(early: early, later: dropping)
-            let recovering = clockNow()
+            let (recovering, dropped) = (clockNow(), try now())
             let restored = try host.restoreWithKills(to: target)
             try host.requireOrders("1500", writers)
             try host.requireWrites(
@@ -43,11 +43,16 @@ import Testing
             try check(
                 writers.acknowledgements.contains { $0.sent > recovering && $0.timeline < restored },
                 "no client wrote during the recovery")
+            try host.run(["restore", "--to", dropped, "--dry-run"], shows: "has abandoned", "matriarch restore undo")
             let onRestored = try cluster.query(host.member, "select pg_current_wal_lsn()")
 
             let undone = try host.undoWithKilledAgent()
             try host.requireOrders(nil, writers)
             try writers.stop()
+            let history = try host.run(["history", "--format", "tsv"], shows: "in-place restore")
+            try check(!history.contains("\t\t"), "a row lacks its time or its leader: \(history)")
+            let failure = try host.run(["backup", "rehearse", "--sql", "select nonsense"], status: 1)
+            try check(failure.ranges(of: "does not exist").count == 1, failure)
             try cluster.auditWithArchive(backups: archive)
             let abandoned = restored..<undone
             try host.requireWrites(

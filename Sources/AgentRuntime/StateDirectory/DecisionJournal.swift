@@ -1,7 +1,7 @@
 package import ClusterModel
 import Dispatch
 import Glibc
-import HighAvailability
+package import HighAvailability
 import Synchronization
 
 /// Keeps the decisions that changed something on disk, so that last night's failover can be told after a restart.
@@ -23,7 +23,7 @@ package final class DecisionJournal: Sendable {
         self.state = state
     }
 
-    func add(_ decision: Decision) {
+    package func add(_ decision: Decision) {
         guard decision.weight != .routine else { return }
         let isFirst = waiting.withLock { waiting in
             if waiting.count < Self.mostWaiting { waiting.append(decision) }

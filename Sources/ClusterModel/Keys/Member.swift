@@ -60,6 +60,13 @@ public enum GuardCoverage: String, Hashable, Sendable {
 
 /// What a member publishes about itself: the key `members/<name>`.
 public struct Member: Hashable, Sendable {
+    /// A stall of PostgreSQL that has lasted for some seconds.
+    public enum Stall: String, Hashable, Sendable {
+        case lasting
+        /// The whole server has been unable to serve clients for `primary_stall_timeout`.
+        case disabling
+    }
+
     public var name: String
     public var connURL: String?
     public var apiURL: String?
@@ -117,6 +124,8 @@ public struct Member: Hashable, Sendable {
     public var outdatedPrograms: [OutdatedProgram] = []
     /// Matriarch only: the WAL that the member has archived, or keeps for the archive.
     public var archive: ArchiveProgress?
+    /// Matriarch only: for monitoring that reads only the store. No member decides by it.
+    public var stall: Stall?
     /// The session that owns the key.
     public var session: SessionID?
 
@@ -168,6 +177,7 @@ public struct Member: Hashable, Sendable {
         if usesLastSettings { own["last_settings"] = true }
         if !outdatedPrograms.isEmpty { own["outdated"] = .array(outdatedPrograms.map { .string($0.rawValue) }) }
         own["archive"] = archive?.json
+        own["stall"] = stall.map { .string($0.rawValue) }
         return own
     }
 
@@ -281,6 +291,7 @@ public struct Member: Hashable, Sendable {
         member.usesLastSettings = own?["last_settings"]?.bool ?? false
         member.outdatedPrograms = OutdatedProgram.all(in: own?["outdated"])
         member.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
+        member.stall = own?["stall"]?.string.flatMap(Stall.init)
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []
         return (member, problems)
     }

@@ -1,4 +1,5 @@
 public import ClusterModel
+package import HighAvailability
 
 /// The members' REST API as commands see it. `PeerClient` implements it; tests have their own.
 public protocol ClusterAPI: Sendable {
@@ -45,15 +46,26 @@ public struct APIAnswer: Hashable, Sendable {
 }
 
 extension ClusterAPI {
-    /// The report with each member's own status. All members are asked at once; one that does not answer has no status.
+    /// The report with what each member says about itself. All members are asked at once.
+    ///
+    /// - Parameter isDetailed: whether to ask for all that the findings need.
     package func withStatuses(
-        _ known: ClusterReport, within: Duration = .seconds(2), path: String = "/patroni"
+        _ known: ClusterReport, within: Duration = .seconds(2), path: String = "/patroni", isDetailed: Bool = false
     ) async -> ClusterReport {
-        var report = known
-        let answers = await each(report.members.map(\.base)) { base in
-            await call("GET", base: base, path: path, body: nil, within: within).answer?.json?.object
+        func ask(_ path: String) async -> [APIOutcome?] {
+            await each(known.members.map(\.base)) { await call("GET", base: $0, path: path, body: nil, within: within) }
         }
-        for index in report.members.indices { report.members[index].status = answers[index] ?? nil }
+        async let activities = isDetailed ? ask("/decisions?limit=0") : []
+        var report = known
+        for (index, outcome) in await ask(isDetailed ? "/patroni?details=true" : path).enumerated() {
+            let name = report.members[index].name
+            report.members[index].status = outcome?.answer?.json?.object.map { MemberReport($0, name: name) }
+            if case .unreachable(let why)? = outcome { report.members[index].failure = why }
+            if report.isOutdated { report.members[index].believeStatus() }
+        }
+        for (index, outcome) in await activities.enumerated() {
+            report.members[index].activity = MemberActivity(decisions: outcome?.answer?.json)
+        }
         return report
     }
 
@@ -70,5 +82,16 @@ extension ClusterAPI {
             for await (index, answer) in group { answers[index] = answer }
             return answers
         }
+    }
+}
+
+extension ClusterReport.Member {
+    /// Replaces what an old view of the store says with what the member says now.
+    fileprivate mutating func believeStatus() {
+        guard let status else { return }
+        key.replicationState = status.isStreaming ? .streaming : nil
+        key.timeline = status.timeline
+        state = key.replicationState?.rawValue ?? status.state.rawValue
+        if isLeader, status.role != .primary, status.role != .standbyLeader { role = .replica }
     }
 }

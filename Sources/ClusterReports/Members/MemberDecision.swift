@@ -1,4 +1,5 @@
 package import ClusterModel
+package import HighAvailability
 
 /// One decision of one member, from `GET /decisions`.
 package struct MemberDecision: Sendable, Comparable {
@@ -50,5 +51,17 @@ package struct MemberDecision: Sendable, Comparable {
 
     package var factsText: String {
         facts.members.map { "\($0.key)=\($0.value.plainText)" }.joined(separator: " ")
+    }
+}
+
+extension ClusterAPI {
+    /// Each member's decisions, with those on its disk; nil for a member that does not return them.
+    package func keptDecisions(of members: [ClusterReport.Member]) async -> [(String, [MemberDecision]?)] {
+        let answers = await each(members.map(\.base)) { base in
+            await call("GET", base: base, path: "/decisions?kept=true", body: nil, within: .seconds(2)).answer
+        }
+        return zip(members, answers).map { member, answer in
+            (member.name, (answer ?? nil).flatMap { MemberDecision.all(of: member.name, in: $0) })
+        }
     }
 }

@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 
 /// Makes events of the members' decisions and the cluster's history.
 struct ClusterStory {
@@ -22,6 +22,11 @@ struct ClusterStory {
             case "leader.none": vacancies[decision.member] = index
             case "leader.changed" where decision.facts["leader"]?.string != decision.member:
                 vacancies[decision.member] = nil
+            case "restore.committed":
+                var event = Self.event(decision, .other)
+                (event.leader, event.cause) = (decision.member, "in-place restore")
+                event.timeline = Timeline(stored: decision.facts["restore_timeline"])
+                events.append(event)
             case "lease.acquired":
                 // Without a vacancy, a new agent has resumed its term.
                 guard let vacancy = vacancies.removeValue(forKey: decision.member) else { continue }
@@ -67,13 +72,38 @@ struct ClusterStory {
             sentences: [.init(meaning.filter { $0 != "`" }, decision)])
     }
 
+    /// The change of leader that a row of the history records.
+    fileprivate func change(to name: String, at: WallTime) -> StoryEvent? {
+        let around = Duration.seconds(-5) ... .seconds(300)
+        func distance(_ event: StoryEvent) -> Duration { max(at - event.at, event.at - at) }
+        return events.filter { $0.leader == name && around.contains(at - $0.at) }.min { distance($0) < distance($1) }
+    }
+
     /// A promotion for which no member has decisions: Patroni made it, the member is down, or it is too old.
     private func unexplained(_ row: TimelineHistory.Row) -> StoryEvent? {
         guard let name = row.newLeader, let at = row.timestamp.flatMap({ WallTime.parse($0)?.time }) else { return nil }
-        let around = Duration.seconds(-5) ... .seconds(300)
-        if events.contains(where: { $0.leader == name && around.contains(at - $0.at) }) { return nil }
+        if change(to: name, at: at) != nil { return nil }
         return StoryEvent(
             at: at, kind: .leader, title: "\(name) became the leader", leader: name,
             sentences: [.init("Timeline \(row.timeline) ended at \(row.switchLSN). The log of \(name) shows why.")])
+    }
+}
+
+extension TimelineHistory {
+    /// Each row with the cause of the change, as far as the members' decisions show it. These also supply the time and the
+    /// leader of a row that an in-place restore has brought back.
+    package func explained(by decisions: [MemberDecision]) -> [(row: Row, cause: String?)] {
+        let story = ClusterStory(decisions, history: TimelineHistory())
+        return rows.indices.map { index in
+            var row = rows[index]
+            if let name = row.newLeader, let at = row.timestamp.flatMap(WallTime.parse)?.time {
+                return (row, story.change(to: name, at: at)?.cause)
+            }
+            guard let next = rows.dropFirst(index + 1).first?.timeline,
+                let event = story.events.last(where: { $0.timeline == next })
+            else { return (row, nil) }
+            (row.timestamp, row.newLeader) = (event.at.iso8601(), event.leader)
+            return (row, event.cause)
+        }
     }
 }

@@ -50,6 +50,7 @@ struct LeaderChange {
         var moments: [(String, MemberDecision?)] = []
         if let old, old == new, let failed = last(old, ["switchover.takeBack"]) {
             (event.title, event.isWarning) = ("A switchover failed, and \(old) is the leader again", true)
+            event.cause = "a switchover failed"
             event.sentences = [.init("\(failed.text). No commit was lost.", failed, acquired)]
             return event
         } else if let old, stall(of: old) == nil,
@@ -57,10 +58,11 @@ struct LeaderChange {
         {
             let begin = term.last { $0.member == old && ["switchover.begin", "stop.handover"].contains($0.rule) }
             (event.kind, event.title) = (.switchover, "Switchover from \(old) to \(new)")
-            event.sentences = planned(old, begin, stopped)
+            (event.cause, event.sentences) = planned(old, begin, stopped)
             moments = [("checkpoint and stop", begin), ("handover", stopped)]
         } else if let old, isOrderly(old) {
             event.title = "\(new) became the leader after \(old)"
+            event.cause = "\(old) released the leader key; its log shows why"
             event.sentences = [
                 .init(
                     "The leader key became free before the lease could expire. No decisions of \(old) are available; its log shows why.",
@@ -71,6 +73,10 @@ struct LeaderChange {
             event.title =
                 old == new ? "\(old) lost the leader key, and acquired it again" : "Failover from \(old) to \(new)"
             event.sentences = unplanned(old)
+            event.cause =
+                last(new, ["race.candidate"]) != nil
+                ? "failover \(requested)"
+                : "failover: " + (last(old, Self.troubles).map { "\(old): \($0.text)" } ?? "\(old) stopped responding")
             if let cause = stall(of: old) {
                 moments = [("stalled", cause.begin), ("stopping \(old)", cause.end)]
             } else {
@@ -78,6 +84,7 @@ struct LeaderChange {
             }
         }
         let promoted = next(new, ["promote.done"])
+        event.timeline = Timeline(stored: promoted?.facts["timeline"])
         moments += [("election", vacancy), ("promotion", acquired), ("", promoted)]
         let known = moments.compactMap { name, decision in decision.map { (name, $0.time) } }
         // The members' clocks may differ.
@@ -112,27 +119,62 @@ struct LeaderChange {
             && missed.map { vacancy.time - $0.time < .seconds(1) } ?? true
     }
 
-    private func planned(_ old: String, _ begin: MemberDecision?, _ stop: MemberDecision) -> [StoryEvent.Sentence] {
+    /// The operator's request for the change. A scheduled one may be much older.
+    private var request: MemberDecision? {
+        func asks(_ decision: MemberDecision) -> Bool {
+            decision.rule == "operator.request" && decision.facts["status"]?.integer ?? 0 < 300
+                && ["POST /switchover", "POST /failover", "POST /rolling-restart"].contains(
+                    decision.facts["request"]?.string)
+        }
+        let isRolling = last(nil, ["rolling.step"]) != nil
+        return term.last { decision in
+            guard asks(decision) else { return false }
+            if decision.facts["status"] == 200 { return true }
+            return isRolling == (decision.facts["request"] == "POST /rolling-restart")
+        }
+    }
+
+    /// `requested by alice from 10.0.0.5: kernel update`
+    private var requested: String {
+        guard let facts = request?.facts else { return "requested by an operator" }
+        let who = ["operator", "certificate", "user"].lazy.compactMap { facts[$0]?.string }.first ?? "an operator"
+        return "requested by \(who)" + (facts["client"]?.string.map { " from \($0)" } ?? "")
+            + (facts["reason"]?.string.map { ": \($0)" } ?? "")
+    }
+
+    private func planned(_ old: String, _ begin: MemberDecision?, _ stop: MemberDecision)
+        -> (cause: String?, [StoryEvent.Sentence])
+    {
         let reasons = ["zone.return", "leader.move", "stall.switchover"]
         let own = term.last { $0.member == old && reasons.contains($0.rule) }.flatMap {
             (begin ?? stop).time - $0.time < .seconds(5) ? $0 : nil
         }
-        let why: StoryEvent.Sentence =
+        let purpose =
+            last(new, ["restore.switchover"]) != nil
+            ? " for an in-place restore" : last(old, ["rolling.step"]) != nil ? " for a rolling restart" : ""
+        let (cause, why): (String, StoryEvent.Sentence) =
             if begin?.rule == "stop.handover" {
-                .init("The agent of \(old) was asked to stop, so it switched over first.", begin)
+                (
+                    "switchover: the agent of \(old) was stopped",
+                    .init("The agent of \(old) was asked to stop, so it switched over first.", begin)
+                )
             } else if let own {
-                .init("\(old) started the switchover itself: \(own.text).", own, begin)
+                ("switchover: \(own.text)", .init("\(old) started the switchover itself: \(own.text).", own, begin))
             } else {
-                .init("An operator requested the switchover.", last(nil, ["operator.asked"]), begin)
+                (
+                    "switchover\(purpose) \(requested)",
+                    .init("An operator requested the switchover.", request ?? last(nil, ["operator.asked"]), begin)
+                )
             }
         let release = last(old, ["switchover.release", "switchover.releaseUnconfirmed", "switchover.notClean"])
-        return [
+        let sentences: [StoryEvent.Sentence] = [
             why,
             .init(
                 release?.rule == "switchover.release" && release?.facts["confirmed"]?.string == new
                     ? "\(old) stopped its PostgreSQL and waited until its successor had all WAL, so no commit was lost."
                     : "\(old) stepped down\(release.map { ": \($0.text)" } ?? "").", stop, release),
         ]
+        return (cause, sentences)
     }
 
     private func unplanned(_ old: String) -> [StoryEvent.Sentence] {

@@ -21,22 +21,18 @@ package struct PageDocuments: Sendable {
         return report
     }
 
-    func report() async -> ClusterReport {
-        await api.withStatuses(stored, within: .seconds(1), path: "/patroni?details=true")
+    func report(hasStore: Bool = true) async -> ClusterReport {
+        var known = stored
+        known.isOutdated = !hasStore && !agent.isFailsafeActive
+        return await api.withStatuses(known, within: .seconds(1), isDetailed: true)
     }
 
     package func now(at time: WallTime, hasStore: Bool) async -> JSONObject {
-        PresentState(report: await report(), servedBy: agent.name, hasStore: hasStore).document(at: time)
+        PresentState(report: await report(hasStore: hasStore), servedBy: agent.name).document(at: time)
     }
 
     package func story() async -> JSONObject {
-        let members = stored.members
-        let answers = await api.each(members.map(\.base)) { base in
-            await api.call("GET", base: base, path: "/decisions?kept=true", body: nil, within: .seconds(2)).answer
-        }
-        let told = zip(members, answers).map { member, answer in
-            (member.name, (answer ?? nil).flatMap { MemberDecision.all(of: member.name, in: $0) })
-        }
+        let told = await api.keptDecisions(of: stored.members)
         let events = ClusterStory(told.flatMap { $1 ?? [] }, history: view.history ?? TimelineHistory()).events
         return [
             "events": .array(events.suffix(300).map(\.json)),

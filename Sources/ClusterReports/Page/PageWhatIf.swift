@@ -1,6 +1,7 @@
 import ChildProcesses
 package import ClusterModel
 import Glibc
+import HighAvailability
 import PluginInterfaces
 
 /// The page's question what would happen if a member's host were lost.
@@ -16,8 +17,8 @@ extension PageDocuments {
             return ["error": "the cluster has too many members to simulate"]
         }
         let question: JSONValue = [
-            "members": .array(report.members.map { .object($0.entry) }), "pause": .bool(report.isPaused),
-            "statuses": .array(report.members.map { $0.status.map(JSONValue.object) ?? .null }),
+            "members": .array(report.members.map { .object($0.json) }), "pause": .bool(report.isPaused),
+            "statuses": .array(report.members.map { $0.status.map { .object($0.json) } ?? .null }),
             "config": view.configuration.map(JSONValue.object) ?? .null, "history": view.history?.storedValue() ?? [],
             "x_matriarch": ["awaited": report.awaited?.json ?? .null],
         ]
@@ -41,7 +42,8 @@ extension LivePicture {
     package init?(question: JSONValue) {
         guard var report = ClusterReport(question), let configuration = question["config"]?.object else { return nil }
         for (index, status) in zip(report.members.indices, question["statuses"]?.array ?? []) {
-            report.members[index].status = status.object
+            let name = report.members[index].name
+            report.members[index].status = status.object.map { MemberReport($0, name: name) }
         }
         let history = TimelineHistory.read(Array((question["history"] ?? []).serialized().utf8)).history
         self.init(report, configuration: configuration, history: history)

@@ -22,6 +22,10 @@ struct StoryEvent {
     var title: String
     /// The member that leads from now on, if that has changed.
     var leader: String?
+    /// The timeline that it began, if that is known.
+    var timeline: Timeline?
+    /// Why, in a few words.
+    var cause: String?
     var isWarning = false
     var phases: [(name: String, length: Duration)] = []
     var sentences: [Sentence] = []

@@ -35,6 +35,9 @@ extension RuleTable {
         operator.asked operator.refused
         The agent has received an operator's request, or has refused it.
 
+        operator.request
+        A request that changes the cluster has ended. The line has its sender, the reason that was given, and the result.
+
         configuration.changed
         The dynamic configuration has changed. `matriarch show-config` prints it.
 

@@ -25,6 +25,8 @@ package enum RuleTable {
         return "\(code): \(row.meaning)\nWhat to do: \(row.remedy ?? "Nothing.")\n"
     }
 
+    static func remedy(for code: String) -> String? { rows.first { $0.codes.contains(code) }?.remedy }
+
     /// All rows, for the manual.
     static var markdown: String {
         Dictionary(grouping: rows, by: \.group).sorted { $0.key < $1.key }.map { group, rows in

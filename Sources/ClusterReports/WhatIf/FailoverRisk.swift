@@ -1,5 +1,5 @@
 package import ClusterModel
-import HighAvailability
+package import HighAvailability
 
 /// What a failover would mean for a logical slot, a subscription or the server's commits. `doctor`, `plan` and `what-if` all
 /// print these statements.
@@ -24,7 +24,7 @@ package struct FailoverRisk: Hashable, Sendable {
 extension ClusterReport {
     /// The statements for this cluster, from what the leader's agent reports.
     package func failoverRisks(configuration: JSONObject) -> [FailoverRisk] {
-        guard let leader, leader.role == "leader", leader.status != nil else { return [] }
+        guard let leader, leader.role == .leader, leader.status != nil else { return [] }
         let isSynchronous = ClusterMode(configuration: configuration).isSynchronous
         return (isSynchronous ? Self.risks(ofCommitsOn: leader) : [])
             + leader.logicalReplication.subscriptions.map { Self.risk(of: $0, isSynchronous: isSynchronous) }
@@ -71,18 +71,15 @@ extension ClusterReport {
 }
 
 extension ClusterReport.Member {
-    var logicalReplication: LogicalReplicationStatus {
-        LogicalReplicationStatus(json: status?["x_matriarch"]?["logical_replication"])
+    package var logicalReplication: LogicalReplicationStatus {
+        status?.logicalReplication ?? LogicalReplicationStatus()
     }
 
-    /// The server's own value. A member reports it only if it is not `on`.
-    var synchronousCommit: SynchronousCommit {
-        status?["x_matriarch"]?["synchronous_commit"]?.string.flatMap(SynchronousCommit.init(setting:)) ?? .on
-    }
+    var synchronousCommit: SynchronousCommit { status?.synchronousCommit ?? .on }
 
     /// Whether the server or one of its subscriptions completes commits without waiting for a standby.
     var commitsLocally: Bool {
-        entry["x_matriarch"]?["local_commits"] != nil || !synchronousCommit.waitsForStandbys
+        key.localCommits != nil || !synchronousCommit.waitsForStandbys
             || logicalReplication.subscriptions.contains { !$0.synchronousCommit.waitsForStandbys }
     }
 }

@@ -1,7 +1,6 @@
 import AgentConfiguration
 package import ClusterModel
-import HighAvailability
-import PeerClient
+package import HighAvailability
 package import Simulation
 
 /// The cluster's present state, from which the simulator starts, and remarks for operators.
@@ -22,8 +21,8 @@ package struct LivePicture: Sendable {
         var names: Set<String> = []
         for member in report.members where names.insert(member.name).inserted {
             var known = ClusterPicture.Member(Self.status(of: member))
-            known.keptFromLeadingBy = member.keptFromLeadingBy
-            known.serverVersion = member.status?["server_version"]?.lenientInteger.flatMap { Int(exactly: $0) }
+            known.keptFromLeadingBy = member.key.keptFromLeadingBy
+            known.serverVersion = member.status?.serverVersion.flatMap { Int(exactly: $0) }
             known.answers = isUnreachable || member.status != nil
             known.detectsStalls = member.detectsStalls
             if let stall = member.health.stall {
@@ -74,25 +73,21 @@ package struct LivePicture: Sendable {
 
     /// What a member says about itself, or else what the store says about it.
     private static func status(of member: ClusterReport.Member) -> PeerStatus {
-        if let document = member.status {
-            var status = PeerStatus.read(name: member.name, document: document, askedAt: .distantPast)
+        if var status = member.status?.peer {
             // A primary that does not answer its agent has not stopped.
-            if member.role == "leader", status.state == .unknown, status.role == .primary {
+            if member.role == .leader, status.state == .unknown, status.role == .primary {
                 status.state = .running
                 status.isInRecovery = false
             }
             return status
         }
-        let replication = ReplicationState(rawValue: member.state)
-        var status = PeerStatus(name: member.name, askedAt: .distantPast)
-        status.state = replication != nil ? .running : MemberState(rawValue: member.state) ?? .unknown
-        status.isStreaming = replication == .streaming
-        status.isInRecovery = member.role != "leader"
-        status.role = member.role == "leader" ? .primary : .replica
-        status.timeline = Timeline(stored: member.entry["timeline"])
-        status.position = member.position
-        status.tags = Tags(describedBy: member.entry)
-        status.guardCoverage = member.fence.flatMap(GuardCoverage.init(rawValue:))
+        let key = member.key
+        var status = PeerStatus(name: member.name, askedAt: .distantPast, state: key.state)
+        status.isStreaming = key.replicationState == .streaming
+        status.isInRecovery = member.role != .leader
+        status.role = member.role == .leader ? .primary : .replica
+        (status.timeline, status.position) = (key.timeline, member.endOfWAL)
+        (status.tags, status.guardCoverage) = (key.tags, key.guardCoverage)
         return status
     }
 
@@ -101,8 +96,8 @@ package struct LivePicture: Sendable {
         let leader = picture.members.first { $0.status.name == picture.leader }
         if let position = leader?.status.position { return position }
         let known = report.members.compactMap { member -> LSN? in
-            guard let position = member.position, let lag = member.entry["lag"]?.lenientInteger, lag >= 0 else {
-                return member.position
+            guard let position = member.endOfWAL, let lag = member.position.lag, lag >= 0 else {
+                return member.endOfWAL
             }
             return LSN(position.bytes + min(UInt64(lag), LSN.last.bytes))
         }
@@ -117,7 +112,7 @@ package struct LivePicture: Sendable {
             sync.awaited = report.awaited
             return sync
         }
-        let names = report.members.filter { ["sync_standby", "quorum_standby"].contains($0.role) }.map(\.name)
+        let names = report.members.filter(\.isSynchronous).map(\.name)
         return SyncState(
             leader: report.leader?.name ?? picture.history.rows.last?.newLeader ?? "",
             quorum: settings.mode == .quorum ? max(0, names.count - settings.count) : 0, standbys: names)
@@ -126,15 +121,10 @@ package struct LivePicture: Sendable {
 
 extension ClusterReport.Member {
     /// Whether it is a running standby that should stream and does not.
-    package var isCutOff: Bool {
-        !isLeader && status?["state"]?.string == MemberState.running.rawValue
-            && status?["replication_state"]?.string != ReplicationState.streaming.rawValue
-            && entry["tags"]?["nostream"]?.bool != true
-    }
+    package var isCutOff: Bool { status != nil && (condition == .notStreaming || condition == .delayed) }
 
     /// The end of its WAL according to the report; nil for a leader.
-    fileprivate var position: LSN? {
-        let texts = ["receive_lsn", "replay_lsn", "lsn"].compactMap { entry[$0]?.string }
-        return texts.compactMap { LSN(text: $0) }.max().map { min($0, .last) }
+    fileprivate var endOfWAL: LSN? {
+        [received, replayed, position].compactMap { $0.text.flatMap { LSN(text: $0) } }.max().map { min($0, .last) }
     }
 }

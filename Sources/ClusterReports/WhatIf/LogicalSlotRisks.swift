@@ -29,7 +29,7 @@ struct LogicalSlotRisks {
 
     private var ineffectiveSetting: FailoverRisk? {
         guard settings.managesStandbySlots == true else { return nil }
-        if let version = leader.status?["server_version"]?.lenientInteger, version < 170_000 {
+        if let version = leader.status?.serverVersion, version < 170_000 {
             return FailoverRisk(
                 "\(Self.setting) has no effect, because \(leader.name) runs PostgreSQL \(version / 10_000)",
                 remedy: "upgrade to PostgreSQL 17 or later, or remove the setting")
@@ -88,7 +88,7 @@ struct LogicalSlotRisks {
         }
         let lacking = candidates.filter { !$0.logicalReplication.readyCopies.contains(slot.name) }
         guard !lacking.isEmpty else { return nil }
-        let sources = lacking.map { Tags($0.entry["tags"]?.object ?? JSONObject()).replicateFrom ?? leader.name }
+        let sources = lacking.map { $0.key.tags.replicateFrom ?? leader.name }
         if status.maintenance != .unsupported, !sources.contains(leader.name) {
             return FailoverRisk(
                 "the logical slot \(slot.name) has no copy on \(lacking.map(\.name).joined(last: "and")), because PostgreSQL "
@@ -105,7 +105,7 @@ struct LogicalSlotRisks {
 
     /// The standbys whose tags allow a promotion.
     private var candidates: [ClusterReport.Member] {
-        report.members.filter { !$0.isLeader && !Tags($0.entry["tags"]?.object ?? JSONObject()).isNoFailover }
+        report.members.filter { !$0.isLeader && !$0.key.tags.isNoFailover }
     }
 
     private func clientAhead(_ slot: Slot) -> FailoverRisk? {

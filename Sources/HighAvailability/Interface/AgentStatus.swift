@@ -107,6 +107,7 @@ public struct AgentStatus: Sendable {
     public var restoreStep: String?
     /// The partner site, if this member is the leader.
     package var partner: PartnerStatus?
+    var activity = MemberActivity.Source()
     /// See ``SiteReport``.
     var endOfWAL: LSN?
     var upstreamTrouble: String?

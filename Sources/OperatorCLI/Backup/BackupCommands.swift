@@ -135,7 +135,7 @@ struct BackupCreateCommand: AsyncParsableCommand {
                 return (found, report.leader)
             }
             let able = report.members.compactMap { member in
-                BackupSource.rank(role: member.role, state: member.state).map { (rank: $0, member: member) }
+                BackupSource.rank(role: member.role.rawValue, state: member.state).map { (rank: $0, member: member) }
             }
             guard let best = able.min(by: { ($0.rank, $0.member.name) < ($1.rank, $1.member.name) }) else {
                 throw CommandFailure("no member is running that could be copied: see matriarch list")

@@ -86,8 +86,7 @@ struct BackupSite: Sendable {
         guard let newest, newest > local,
             let report = try? await ClusterAccess.with(
                 ConnectionOptions.parse(["-c", file]), { try await $0.report() }),
-            let number = report.leader?.timeline ?? report.members.compactMap(\.timeline).max(),
-            case let own = Timeline(UInt32(clamping: number)), own < newest
+            let own = report.leader?.key.timeline ?? report.members.compactMap(\.key.timeline).max(), own < newest
         else { return nil }
         CommandEnvironment.current.complain(
             "warning: ignoring timeline \(newest) in the archive, because the cluster is on timeline \(own)")

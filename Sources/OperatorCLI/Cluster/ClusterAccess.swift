@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// The cluster that a command works on. Sends requests to the first member that answers and reports those that do not.
 /// If none does, the store answers what it can.
@@ -54,30 +55,39 @@ struct ClusterAccess: Sendable {
 
     /// Asks all known addresses at once; the first successful `GET /cluster` wins.
     /// - Parameter cluster: the name that the user gave, if any; it is an error if this cluster has another.
-    func report(of cluster: String? = nil) async throws -> ClusterReport {
+    /// - Parameter mayBeOutdated: whether a member that cannot reach the store may answer with what it last knew.
+    func report(of cluster: String? = nil, mayBeOutdated: Bool = false) async throws -> ClusterReport {
+        let path = mayBeOutdated ? "/cluster?outdated=true" : "/cluster"
         typealias Heard = Result<ClusterReport, CommandFailure>
         let heard = await withTaskGroup(of: Heard.self) { group -> Heard in
             for base in configuration.bases {
                 group.addTask {
-                    switch await api.call("GET", base: base, path: "/cluster", body: nil, within: Self.patience) {
+                    switch await api.call("GET", base: base, path: path, body: nil, within: Self.patience) {
                     case .unreachable(let why):
                         return .failure(CommandFailure("\(base): \(why)"))
                     case .answer(let answer):
-                        guard answer.status == 200, let report = answer.json.flatMap(ClusterReport.init) else {
+                        guard answer.status == 200, var report = answer.json.flatMap(ClusterReport.init) else {
                             return .failure(CommandFailure("\(base): \(answer.message)"))
                         }
+                        report.source = base
+                        // A member that has never read the store knows only itself.
+                        if report.isOutdated, report.members.count == 1 { report.members[0].base = base }
                         return .success(report)
                     }
                 }
             }
             var complaints: [String] = []
+            var outdated: ClusterReport?
             for await heard in group {
-                guard case .failure(let complaint) = heard else {
+                switch heard {
+                case .failure(let complaint): complaints.append(complaint.description)
+                case .success(let report) where report.isOutdated: outdated = outdated ?? report
+                case .success:
                     group.cancelAll()
                     return heard
                 }
-                complaints.append(complaint.description)
             }
+            if let outdated { return .success(outdated) }
             return .failure(
                 CommandFailure(
                     "no member's REST API responded (\(complaints.sorted().joined(separator: "; "))); "
@@ -97,8 +107,7 @@ struct ClusterAccess: Sendable {
         guard case .failure(let failure) = heard, let store else { return try heard.get() }
         switch await store.answer("GET", "/cluster", nil) {
         case .answer(let answer):
-            guard var report = answer.json.flatMap(ClusterReport.init) else { throw failure }
-            report.isFromStore = true
+            guard let report = answer.json.flatMap(ClusterReport.init) else { throw failure }
             return report
         case .unreachable(let why):
             throw CommandFailure(
@@ -110,6 +119,37 @@ struct ClusterAccess: Sendable {
     /// The report with each member's own status.
     func fullReport(of cluster: String? = nil, within: Duration = .seconds(2)) async throws -> ClusterReport {
         try await api.withStatuses(report(of: cluster), within: within)
+    }
+
+    /// What one member says about itself; nil if it does not respond.
+    func status(at base: String) async -> MemberReport? {
+        let outcome = await api.call("GET", base: base, path: "/patroni", body: nil, within: Self.patience)
+        return outcome.answer?.json?.object.map { MemberReport($0) }
+    }
+
+    /// All that the findings need. While the store is unreachable, it has what the members know.
+    func detailedReport(of cluster: String? = nil) async throws -> ClusterReport {
+        let known = try await report(of: cluster, mayBeOutdated: true)
+        async let dynamic = known.isOutdated || known.isFailsafeActive ? nil : readConfiguration(from: known.source)
+        var report = await api.withStatuses(known, isDetailed: true)
+        report.configuration = await dynamic
+        let others = report.members.filter { $0.status?.knowsLeader == true && $0.status?.details?.storeSilence == nil }
+        guard report.isOutdated, !others.isEmpty else { return report }
+        // Only the member that was asked is cut off.
+        var access = self
+        (access.configuration.bases, access.store) = (others.compactMap(\.base), nil)
+        guard let fresh = try? await access.report(of: cluster) else { return report }
+        return await api.withStatuses(fresh, isDetailed: true)
+    }
+
+    private func readConfiguration(from base: String?) async -> JSONObject? {
+        let answer =
+            if let base {
+                await api.call("GET", base: base, path: "/config", body: nil, within: .seconds(2)).answer
+            } else {
+                await store?.answer("GET", "/config", nil).answer
+            }
+        return answer?.status == 200 ? answer?.json?.object : nil
     }
 
     /// Asks the addresses one after another until one answers, and then the store.

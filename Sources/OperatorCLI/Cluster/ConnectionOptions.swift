@@ -33,6 +33,11 @@ public struct ConnectionOptions: ParsableArguments, ClusterSelection {
 
     @Option(help: .hidden) var group: String?
 
+    @Option(help: ConnectionOptions.reasonHelp) var reason: String?
+
+    static let reasonHelp = ArgumentHelp(
+        "Why you make a change; the member logs it with the request.", valueName: "text")
+
     public init() {}
 
     public func validate() throws { try refuseGroup() }
@@ -69,9 +74,12 @@ protocol ClusterSelection {
     var insecure: Bool { get }
     /// patronictl's option for Citus.
     var group: String? { get }
+    var reason: String? { get }
 }
 
 extension ClusterSelection {
+    var reason: String? { nil }
+
     func refuseGroup() throws {
         if group != nil { throw ValidationError("--group: Citus is not supported; leave the option out") }
     }
@@ -108,6 +116,7 @@ extension ClusterSelection {
             configuration.bases = []
         }
         if insecure { configuration.isInsecure = true }
+        configuration.reason = reason
         guard !configuration.bases.isEmpty || configuration.store != nil else {
             throw CommandFailure(
                 "no cluster given: specify an agent's configuration file with -c FILE, or a member with "

@@ -14,6 +14,9 @@ extension RESTClusterAPI {
             certificatePath: configuration.certificateFile, keyPath: configuration.keyFile,
             keyPassword: configuration.keyPassword ?? text(of: keyPassword), caPath: configuration.caFile)
         settings = settings.forOperator(insecure: configuration.isInsecure)
+        settings.operatorName =
+            ["SUDO_USER", "USER", "LOGNAME"].compactMap(CommandEnvironment.current.nonEmptyVariable).first
+        settings.reason = configuration.reason
         // Commands print their own errors, so the client does not log.
         self.init(
             client: try PeerClient(settings: settings, logger: Logger(label: "ctl") { _ in SwiftLogNoOpLogHandler() }))

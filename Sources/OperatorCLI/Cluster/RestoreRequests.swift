@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// The answer to `GET /restore`.
 struct RestoreStatus: Sendable {

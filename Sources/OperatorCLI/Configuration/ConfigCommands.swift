@@ -2,6 +2,7 @@ import AgentConfiguration
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch show-config`: the dynamic configuration.
 public struct ShowConfigCommand: AsyncParsableCommand {

@@ -21,6 +21,8 @@ public struct ControlConfiguration: Hashable, Sendable {
     /// The sources of `password` and `keyPassword`, which are read only when a client is created.
     var unreadPassword: SourcedSecret?
     var unreadKeyPassword: SourcedSecret?
+    /// Why the operator makes a change.
+    var reason: String?
     /// The store that answers if no member does.
     var store: StorePlace?
 

@@ -2,6 +2,7 @@ import AgentConfiguration
 import ClusterModel
 import ClusterReports
 import ConfigurationTree
+import HighAvailability
 
 /// The values in effect for one member, and where each one comes from.
 struct SettingsInEffect {

@@ -1,4 +1,5 @@
 import Glibc
+import HighAvailability
 import LocalCluster
 import Synchronization
 

@@ -1,4 +1,5 @@
 import ClusterModel
+import HighAvailability
 import LocalCluster
 import PluginInterfaces
 import PostgresControl

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterReports
 import Glibc
+import HighAvailability
 import LocalCluster
 import PluginInterfaces
 

@@ -2,6 +2,7 @@ import ClusterModel
 import ClusterReports
 import ConfigurationTree
 import Glibc
+import HighAvailability
 import LocalCluster
 import PluginInterfaces
 

@@ -1,4 +1,5 @@
 import ClusterModel
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 import Synchronization

@@ -149,9 +149,8 @@ struct StoreFacts: Hashable, Sendable {
     var keys = 0
     var leader: String?
     var findings: [StoreFinding] = []
-    var missingMembers: [Roster.Entry] = []
-    /// Outdated programs, a rolling restart that has stopped, and what the agents report about the archive.
-    var maintenance: [DoctorFinding] = []
+    /// What the keys and the members report.
+    var cluster: [DoctorFinding] = []
     /// Errors in the cluster's dynamic configuration.
     var configurationComplaints: [ConfigurationComplaint] = []
     /// `synchronous_mode` is on.

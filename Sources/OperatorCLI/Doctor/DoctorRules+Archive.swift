@@ -25,17 +25,6 @@ extension DoctorRules {
         }
     }
 
-    /// What the agents report about the archive, whichever tool writes it.
-    static func archive(_ report: ClusterReport) -> [DoctorFinding] {
-        report.members.flatMap { member in
-            let archive = member.status?["x_matriarch"]?["archive"]
-            let isBroken = archive?["missing"]?.integer ?? 0 > 0 || archive?["unconfirmed"]?.array?.isEmpty == false
-            return (archive?["warnings"]?.array?.compactMap(\.string) ?? []).map {
-                DoctorFinding(.archive, isBroken ? .error : .warning, "\(member.name): \($0)")
-            }
-        }
-    }
-
     private static func recovery(_ facts: ArchiveFacts) -> [DoctorFinding] {
         let content = facts.content
         if let point = facts.unmounted {
@@ -83,15 +72,19 @@ extension DoctorRules {
         return found.isEmpty && content.listsWAL ? [DoctorFinding(.archive, .fine, reach(facts, from: backup))] : found
     }
 
+    /// Only the WAL since the newest backup is known to be complete.
     private static func reach(_ facts: ArchiveFacts, from backup: BaseBackup) -> String {
+        func words(_ time: WallTime) -> String { time.iso8601(fractionDigits: 0, separator: " ", zone: " UTC") }
+        var text =
+            "recovery is possible up to the end of the backup \(backup.name): no later commit has been archived yet"
         if let commit = facts.lastCommit, let finished = backup.finishedAt, commit > finished {
-            let time = commit.iso8601(fractionDigits: 0, separator: " ", zone: " UTC")
-            return "point-in-time recovery is possible from the backup \(backup.name) up to \(time), the time of the "
-                + "last archived commit"
+            text = "point-in-time recovery is possible up to \(words(commit)), the time of the last archived commit"
+        } else if facts.lastCommit == nil, let newest = facts.content.newest {
+            text = "recovery is possible up to the end of the WAL file \(newest)"
         }
-        if facts.lastCommit == nil, let newest = facts.content.newest {
-            return "recovery is possible from the backup \(backup.name) up to the end of the WAL file \(newest)"
-        }
-        return "recovery is possible up to the end of the backup \(backup.name): no later commit has been archived yet"
+        let ends = facts.content.backups.filter(\.isCurrent).compactMap(\.finishedAt)
+        guard ends.count > 1, let oldest = ends.min() else { return text + ". The only backup is \(backup.name)" }
+        return text + ". The earliest target is \(words(oldest)), when the oldest of \(ends.count) backups ended. "
+            + "Only the WAL since the newest one was checked for gaps"
     }
 }

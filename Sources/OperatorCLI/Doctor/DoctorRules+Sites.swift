@@ -7,8 +7,7 @@ extension DoctorRules {
     /// Whether the standby site could take over, and the primary site could then follow it.
     static func partner(_ store: StoreFacts) -> [DoctorFinding] {
         guard let facts = store.partner else { return [] }
-        var found = facts.status.map { [DoctorFinding(.partner, facts.isHealthy ? .fine : .warning, $0)] } ?? []
-        found += facts.refusedLogins.map {
+        var found = facts.refusedLogins.map {
             DoctorFinding(
                 .partner, .error, "the partner site refuses this member's replication login: \($0)",
                 remedy: "allow this site's hosts in pg_hba.conf there, and use the same passwords at both sites")

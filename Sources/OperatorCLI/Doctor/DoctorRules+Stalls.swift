@@ -1,13 +1,13 @@
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PluginInterfaces
 
 extension DoctorRules {
-    /// Which members are stalled, what would happen to a stalled primary, and whether the limit suits the cluster.
+    /// What would happen to a stalled primary, and whether the limit suits the cluster.
     static func stalls(_ store: StoreFacts) -> [DoctorFinding] {
         guard let facts = store.stalls else { return [] }
-        var found = facts.members.flatMap { health(of: $0) }
-        found.append(outlook(facts))
+        var found = [outlook(facts)]
         if facts.recentFailovers > 0 {
             let limit: Duration = facts.limit * Int(1 << min(facts.recentFailovers, 6))
             found.append(
@@ -17,26 +17,6 @@ extension DoctorRules {
                     remedy: "matriarch explain --rule stall shows the cause"))
         }
         return found + shortStalls(facts)
-    }
-
-    private static func health(of member: StallFacts.Member) -> [DoctorFinding] {
-        let (health, name) = (member.health, member.name)
-        var found: [DoctorFinding] = []
-        if let stall = health.stall, let text = health.stallText(of: name) {
-            let stopsWrites = member.isLeader && stall.isExceeded && !stall.isOwnCheck
-            var remedy =
-                stall.isOwnCheck ? "fix the problem that health_check reports" : "check its disks and the kernel's log"
-            if member.isLeader {
-                remedy += "; matriarch plan failover --candidate NAME shows whether a failover would lose commits"
-            }
-            let staying = health.stayingText(of: name).map { "; \($0)" } ?? ""
-            found.append(DoctorFinding(.stalls, stopsWrites ? .error : .warning, text + staying, remedy: remedy))
-        }
-        if let text = health.failingCheckText(of: name) {
-            found.append(
-                DoctorFinding(.stalls, .warning, text, remedy: "run the check on that host as the agent's user"))
-        }
-        return found
     }
 
     private static func outlook(_ facts: StallFacts) -> DoctorFinding {
@@ -71,7 +51,7 @@ extension DoctorRules {
     private static func shortStalls(_ facts: StallFacts) -> [DoctorFinding] {
         func longest(_ member: StallFacts.Member) -> Duration { member.health.shortStalls?.longest ?? .zero }
         guard let member = facts.members.max(by: { longest($0) < longest($1) }),
-            let text = member.health.shortStallsText(of: member.name)
+            let text = member.health.shortStalls?.text(of: member.name)
         else { return [] }
         guard facts.limit > .zero, longest(member) * 2 > facts.limit else {
             return [DoctorFinding(.stalls, .fine, text)]

@@ -15,12 +15,14 @@ enum DoctorRules {
                 found += programs(host) + files(settings, host) + secrets(host) + fencing(settings, host)
                 found += commits(host, facts.store)
                 found += refusedSettings(host) + sharedMemory(settings, host)
-                found += slots(host) + copyRoom(host) + archive(host) + blanks(settings) + replicas(settings, host)
+                found +=
+                    fullDisk(host, facts.store) + slots(host) + copyRoom(host) + archive(host) + blanks(settings)
+                    + replicas(settings, host)
                 found += [api(settings)] + ports(settings, host) + clock(host)
             }
             if let store = facts.store {
                 found += self.store(store) + lease(store) + shortestLease(store) + takeover(store, facts.host)
-                found += majority(store) + failover(store) + stalls(store) + zones(store) + store.maintenance
+                found += majority(store) + failover(store) + stalls(store) + zones(store) + store.cluster
                 found += storeZones(store.zones) + partner(store)
                 if store.error == nil, let host = facts.host, let recovery = host.crashRecovery {
                     found.append(recovery.finding(store, hasWeakerCommits: !host.weakerCommits.isEmpty))
@@ -180,6 +182,18 @@ enum DoctorRules {
         }
     }
 
+    /// An agent that responds reports this itself, for all of its disks.
+    static func fullDisk(_ host: HostFacts, _ store: StoreFacts?) -> [DoctorFinding] {
+        guard let free = host.freeForWAL, free < DiskWatch.least,
+            store?.cluster.contains(where: { $0.area == .files && $0.grade == .error }) != true
+        else { return [] }
+        return [
+            DoctorFinding(
+                .files, .error, "the disk with the WAL is full (\(FreeSpace.size(free)) free)",
+                remedy: "free some space there or enlarge the file system, but never remove files from pg_wal")
+        ]
+    }
+
     /// A slot retains WAL while its client is disconnected, which can fill the disk.
     static func slots(_ host: HostFacts) -> [DoctorFinding] {
         guard let free = host.freeForWAL else { return [] }
@@ -237,19 +251,24 @@ enum DoctorRules {
                     .fencing, .error, "the guard does not run: \(why)",
                     remedy: "install matriarch-guard next to matriarch, or set guard.executable"))
         case .ran(let lacking), .running(let lacking):
-            let subject =
-                if case .running = host.fencing { "the agent's guard is running" } else {
-                    "the guard runs when started from this shell"
+            let limits = "LimitMEMLOCK, OOMScoreAdjust and LimitNICE"
+            let (subject, remedy) =
+                if case .running = host.fencing {
+                    (
+                        "the agent's guard is running",
+                        "the packaged unit sets \(limits). If the agent uses that unit, the host denies them, as a "
+                            + "container does without CAP_SYS_RESOURCE and CAP_SYS_NICE"
+                    )
+                } else {
+                    (
+                        "the guard runs when started from this shell",
+                        "the packaged unit sets \(limits), so run this command again while the agent is running"
+                    )
                 }
             found.append(DoctorFinding(.fencing, .fine, "the guard runs"))
             // The guard works without these protections, but may be late or be killed when the host is overloaded. A
             // service may have different resource limits than this shell.
-            found += lacking.map {
-                DoctorFinding(
-                    .fencing, .warning, "\(subject), but \($0)",
-                    remedy: "set the limits in examples/matriarch.service: LimitMEMLOCK, "
-                        + "OOMScoreAdjust, LimitNICE")
-            }
+            found += lacking.map { DoctorFinding(.fencing, .warning, "\(subject), but \($0)", remedy: remedy) }
         }
         return found + watchdog(settings.watchdog, host)
     }
@@ -367,7 +386,7 @@ enum DoctorRules {
         } else {
             found.append(DoctorFinding(.store, .fine, text))
         }
-        return found + facts.missingMembers.map { DoctorFinding(.store, .warning, $0.warning, remedy: $0.remedy) }
+        return found
     }
 
     // MARK: Helpers

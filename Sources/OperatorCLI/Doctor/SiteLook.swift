@@ -8,9 +8,6 @@ import SystemServices
 
 /// This site and its partner.
 struct PartnerFacts: Hashable, Sendable {
-    /// What the leader reports; nil if it does not.
-    var status: String?
-    var isHealthy = false
     var own: JSONObject
     /// The partner's dynamic configuration; nil if none of its members returned it.
     var theirs: JSONObject?
@@ -20,10 +17,10 @@ struct PartnerFacts: Hashable, Sendable {
 
 /// Collects the facts about the partner site, and about the zones of the store's servers.
 enum SiteLook {
-    static func partner(_ view: ClusterView, _ report: ClusterReport?, _ settings: Settings) async -> PartnerFacts? {
+    static func partner(_ view: ClusterView, _ settings: Settings) async -> PartnerFacts? {
         let partner = Partnership(view.configuration)
         guard partner.exists, let own = view.configuration else { return nil }
-        var facts = PartnerFacts(status: report?.partner?.text, isHealthy: report?.partner?.isHealthy == true, own: own)
+        var facts = PartnerFacts(own: own)
         if let api = try? RESTClusterAPI(ControlConfiguration(node: settings.tree)) {
             let answers = await api.each(partner.urls) {
                 await api.call("GET", base: $0, path: "/config", body: nil, within: .seconds(2)).answer

@@ -8,8 +8,7 @@ import Simulation
 struct StallFacts: Hashable, Sendable {
     struct Member: Hashable, Sendable {
         var name: String
-        var isLeader = false
-        var health = ReportedHealth(status: nil)
+        var health = ReportedHealth(nil)
     }
 
     /// What would happen if the leader's disk hung now.
@@ -51,7 +50,7 @@ enum StallLook {
             return facts
         }
         facts.members = report.members.map {
-            StallFacts.Member(name: $0.name, isLeader: $0.isLeader, health: $0.health)
+            StallFacts.Member(name: $0.name, health: $0.health)
         }
         facts.outlook = outlook(report, configuration: view.configuration ?? JSONObject(), history: view.history)
         return facts

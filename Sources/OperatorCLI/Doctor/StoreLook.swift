@@ -42,15 +42,13 @@ enum StoreLook {
         let view = ClusterCodec.view(of: snapshot)
         let members = view.members
         facts.commitsLocally = members.contains { $0.localCommits != nil }
-        facts.missingMembers = view.missingMembers
-        facts.maintenance = DoctorRules.maintenance(ClusterReport(view))
         facts.zones = ZoneFacts(
             losses: ZoneLoss.all(in: view), unplaced: members.filter { $0.tags.zone == nil }.map(\.name),
             preferred: dynamic.settings.preferredZone, isStrict: dynamic.settings.synchronousZoneStrict)
         (facts.zones.storeAddresses, facts.zones.addresses) = await SiteLook.addresses(view, settings)
         let answers = await report(view, settings)
-        facts.partner = await SiteLook.partner(view, try? answers.get(), settings)
-        facts.maintenance += (try? answers.get()).map(DoctorRules.archive) ?? []
+        facts.partner = await SiteLook.partner(view, settings)
+        facts.cluster = DoctorRules.cluster((try? answers.get()) ?? ClusterReport(view))
         facts.stalls = StallLook.facts(view, dynamic.settings, answers)
         facts.risks = (try? answers.get())?.failoverRisks(configuration: view.configuration ?? JSONObject()) ?? []
         facts.wantsMajority = dynamic.settings.failsafeMajority
@@ -81,7 +79,7 @@ enum StoreLook {
         if view.members.isEmpty { return .success(ClusterReport(view)) }
         do {
             let api = try RESTClusterAPI(ControlConfiguration(node: settings.tree))
-            let report = await api.withStatuses(ClusterReport(view))
+            let report = await api.withStatuses(ClusterReport(view), isDetailed: true)
             await api.close()
             return .success(report)
         } catch {

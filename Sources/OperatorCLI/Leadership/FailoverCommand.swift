@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch failover`: makes a member the leader, with or without a current leader.
 public struct FailoverCommand: AsyncParsableCommand {

@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch flush`: cancels scheduled restarts or the scheduled switchover, or dismisses the warning about a logical slot.
 public struct FlushCommand: AsyncParsableCommand {
@@ -58,7 +59,7 @@ public struct FlushCommand: AsyncParsableCommand {
                 var chosen = named.filter(role.includes)
                 if let record = report.rollingRestart, chosen.count == report.members.count {
                     try await cancelRollingRestart(record, access, report)
-                    chosen.removeAll { $0.entry["scheduled_restart"] == nil }
+                    chosen.removeAll { $0.key.scheduledRestart == nil }
                     if chosen.isEmpty { return }
                 } else if report.rollingRestart?.isActive == true {
                     CommandEnvironment.current.writeLine("The rolling restart stays; to cancel it, specify no members")
@@ -105,8 +106,8 @@ public struct FlushCommand: AsyncParsableCommand {
     private func cancelRestarts(_ access: ClusterAccess, _ chosen: [ClusterReport.Member]) async throws {
         let environment = CommandEnvironment.current
         guard !chosen.isEmpty else { throw CommandFailure("no member matches") }
-        let scheduled = chosen.filter { $0.entry["scheduled_restart"] != nil }
-        for member in chosen where member.entry["scheduled_restart"] == nil {
+        let scheduled = chosen.filter { $0.key.scheduledRestart != nil }
+        for member in chosen where member.key.scheduledRestart == nil {
             environment.writeLine("No scheduled restart for member \(member.name)")
         }
         if scheduled.isEmpty { return }

@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch pause`: turns automatic management off.
 public struct PauseCommand: AsyncParsableCommand {
@@ -69,14 +70,12 @@ enum PauseSwitch {
         let environment = CommandEnvironment.current
         environment.writeLine("Waiting until all members have confirmed")
         var late: [String] = []
-        // Four checks a second; counting them avoids a clock.
-        for _ in 0..<(seconds * 4) {
-            if let report = try? await access.fullReport() {
-                late = report.members.filter { ($0.status?["pause"]?.bool ?? false) != paused }.map(\.name)
-                if late.isEmpty { return }
-            }
-            try await environment.sleep(.milliseconds(250))
+        let isConfirmed = try await Follower.wait(for: .seconds(seconds), every: .milliseconds(250)) {
+            guard let report = try? await access.fullReport() else { return false }
+            late = report.members.filter { ($0.status?.isPaused ?? false) != paused }.map(\.name)
+            return late.isEmpty
         }
+        if isConfirmed { return }
         throw CommandFailure(
             "the change is saved, but these members did not confirm it within \(seconds) s: \(late.joined(separator: ", "))"
         )

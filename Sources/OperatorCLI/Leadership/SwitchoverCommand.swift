@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch switchover`: makes another member the leader while the cluster is healthy.
 public struct SwitchoverCommand: AsyncParsableCommand {
@@ -131,7 +132,7 @@ extension ClusterReport {
     /// Fails unless the site has a standby and the leader honors sites. Any other leader would switch over to any member.
     func check(switchoverTo site: String) throws {
         if try members(inSite: site).allSatisfy(\.isLeader) { throw CommandFailure("no standby is in site '\(site)'") }
-        guard let leader, leader.entry["site"] == nil, leader.status?["site"] == nil else { return }
+        guard let leader, !leader.key.knowsSite, leader.status?.knowsSite != true else { return }
         throw CommandFailure("the leader '\(leader.name)' has no site, or its release ignores --site; use --candidate")
     }
 

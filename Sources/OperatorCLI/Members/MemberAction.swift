@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// Sends one request to each of several members and prints a line for each.
 enum MemberAction {

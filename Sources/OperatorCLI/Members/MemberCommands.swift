@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// Roles that select members.
 public enum RoleChoice: String, CaseIterable, ExpressibleByArgument, Sendable {
@@ -11,8 +12,8 @@ public enum RoleChoice: String, CaseIterable, ExpressibleByArgument, Sendable {
     func includes(_ member: ClusterReport.Member) -> Bool {
         switch self {
         case .leader: member.isLeader
-        case .primary: member.role == "leader"
-        case .standbyLeader: member.role == "standby_leader"
+        case .primary: member.role == .leader
+        case .standbyLeader: member.role == .standbyLeader
         case .replica, .standby: !member.isLeader
         case .any: true
         }
@@ -109,7 +110,7 @@ struct RestartOptions: ParsableArguments {
         var chosen = try report.selected(members).filter(role.includes)
         // For a scheduled restart, each member checks at that time whether a restart is pending.
         if pending, scheduled == nil || scheduled == "now" {
-            chosen = chosen.filter { $0.entry["pending_restart"]?.bool == true }
+            chosen = chosen.filter(\.key.pendingRestart)
         }
         guard !chosen.isEmpty else { throw CommandFailure("no member matches") }
         if any, let one = chosen.randomElement() { chosen = [one] }
@@ -275,9 +276,7 @@ public struct ReinitCommand: AsyncParsableCommand {
         var failures = 0
         while true {
             try await CommandEnvironment.current.sleep(.seconds(2))
-            let outcome = await access.api.call(
-                "GET", base: base, path: "/patroni", body: nil, within: ClusterAccess.patience)
-            let state = outcome.answer?.json?["state"]?.string.map { MemberState(rawValue: $0) ?? .unknown }
+            let state = await access.status(at: base)?.state
             switch state {
             case .running?: return state
             case .creatingReplica?, .starting?, .restarting?, .stopping?: failures = 0

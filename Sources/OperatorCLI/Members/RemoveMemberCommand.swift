@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch remove-member`: removes a missing member from the cluster's roster.
 public struct RemoveMemberCommand: AsyncParsableCommand {

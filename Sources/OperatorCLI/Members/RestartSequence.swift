@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// Restarts several members without taking the cluster down.
 enum RestartSequence {
@@ -15,35 +16,25 @@ enum RestartSequence {
     }
 
     private static func lowers(_ member: ClusterReport.Member) -> Bool {
-        let reasons = (member.status?["pending_restart_reason"] ?? member.entry["pending_restart_reason"])?.object
-        return ClusterReport.inheritedParameters.contains { name in
-            guard let reason = reasons?[name], let old = reason["old_value"]?.lenientInteger,
-                let new = reason["new_value"]?.lenientInteger
-            else { return false }
-            return new < old
-        }
+        var key = member.key
+        key.pendingRestartReason = member.status?.pendingRestartReason ?? key.pendingRestartReason
+        return !key.lowered.isEmpty
     }
 
     /// Waits until a restarted member streams or leads. Returns why the next member must not follow.
     static func settle(_ member: ClusterReport.Member, _ access: ClusterAccess) async throws -> String? {
         guard let base = member.base else { return nil }
-        let pause = Duration.seconds(1)
-        var waited = Duration.zero
-        var seen = "does not respond"
-        while waited < patience {
-            let outcome = await access.api.call(
-                "GET", base: base, path: "/patroni", body: nil, within: ClusterAccess.patience)
-            if let status = outcome.answer?.json?.object {
-                let state = status["state"]?.string ?? "unknown"
-                // A replica that has never streamed, such as one with `nostream`, need not.
-                let streamed = member.state == "streaming" || member.status?["replication_state"] != nil
-                let isBack = member.isLeader || !streamed || status["replication_state"]?.string == "streaming"
-                if state == MemberState.running.rawValue, isBack { return nil }
-                seen = "is \(state)" + (isBack ? "" : ", but is not streaming")
-            }
-            try await CommandEnvironment.current.sleep(pause)
-            waited += pause
+        // A replica that did not stream before need not.
+        let streamed = member.state == "streaming" || member.status?.isStreaming == true
+        var now = member
+        let isBack = try await Follower.wait(for: patience, every: .seconds(1)) {
+            now.status = await access.status(at: base)
+            guard now.status?.state == .running else { return false }
+            return !streamed || ![.notStreaming, .delayed].contains(now.condition)
         }
-        return "\(member.name) \(seen) \(patience.milliseconds / 1000) s after its restart"
+        let seen = now.status.map {
+            $0.state == .running ? "is running, but is not streaming" : "is \($0.state.rawValue)"
+        }
+        return isBack ? nil : "\(member.name) \(seen ?? "does not respond") \(patience.secondsText) after its restart"
     }
 }

@@ -9,7 +9,6 @@ struct SwitchoverRestart {
 
     /// How long a member needs to notice a new setting or program, and to publish that.
     private static let noticeTime = (setting: Duration.seconds(3), program: Duration.seconds(11))
-    private static let pollInterval = Duration.milliseconds(500)
     /// How much longer than a step's timeout the command waits for the leader to report anything.
     private static let grace = Duration.seconds(60)
 
@@ -63,8 +62,8 @@ struct SwitchoverRestart {
     private func follow(_ first: RollingRestartRecord) async throws {
         var known = first
         var shown = 0
-        var waited = Duration.zero
-        while waited < first.request.timeout + Self.grace {
+        var follower = Follower(for: first.request.timeout + Self.grace, every: .milliseconds(500))
+        repeat {
             // During the switchover, or an outage of the store, there may be no answer for a while.
             if let report = try? await access.report() {
                 guard let record = report.rollingRestart, record.id == first.id else {
@@ -74,8 +73,8 @@ struct SwitchoverRestart {
                     environment.writeLine("Success: restart on member \(step.member.printable)")
                 }
                 shown = record.finished.count
-                if let step = record.current, step != known.current, record.state == .running {
-                    environment.writeLine("Step \(shown + 1): \(step.text)")
+                if let step = record.current, record.state == .running {
+                    follower.show("Step \(shown + 1): \(step.text)")
                 }
                 switch record.state {
                 case .done:
@@ -85,13 +84,12 @@ struct SwitchoverRestart {
                     throw CommandFailure("the rolling restart has stopped: \(record.reason?.printable ?? "")")
                 case .waiting, .running: break
                 }
-                if record != known { (known, waited) = (record, .zero) }
+                if record != known { follower.extend() }
+                known = record
             }
-            try await environment.sleep(Self.pollInterval)
-            waited += Self.pollInterval
-        }
+        } while try await follower.pause()
         throw CommandFailure(
-            "the rolling restart has made no progress for \(waited.secondsText): check with `matriarch list` that the "
+            "the rolling restart has made no progress for \(follower.limit.secondsText): check with `matriarch list` that the "
                 + "cluster has a leader. Run this command again to follow it, or `matriarch flush restart` to stop it")
     }
 
@@ -111,14 +109,11 @@ struct SwitchoverRestart {
     /// - Parameter at: the scheduled time; nil means now.
     func preview(_ report: ClusterReport, at: String?) async throws -> Preview {
         let request = try request(report, at: at)
-        let members = report.members.map(\.published)
+        let members = report.members.map(\.key)
         guard let leader = members.first(where: { $0.name == report.leader?.name }) else {
             throw CommandFailure("the cluster has no leader; try again when it has one")
         }
-        let answer = try await access.first("GET", of: report.leaderFirst, path: "/config")
-        guard answer.status == 200, let configuration = answer.json?.object else {
-            throw CommandFailure("cannot read the cluster's configuration: \(answer.message)")
-        }
+        let configuration = try await access.dynamicConfiguration(report)
         let last = report.rollingRestart
         let running = last?.state == .running ? last : nil
         let plan = RollingRestartPlan(
@@ -172,18 +167,5 @@ struct SwitchoverRestart {
                     + "To restart all members again, run `matriarch flush restart` first.")
         }
         return sentences
-    }
-}
-
-extension ClusterReport.Member {
-    /// The member's key, as far as `GET /cluster` shows it.
-    fileprivate var published: Member {
-        var key = entry
-        key["role"] = .string((isLeader ? MemberRole.primary : .replica).rawValue)
-        if ReplicationState(rawValue: state) != nil {
-            key["replication_state"] = .string(state)
-            key["state"] = .string(MemberState.running.rawValue)
-        }
-        return Member.read(name: name, value: Array(JSONValue.object(key).serialized().utf8), session: nil).member
     }
 }

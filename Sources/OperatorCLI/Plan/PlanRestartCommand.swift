@@ -53,7 +53,7 @@ struct PlanRestartCommand: AsyncParsableCommand {
         var rows: [JSONValue] = []
         var isGood = true
         for (member, forecast) in zip(chosen, forecasts) {
-            let isPending = member.entry["pending_restart"]?.bool == true
+            let isPending = member.key.pendingRestart
             let reasons = member.pendingRestartReasons
             let restarts = forecast.answer?.isSuccess == true
             let isLeader = member.name == live.picture.leader

@@ -1,5 +1,6 @@
 public import ArgumentParser
 import ClusterReports
+import HighAvailability
 
 /// `matriarch dsn`: where a member's PostgreSQL listens.
 public struct DSNCommand: AsyncParsableCommand {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterReports
+import HighAvailability
 
 /// Options that select one member to connect to; without them it is the leader.
 struct OneMemberOptions: ParsableArguments {

@@ -2,6 +2,7 @@ import AgentConfiguration
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PostgresControl
 
 /// `matriarch query`: runs SQL on a member.

@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 import SystemServices

@@ -1,46 +1,42 @@
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PostgresControl
 
 /// What the cluster must be like for a restore. It is checked before anything changes, and again before the cut-over.
 enum RestoreChecks {
     /// Every reason why the data of this member cannot replace the cluster's now, each with its remedy.
     static func obstacles(_ report: ClusterReport, member name: String, isUndo: Bool = false) -> [String] {
-        var found = report.missingMembers.map { "\($0.warning): \($0.remedy)" }
-        if report.isPaused { found.append("the cluster is paused: run `matriarch resume`") }
-        if report.isFailsafeActive { found.append("the store is unreachable: repair it first") }
+        // An undo is also the way out for a standby that cannot take the restored data.
+        func mayBeDown(_ member: ClusterReport.Member) -> Bool { isUndo && member.name != name && !member.isLeader }
+        var found = report.findings().filter { finding in
+            guard finding.code == .notRunning || finding.code == .notStreaming else {
+                return [.missing, .paused, .failsafe, .noLeader, .unreachable].contains(finding.code)
+                    || finding.code == .stalled && finding.member.flatMap(report.member)?.condition.works == false
+            }
+            return finding.member.flatMap(report.member).map(mayBeDown) != true
+        }.map(\.sentence)
         if report.scheduledSwitchover != nil {
             found.append("a switchover is scheduled: cancel it with `matriarch flush switchover`")
         }
-        if report.leader == nil { found.append("the cluster has no leader: see `matriarch explain`") }
-        if report.leader?.role == "standby_leader" {
+        if report.leader?.role == .standbyLeader {
             found.append("this is a standby cluster: restore the cluster that it follows")
         }
         if let own = report.member(name) {
-            if !own.isLeader, Tags(describedBy: own.entry).isNoFailover || !own.keptFromLeadingBy.isEmpty {
+            if !own.isLeader, own.key.tags.isNoFailover || !own.key.keptFromLeadingBy.isEmpty {
                 found.append("\(name) cannot be promoted, and so cannot restore: run the command on another member")
             }
         } else if !report.missingMembers.contains(where: { $0.name == name }) {
             found.append("\(name) is not a member of the cluster: start its agent")
         }
-        return found + report.members.compactMap { obstacle($0, mayBeDown: isUndo && $0.name != name) }
-    }
-
-    /// - Parameter mayBeDown: an undo is also the way out for a standby that cannot take the restored data.
-    private static func obstacle(_ member: ClusterReport.Member, mayBeDown: Bool) -> String? {
-        guard let status = member.status else { return "\(member.name) does not respond: start its agent" }
-        guard member.entry["x_matriarch"]?["restore_by_copy"]?.bool == true else {
-            return "\(member.name) runs Patroni or an older release of Matriarch: upgrade it"
+        for member in report.members where member.status != nil {
+            if !member.key.knowsRestore {
+                found.append("\(member.name) runs Patroni or an older release of Matriarch: upgrade it")
+            } else if let free = member.status?.details?.freeBytes, free < CopyDisks.walReserve, !mayBeDown(member) {
+                found.append("\(member.name) has only \(FreeSpace.size(free)) of free disk space: free some")
+            }
         }
-        if mayBeDown, !member.isLeader { return nil }
-        guard member.isReplicating || member.isLeader && status["state"]?.string == MemberState.running.rawValue else {
-            let wanted = member.isLeader ? "running" : "streaming"
-            return "\(member.name) is not \(wanted) (\(member.state)): see `matriarch explain`"
-        }
-        if let free = member.freeBytes, free < CopyDisks.walReserve {
-            return "\(member.name) has only \(FreeSpace.size(free)) of free disk space: free some"
-        }
-        return nil
+        return found
     }
 
     /// The disks of this host on which the recovered data does not fit. Blocks.
@@ -65,14 +61,5 @@ enum RestoreChecks {
     static func require(none obstacles: [String]) throws {
         if obstacles.isEmpty { return }
         throw CommandFailure("the cluster cannot be restored now:" + obstacles.map { "\n  - \($0)" }.joined())
-    }
-}
-
-extension ClusterReport.Member {
-    /// Whether the member itself reports that it receives WAL as it should.
-    var isReplicating: Bool {
-        guard !isLeader, status?["state"]?.string == MemberState.running.rawValue else { return false }
-        // After a restart, a delayed standby streams only when it has replayed the WAL that it has.
-        return status?["replication_state"]?.string == "streaming" || isDelayed || Tags(describedBy: entry).isNoStream
     }
 }

@@ -33,6 +33,8 @@ struct RestoreOptions: ParsableArguments {
     @Option(help: ArgumentHelp("How long to wait for the cut-over and the standbys, in seconds.", valueName: "s"))
     var timeout = 3600
 
+    @Option(help: ConnectionOptions.reasonHelp) var reason: String?
+
     func validate() throws {
         if timeout < 1 || timeout > 604_800 { throw ValidationError("--timeout: 1 to 604800 seconds") }
     }

@@ -8,9 +8,8 @@ enum RestoreEffects {
     ///
     /// - Parameter isUndo: the former data still has its slots, at the positions of the cut-over.
     static func losses(_ report: ClusterReport, isUndo: Bool) -> [String] {
-        let own = report.leader?.status?["x_matriarch"]
-        let logical = LogicalReplicationStatus(json: own?["logical_replication"])
-        let clients = (own?["wal_clients"]?.array ?? []).compactMap(WALClient.init(json:))
+        let logical = report.leader?.logicalReplication ?? LogicalReplicationStatus()
+        let clients = report.leader?.status?.walClients ?? []
         var lines = logical.slots.map { slot in
             let client = clients.first { $0.logicalSlot == slot.name }?.backend.description ?? "not connected now"
             let fate = isUndo ? "is replaced by that of the former data, if there is one" : "is lost"
@@ -27,14 +26,6 @@ enum RestoreEffects {
         }
         return lines + ["Unlogged tables become empty, as after a failover."]
     }
-}
-
-extension ClusterReport.Member {
-    /// Whether its replay waits for `recovery_min_apply_delay`.
-    var isDelayed: Bool { ReplayWait(json: status?["x_matriarch"]?["replay_wait"])?.cause == .delay }
-
-    /// The free space on all disks of its data together; nil unless the member has reported its details.
-    var freeBytes: UInt64? { status?["details"]?["free_bytes"]?.integer.map { UInt64(clamping: $0) } }
 }
 
 extension CommandEnvironment {

@@ -2,6 +2,7 @@ import AgentConfiguration
 import ClusterModel
 import ClusterReports
 import ConfigurationTree
+import HighAvailability
 import PostgresControl
 import SystemServices
 
@@ -30,7 +31,7 @@ extension RestoreRun {
         for _ in 1...3 {
             let report = try await check()
             guard let member = report.member(name) else { break }
-            let current = Timeline(stored: report.leader?.status?["timeline"]) ?? Timeline(1)
+            let current = report.leader?.status?.timeline ?? Timeline(1)
             let record: RestoreRecord
             let status = try await site.status(report)
             if let reserved = status.record, reserved.id == journal.id, reserved.isOpen, !status.isStale {
@@ -88,8 +89,9 @@ extension RestoreRun {
     private func waitForCutOver(_ id: String, _ report: ClusterReport, until deadline: Instant) async throws
         -> RestoreRecord
     {
+        var follower = Follower(for: deadline - SystemClock.now(), every: .milliseconds(100))
         var shown: (state: RestoreRecord.State?, step: String?, at: Instant) = (nil, nil, SystemClock.now())
-        while SystemClock.now() < deadline {
+        repeat {
             let status = try? await site.status(report)
             var step = "no member reports the state of the restore"
             if let record = status?.record, record.id == id {
@@ -116,8 +118,7 @@ extension RestoreRun {
                 (shown.step, shown.at) = (step, SystemClock.now())
                 terminal.writeLine("  " + step)
             }
-            try await terminal.sleep(.milliseconds(100))
-        }
+        } while try await follower.pause()
         throw unfinished("the cut-over has not ended within \(options.timeout) s")
     }
 
@@ -126,31 +127,32 @@ extension RestoreRun {
         -> [String]
     {
         var late = names.sorted()
-        var shown: [String: String] = [:]
-        while !late.isEmpty, SystemClock.now() < deadline {
+        var follower = Follower(for: deadline - SystemClock.now(), every: .milliseconds(500))
+        repeat {
             let report = try? await site.report()
             late.removeAll { name in
                 let member = report?.member(name)
-                let isRestored = Timeline(stored: member?.status?["timeline"]).map { $0 >= timeline } ?? false
                 // A failover may already have promoted it.
-                let follows = isRestored && (member?.isReplicating == true || member?.isLeader == true)
-                let isBehind = Timeline(stored: member?.entry["x_matriarch"]?["replays_to_restore"]) == timeline
+                let follows =
+                    member?.status?.timeline.map { $0 >= timeline } == true
+                    && (member?.condition.works == true || member?.isLeader == true)
+                let isBehind = member?.key.replaysToRestore == timeline
                 var text = follows ? "is on the restored history" : Self.activity(of: member)
                 if isBehind {
                     text = "has not replayed up to the target: it keeps its data, and will follow the restored history"
                 }
-                if shown.updateValue(text, forKey: name) != text { terminal.writeLine("  \(name) \(text)") }
+                follower.show("  \(name) \(text)", about: name)
                 return follows || isBehind
             }
-            if !late.isEmpty { try await terminal.sleep(.milliseconds(500)) }
-        }
+            if late.isEmpty { break }
+        } while try await follower.pause()
         return late
     }
 
     private static func activity(of member: ClusterReport.Member?) -> String {
-        guard let member, let status = member.status else { return "does not respond" }
-        let doing = status["x_matriarch"]?["job"]?.string ?? status["state"]?.string ?? member.state
-        return "does not follow yet (" + ([doing] + member.storageWarnings).joined(separator: "; ") + ")"
+        guard let status = member?.status else { return "does not respond" }
+        let doing = status.job ?? status.state.rawValue
+        return "does not follow yet (" + ([doing] + status.storageWarnings).joined(separator: "; ") + ")"
     }
 
     /// A transaction manager that has completed such a transaction in the abandoned history does not do so again.

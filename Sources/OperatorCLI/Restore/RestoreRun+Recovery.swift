@@ -1,6 +1,7 @@
 import AgentConfiguration
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 
@@ -72,7 +73,7 @@ extension RestoreRun {
     private func makePlan(
         _ target: RecoveryTarget, _ command: RestoreStartCommand, _ source: RecoverySource, _ report: ClusterReport
     ) async throws -> RecoveryPlan {
-        guard let leader = report.leader, let timeline = Timeline(stored: leader.status?["timeline"]) else {
+        guard let leader = report.leader, let timeline = leader.status?.timeline else {
             throw CommandFailure("the leader does not report its timeline: see `matriarch list`")
         }
         try await CurrentWAL.archive(on: leader, layout: source.layout)

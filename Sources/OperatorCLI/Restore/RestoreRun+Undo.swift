@@ -1,6 +1,7 @@
 import AgentConfiguration
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PostgresControl
 
 /// `matriarch restore undo` up to the cut-over.
@@ -57,7 +58,7 @@ extension RestoreRun {
             throw CommandFailure("this host has no former data: run this command where the restore was run")
         }
         // A cancelled restore hides the one before it in the store.
-        let timeline = Timeline(stored: report.leader?.status?["timeline"]) ?? Timeline(1)
+        let timeline = report.leader?.status?.timeline ?? Timeline(1)
         guard try await site.files({ try $0.precedesLastRestore(newest, on: timeline) }) else {
             throw CommandFailure(
                 "\(newest.name) is not the former data of the cluster's last restore: run this command where that restore "

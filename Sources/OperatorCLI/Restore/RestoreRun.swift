@@ -2,6 +2,7 @@ import AgentConfiguration
 import ClusterModel
 import ClusterReports
 import Glibc
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 import SystemServices
@@ -27,7 +28,7 @@ struct RestoreRun: Sendable {
         _ body: @escaping @Sendable (RestoreRun) async throws -> Void
     ) async throws {
         try await interruptible {
-            try await RestoreSite.with(file) { site in
+            try await RestoreSite.with(file, reason: options.reason) { site in
                 let run = RestoreRun(site: site, options: options, isUndo: isUndo)
                 let lock = options.isDryRun ? nil : try await site.files { try $0.lock() }
                 defer { lock?.release() }

@@ -3,6 +3,7 @@ import ArgumentParser
 import ClusterModel
 import ClusterReports
 import Glibc
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 import SystemServices
@@ -18,11 +19,15 @@ struct RestoreSite: Sendable {
     /// Runs the body with access to the cluster.
     ///
     /// - Parameter writes: whether the command changes files on this host, which only PostgreSQL's user may do.
-    static func with(_ file: String, writes: Bool = true, _ body: (RestoreSite) async throws -> Void) async throws {
+    static func with(
+        _ file: String, writes: Bool = true, reason: String? = nil, _ body: (RestoreSite) async throws -> Void
+    ) async throws {
         let settings = try CommandEnvironment.current.readSettings(file)
         if writes { try requireOwner(of: settings, file) }
         let place = RestorePlace(dataDirectory: settings.postgresql.dataDirectory)
-        try await ClusterAccess.with(try ConnectionOptions.parse(["-c", file])) { access in
+        try await ClusterAccess.with(
+            try ConnectionOptions.parse(["-c", file] + (reason.map { ["--reason=\($0)"] } ?? []))
+        ) { access in
             try await body(RestoreSite(file: file, settings: settings, place: place, access: access))
         }
     }
@@ -54,8 +59,7 @@ struct RestoreSite: Sendable {
 
     /// The cluster, with the detailed status of each member that responds.
     func report() async throws -> ClusterReport {
-        await access.api.withStatuses(
-            try await access.report(), within: ClusterAccess.patience, path: "/patroni?details=true")
+        await access.api.withStatuses(try await access.report(), within: ClusterAccess.patience, isDetailed: true)
     }
 
     /// The cluster's newest restore. This host's agent is asked first, because it carries out the cut-over.

@@ -2,6 +2,7 @@ import AgentConfiguration
 import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PostgresControl
 
 /// `matriarch restore status`.
@@ -65,8 +66,10 @@ struct RestoreCancelCommand: AsyncParsableCommand {
 
     @Flag(help: "Do not ask for confirmation.") var force = false
 
+    @Option(help: ConnectionOptions.reasonHelp) var reason: String?
+
     func run() async throws {
-        try await RestoreSite.with(try file.path()) { site in
+        try await RestoreSite.with(try file.path(), reason: reason) { site in
             let lock = try await site.files { try $0.lock() }
             defer { lock.release() }
             try await cancel(site)

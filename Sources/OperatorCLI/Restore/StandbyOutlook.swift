@@ -23,7 +23,7 @@ struct StandbyOutlook {
         let others = report.members.filter { $0.name != member }.sorted { $0.name < $1.name }
         let behind = others.filter { other in
             guard case .position(let position)? = stop else { return other.isDelayed }
-            return LSN(stored: other.status?["xlog"]?["replayed_location"]).map { $0 < position } ?? false
+            return other.status?.replayedPosition.map { $0 < position } ?? false
         }.map(\.name)
         lines = behind.map {
             "\($0) is behind with its replay. Unless it has passed the target by the cut-over, it keeps its data, discards the "
@@ -49,7 +49,7 @@ struct StandbyOutlook {
         let needed = newBytes + CopyDisks.walReserve
         var hopeless: [String] = []
         for standby in copying {
-            guard let free = standby.freeBytes, free < needed else { continue }
+            guard let free = standby.status?.details?.freeBytes, free < needed else { continue }
             let lack = "\(standby.name) has \(FreeSpace.size(free)) of free disk space, so the base backup does not fit"
             if free + presentBytes < needed {
                 hopeless.append(standby.name)
@@ -64,7 +64,7 @@ struct StandbyOutlook {
                     + "archive is left. Free disk space on \(standby.name) to avoid that.")
         }
         let confirming = others.filter {
-            !hopeless.contains($0.name) && !$0.isDelayed && !Tags(describedBy: $0.entry).isNoSync
+            !hopeless.contains($0.name) && !$0.isDelayed && !$0.key.tags.isNoSync
         }
         if isStrict, !hopeless.isEmpty, confirming.isEmpty {
             obstacles = [

@@ -28,23 +28,20 @@ struct Site {
     }
 
     var name: String { "'\(report.scope ?? "?")'" }
-    var isStandby: Bool { leader.role == "standby_leader" }
+    var isStandby: Bool { leader.role == .standbyLeader }
     var partner: Partnership { Partnership(configuration) }
     /// Nil if the leader does not respond, or runs a release that makes no checks.
-    var ownReport: SiteReport? { SiteReport(json: leader.status?[Member.ownField]?["site"]) }
+    var ownReport: SiteReport? { leader.status?.site }
 
-    var position: LSN? {
-        ["location", "received_location", "replayed_location"].compactMap { LSN(stored: leader.status?["xlog"]?[$0]) }
-            .max()
-    }
+    var position: LSN? { leader.status?.position }
 
     /// What a promotion would keep.
     var received: [String] {
-        let time = leader.status?["xlog"]?["replayed_timestamp"]?.string.flatMap(WallTime.parse)?.time
+        let time = leader.status?.replayedCommit
         let age = time.map { max(0, (CommandEnvironment.current.now() - $0).components.seconds) }
         return [
             "Last WAL position received: "
-                + (position.map { "\($0) on timeline \(leader.status?["timeline"]?.plainText ?? "?")" } ?? "unknown"),
+                + (position.map { "\($0) on timeline \(leader.status?.timeline?.description ?? "?")" } ?? "unknown"),
             "Last commit replayed:       "
                 + (time.map { "\($0.iso8601(fractionDigits: 3)) (\(age ?? 0) s ago)" }
                     ?? "none since PostgreSQL was started"),
@@ -70,7 +67,7 @@ struct Site {
         guard leader.status != nil, let base = leader.base else {
             return try await access.changeConfiguration(report, .object(patch)).json?.object
         }
-        var conflicts = 0
+        var follower = Follower(for: .seconds(120), every: .milliseconds(200))
         while true {
             switch await access.api.call(
                 "PATCH", base: base, path: "/config", body: .object(patch), within: Self.longest)
@@ -80,9 +77,7 @@ struct Site {
             case .answer(let answer) where answer.status == 412: throw Refusal(description: answer.message)
             case .answer(let answer):
                 // The leader may still be checking the request of a command that was interrupted.
-                conflicts += 1
-                guard answer.status == 409, conflicts < 600 else { throw CommandFailure(answer.refusal) }
-                try await CommandEnvironment.current.sleep(.milliseconds(200))
+                guard answer.status == 409, try await follower.pause() else { throw CommandFailure(answer.refusal) }
             }
         }
     }
@@ -90,25 +85,21 @@ struct Site {
     /// Shows the leader's progress until its PostgreSQL has the new role, and then the members.
     func showProgress(becomingStandby: Bool, showsTable: Bool = true) async throws {
         let environment = CommandEnvironment.current
-        var shown = ""
-        for _ in 0..<Self.longest.components.seconds * 5 {
+        var follower = Follower(for: Self.longest, every: .milliseconds(200))
+        repeat {
             // The member itself knows what its PostgreSQL is. The role in the list follows from the configuration.
             if let now = try? await access.fullReport(), let leader = now.leader {
-                let role = leader.status?["role"]?.string ?? "unknown"
-                let state = leader.status?["state"]?.string ?? "unknown"
-                let text = "\(leader.name): \(ClusterReport.Member.title(of: role)), \(state)"
-                if text != shown { environment.writeLine(text) }
-                shown = text
-                if role == (becomingStandby ? "standby_leader" : "primary"), state == "running" {
+                let (role, state) = (leader.status?.role, leader.status?.state ?? .unknown)
+                follower.show("\(leader.name): \((role?.rawValue ?? "unknown").asTitle), \(state.rawValue)")
+                if role == (becomingStandby ? .standbyLeader : .primary), state == .running {
                     if showsTable { environment.write(MemberListing.table(now)) }
                     return
                 }
-                if (leader.role == "standby_leader") != becomingStandby {
+                if (leader.role == .standbyLeader) != becomingStandby {
                     throw CommandFailure("the change of standby_cluster was undone; see `matriarch explain`")
                 }
             }
-            try await environment.sleep(.milliseconds(200))
-        }
+        } while try await follower.pause()
         throw CommandFailure(
             "the configuration was changed, but the leader is not ready after \(Self.longest.components.seconds) s; "
                 + "see `matriarch explain`")

@@ -41,7 +41,7 @@ public struct DemoteClusterCommand: AsyncParsableCommand {
             guard let section = remote.section(or: site.partner.section, servers: site.partner.servers) else {
                 throw ValidationError("specify the cluster to follow: --host, --port or --restore-command")
             }
-            if let partner = site.report.partner { CommandEnvironment.current.writeLine(partner.text) }
+            if let partner = site.leader.status?.partner { CommandEnvironment.current.writeLine(partner.text) }
             if !force {
                 try Prompt.confirm("Stop the primary of the cluster \(site.name), and follow the other cluster?")
             }
@@ -101,7 +101,9 @@ public struct PromoteClusterCommand: AsyncParsableCommand {
         try await ClusterAccess.with(connection, cluster: cluster) { access in
             let site = try await Site(access, cluster: cluster)
             guard site.isStandby else { throw CommandFailure("the cluster \(site.name) is not a standby cluster") }
-            for line in site.received + [site.report.partner?.text].compactMap(\.self) { environment.writeLine(line) }
+            for line in site.received + [site.leader.status?.partner?.text].compactMap(\.self) {
+                environment.writeLine(line)
+            }
             if !force {
                 let detail =
                     independent

@@ -44,6 +44,7 @@ public struct SwapSitesCommand: AsyncParsableCommand {
         var insecure: Bool
         var storeURL: String?
         var group: String?
+        var reason: String?
     }
 
     public func run() async throws {
@@ -51,7 +52,8 @@ public struct SwapSitesCommand: AsyncParsableCommand {
             let old = try await Site(access)
             if let partnerConfig {
                 let selection = PartnerSelection(
-                    config: partnerConfig, urls: partnerURL.map { [$0] } ?? [], insecure: connection.insecure)
+                    config: partnerConfig, urls: partnerURL.map { [$0] } ?? [], insecure: connection.insecure,
+                    reason: connection.reason)
                 return try await ClusterAccess.with(selection) { try await swap(from: old, to: Site($0)) }
             }
             var other = access.configuration
@@ -149,7 +151,7 @@ public struct SwapSitesCommand: AsyncParsableCommand {
     /// The old site is promoted again only if the new one has certainly not been.
     private func promote(_ new: Site, with patch: JSONObject, orElse old: Site) async throws {
         let environment = CommandEnvironment.current
-        let end = environment.now() + .seconds(30)
+        var follower = Follower(for: .seconds(30), every: .seconds(1))
         var new = new
         while true {
             do {
@@ -167,12 +169,11 @@ public struct SwapSitesCommand: AsyncParsableCommand {
                 try await old.showProgress(becomingStandby: false, showsTable: false)
                 throw CommandFailure("\(new.name): \(refusal). \(old.name) accepts writes again, and has lost nothing")
             } catch let failure as CommandFailure {
-                guard environment.now() < end else {
+                guard try await follower.pause() else {
                     throw CommandFailure(
                         "\(old.name) is demoted, and it is unknown whether \(new.name) was promoted: \(failure). Run this "
                             + "command again. If \(new.name) is lost, run `matriarch promote-cluster` on \(old.name)")
                 }
-                try await environment.sleep(.seconds(1))
                 new = (try? await Site(new.access)) ?? new
             }
         }
@@ -180,13 +181,11 @@ public struct SwapSitesCommand: AsyncParsableCommand {
 
     private func finish(_ old: Site, _ new: Site) async throws {
         let environment = CommandEnvironment.current
-        var isStreaming = false
-        for _ in 0..<300 where !isStreaming {
-            isStreaming = true
-            for site in [new, old] where isStreaming {
-                isStreaming = (try? await site.access.fullReport())?.partner?.isHealthy == true
-            }
-            if !isStreaming { try await environment.sleep(.milliseconds(200)) }
+        func isHealthy(_ site: Site) async -> Bool {
+            (try? await site.access.fullReport())?.leader?.status?.partner?.isHealthy == true
+        }
+        let isStreaming = try await Follower.wait(for: .seconds(60), every: .milliseconds(200)) {
+            await isHealthy(new) ? await isHealthy(old) : false
         }
         for site in [new, old] {
             if let report = try? await site.access.fullReport() { environment.write(MemberListing.table(report)) }

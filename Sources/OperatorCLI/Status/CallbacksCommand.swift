@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch callbacks`: the members' finished, running and waiting callbacks.
 public struct CallbacksCommand: AsyncParsableCommand {

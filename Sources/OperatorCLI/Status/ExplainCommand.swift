@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch explain`: shows why the members acted as they did.
 public struct ExplainCommand: AsyncParsableCommand {
@@ -119,7 +120,7 @@ public struct ExplainCommand: AsyncParsableCommand {
     private func collect(
         _ access: ClusterAccess, around moment: WallTime?
     ) async throws -> ([MemberDecision], [String]) {
-        let report = try await access.report()
+        let report = try await access.report(mayBeOutdated: true)
         // Members that run Patroni have no decisions to show; that is not an error.
         let chosen = try report.selected(member.map { [$0] } ?? [])
         let path = moment == nil ? "/decisions" : "/decisions?kept=true"
@@ -128,7 +129,7 @@ public struct ExplainCommand: AsyncParsableCommand {
         }
         var decisions: [MemberDecision] = []
         var silent: [String] = []
-        var forgetful: [String] = []
+        var forgetful = report.isOutdated ? ["the store is unreachable, so some members may not be known"] : []
         for (member, outcome) in zip(chosen, outcomes) {
             switch outcome {
             case .answer(let answer)?:

@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch history`: where each timeline ended, and which member led the next one.
 public struct HistoryCommand: AsyncParsableCommand {
@@ -8,8 +9,9 @@ public struct HistoryCommand: AsyncParsableCommand {
         commandName: "history",
         abstract: "Show failovers and switchovers: timeline, LSN, reason, time, new leader.",
         discussion: """
-            Each row shows the LSN where a timeline ended and the leader of the next one. To see why, use \
-            `matriarch explain`.
+            Each row shows the LSN where a timeline ended and the leader of the next one. Reason is what PostgreSQL has \
+            recorded. Cause says why the leader changed, and who requested it. It comes from the decisions that the \
+            members keep, and is empty if they have none of that time. `matriarch explain --at TIME` shows the details.
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -26,18 +28,20 @@ public struct HistoryCommand: AsyncParsableCommand {
         try await ClusterAccess.with(connection, cluster: cluster) { access in
             let report = try await access.report(of: cluster)
             let answer = try await access.first("GET", of: report.leaderFirst, path: "/history")
-            guard answer.status == 200, let rows = answer.json?.array else {
+            guard answer.status == 200, let history = TimelineHistory.read(Array(answer.body.utf8)).history else {
                 throw CommandFailure("cannot read the history: \(answer.message)")
             }
+            let decisions = await access.api.keptDecisions(of: report.members).flatMap { $1 ?? [] }
             let listing = Listing(
                 heading: "Cluster: \(report.scope ?? "?")",
                 columns: [
                     .init(name: "TL", alignment: .right), .init(name: "LSN", alignment: .right),
-                    .init(name: "Reason"), .init(name: "Timestamp", expendable: 1), .init(name: "New Leader"),
+                    .init(name: "Reason", expendable: 2), .init(name: "Timestamp", expendable: 1),
+                    .init(name: "New Leader"), .init(name: "Cause"),
                 ],
-                rows: rows.compactMap { row in
-                    guard let values = row.array else { return nil }
-                    return (0..<5).map { $0 < values.count ? values[$0] : .null }
+                rows: history.explained(by: decisions).map { row, cause in
+                    [.integer(Int64(row.timeline.number)), .integer(Int64(clamping: row.switchLSN.bytes))]
+                        + [row.reason, row.timestamp, row.newLeader, cause].map { $0.map(JSONValue.string) ?? .null }
                 })
             let environment = CommandEnvironment.current
             environment.write(listing.text(format, width: environment.width()))

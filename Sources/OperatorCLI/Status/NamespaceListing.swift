@@ -6,13 +6,10 @@ import PluginInterfaces
 
 /// `matriarch list --all`: a row for each cluster of a namespace. It reads only the store.
 struct NamespaceListing {
-    /// In MB. The positions in the store are several seconds old, so a busy cluster always shows some lag.
-    static let defaultMaximumLag: UInt32 = 256
-
     /// The keys that a summary needs besides those of the members. The history can be large, and is not among them.
     private static let keys = [
         ClusterKey.initialize, ClusterKey.configuration, ClusterKey.leader, ClusterKey.status, ClusterKey.legacyStatus,
-        ClusterKey.sync, ClusterKey.failsafe, ClusterKey.migration,
+        ClusterKey.sync, ClusterKey.failsafe, ClusterKey.migration, ClusterKey.promotions, ClusterKey.rollingRestart,
     ]
     private static let timeout = Duration.seconds(30)
     /// The most problems in a cell of the table, and the most characters in a text from the store.
@@ -26,7 +23,7 @@ struct NamespaceListing {
 
     /// Prints the list after a heading, and exits with the status of the worst cluster.
     func show(_ watch: WatchOptions, heading: () -> String) async throws {
-        var worst = ClusterSummary.Status.ok
+        var worst = ClusterFinding.Severity.ok
         do {
             try await watch.show {
                 let (namespace, clusters) = try await read()
@@ -34,7 +31,7 @@ struct NamespaceListing {
                 return heading() + text(clusters, in: namespace)
             }
         } catch let failure as CommandFailure where failure.status == 1 {
-            throw CommandFailure(failure.description, status: ClusterSummary.Status.unknown.exitStatus)
+            throw CommandFailure(failure.description, status: ClusterFinding.Severity.unknown.exitStatus)
         }
         if worst != .ok { throw ExitCode(worst.exitStatus) }
     }
@@ -75,7 +72,7 @@ struct NamespaceListing {
             let snapshot = StoreSnapshot(
                 revision: StoreRevision(number: 0), entries: entries, isCut: false, requestedAt: .distantPast)
             return ClusterSummary(
-                name: cluster.name, ClusterCodec.view(of: snapshot), maximumLag: UInt64(maximumLag) << 20)
+                name: cluster.name, ClusterCodec.view(of: snapshot), maximumLag: maximumLag)
         }
     }
 
@@ -93,14 +90,13 @@ struct NamespaceListing {
                     cluster.leader.map { .string(Self.shortened($0)) } ?? .null,
                     cluster.timeline.map { .integer(Int64($0.number)) } ?? .null,
                     cluster.members.map { .integer(Int64($0)) } ?? .null,
-                    // Whole MiB, rounded, as in the list of members.
-                    cluster.lag.map { .integer(Int64(($0 >> 20) + ($0 >> 19 & 1))) } ?? .null,
+                    MemberListing.megabytes(cluster.lag),
                     cell(cluster.problems),
                 ]
             })
         let text = listing.text(format, width: CommandEnvironment.current.width())
         guard format.isTable else { return text }
-        let counts = ClusterSummary.Status.allCases.reversed().compactMap { status in
+        let counts = ClusterFinding.Severity.allCases.reversed().compactMap { status in
             let count = clusters.count { $0.status == status }
             return count == 0 ? nil : "\(count) \(status)"
         }
@@ -122,7 +118,7 @@ struct NamespaceListing {
     }
 }
 
-extension ClusterSummary.Status {
+extension ClusterFinding.Severity {
     /// The convention of monitoring plugins, as for Nagios and Icinga.
     fileprivate var exitStatus: Int32 {
         switch self {

@@ -1,6 +1,7 @@
 public import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 
 /// `matriarch topology`: the members as a tree, each replica below the member that it copies from.
 public struct TopologyCommand: AsyncParsableCommand {
@@ -36,7 +37,7 @@ public struct TopologyCommand: AsyncParsableCommand {
         let leader = report.leader
         var below: [String: [ClusterReport.Member]] = [:]
         for member in report.members where !member.isLeader {
-            let wanted = member.entry["tags"]?["replicatefrom"]?.string
+            let wanted = member.key.tags.replicateFrom
             let source = wanted.flatMap(report.member).flatMap { $0.isLeader || $0.name == member.name ? nil : $0.name }
             below[source ?? leader?.name ?? "", default: []].append(member)
         }

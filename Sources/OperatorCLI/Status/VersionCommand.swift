@@ -32,10 +32,8 @@ public struct VersionCommand: AsyncParsableCommand {
             typealias Row = (name: String, agent: String?, server: String?)
             let rows = try report.selected(members).map { member -> Row in
                 guard let status = member.status else { return (member.name, nil, nil) }
-                let agent =
-                    status["x_matriarch"]?["version"]?.string.map { "Matriarch \($0)" }
-                    ?? "Patroni \(status["patroni"]?["version"]?.string ?? "?")"
-                return (member.name, agent, status["server_version"]?.lenientInteger.map(Self.server))
+                let agent = status.release.map { "Matriarch \($0)" } ?? "Patroni \(status.patroniVersion ?? "?")"
+                return (member.name, agent, status.serverVersion.map(Self.server))
             }
             if !format.isTable {
                 let listing = Listing(

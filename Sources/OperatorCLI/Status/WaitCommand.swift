@@ -34,59 +34,46 @@ public struct WaitCommand: AsyncParsableCommand {
     }
 
     public func run() async throws {
-        let environment = CommandEnvironment.current
-        let deadline = ContinuousClock.now + .seconds(timeout)
         try await ClusterAccess.with(connection) { access in
-            while true {
-                let problems = try await problems(access)
-                if problems.isEmpty { return environment.writeLine("The cluster is healthy") }
-                guard ContinuousClock.now < deadline else {
-                    throw CommandFailure(
-                        "the cluster is not healthy after \(timeout) s: \(problems.joined(separator: "; "))")
-                }
-                try await environment.sleep(.seconds(1))
+            var found: [String] = []
+            let isHealthy = try await Follower.wait(for: .seconds(timeout), every: .seconds(1)) {
+                found = try await problems(access)
+                return found.isEmpty
             }
+            guard isHealthy else {
+                throw CommandFailure("the cluster is not healthy after \(timeout) s: \(found.joined(separator: "; "))")
+            }
+            CommandEnvironment.current.writeLine("The cluster is healthy")
         }
     }
 
+    private static let awaited: Set<ClusterFinding.Code> = [
+        .noLeader, .paused, .missing, .unreachable, .notRunning, .stalled, .notPromoted, .notStreaming, .delayed,
+        .unpublished, .synchronyPending,
+    ]
+
     private func problems(_ access: ClusterAccess) async throws -> [String] {
         do {
-            let report = try await access.fullReport()
-            guard let leader = report.leader else { return ["there is no leader"] }
-            let expected = members.isEmpty ? report.members.map(\.name) + report.missingMembers.map(\.name) : members
-            var found = report.isPaused ? ["it is paused"] : []
-            for name in [leader.name] + expected.filter({ $0 != leader.name }) {
-                if let problem = Self.problem(of: report.member(name)) { found.append("\(name) \(problem)") }
+            var report = try await access.fullReport()
+            func problems() -> [String] {
+                report.findings().filter { finding in
+                    guard let name = finding.member, !members.isEmpty else {
+                        return Self.awaited.contains(finding.code)
+                    }
+                    return Self.awaited.contains(finding.code)
+                        && (members.contains(name) || name == report.leader?.name)
+                }.map { $0.brief ?? $0.text }
             }
-            // The leader of a standby cluster has no synchronous standbys.
-            guard found.isEmpty, leader.role == "leader" else { return found }
-            let mode = ClusterMode(configuration: try await access.dynamicConfiguration(report))
-            return mode.isSynchronous && Self.lacksSynchronousStandby(report) ? ["no standby is synchronous"] : []
+            let known = report.members.map(\.name) + report.missingMembers.map(\.name)
+            let found = problems() + members.filter { !known.contains($0) }.map { "\($0) is missing" }
+            guard found.isEmpty else { return found }
+            // In failsafe mode, or in a store that the cluster has left, the findings say only that.
+            guard report.leader != nil, report.migration != .moved else { return ["no leader"] }
+            report.configuration = try await access.dynamicConfiguration(report)
+            return problems()
         } catch let failure as CommandFailure {
             // The agents may still be starting.
             return [failure.description]
         }
-    }
-
-    /// A member's key in the store can be older than its status, or the other way round, so both must agree.
-    private static func problem(of member: ClusterReport.Member?) -> String? {
-        guard let member else { return "is missing" }
-        guard let status = member.status else { return "does not respond" }
-        let state = status["state"]?.string ?? MemberState.unknown.rawValue
-        if state != MemberState.running.rawValue { return "has the state '\(state)'" }
-        if member.health.stall != nil { return "is stalled" }
-        if member.role == "leader" { return status["role"]?.string == "replica" ? "is not promoted yet" : nil }
-        if member.isLeader || Tags(describedBy: member.entry).isNoStream { return nil }
-        let isStreaming = member.state == "streaming" && status["replication_state"]?.string == "streaming"
-        return isStreaming ? nil : "is not streaming"
-    }
-
-    private static func lacksSynchronousStandby(_ report: ClusterReport) -> Bool {
-        let standbys = report.members.filter { !$0.isLeader }
-        let hasCandidate = standbys.contains { standby in
-            let tags = Tags(describedBy: standby.entry)
-            return standby.state == "streaming" && !tags.isNoSync && !tags.isNoFailover && tags.replicateFrom == nil
-        }
-        return hasCandidate && !standbys.contains { ["sync_standby", "quorum_standby"].contains($0.role) }
     }
 }

@@ -2,6 +2,7 @@ public import ArgumentParser
 import ClusterModel
 import ClusterReports
 import ClusterStore
+import HighAvailability
 import PluginInterfaces
 
 /// `matriarch remove`: deletes a cluster's keys from the store.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PluginInterfaces
 import Synchronization
 
@@ -75,7 +76,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         guard let leader = report.leader, let leaderBase = leader.base else {
             throw CommandFailure("the cluster has no leader, and only the leader can migrate it")
         }
-        if let running = await Self.status(access, leaderBase)?["running"]?.string {
+        if let running = await Self.status(access, leaderBase)?.running {
             progress.say("migration \(running) is already running: watching it")
             try await watchOther(access, leaderBase, running, deadline, progress)
             return
@@ -117,7 +118,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
             guard let base = member.base, let status = member.status else {
                 throw CommandFailure("\(member.name) does not respond: a migration requires all members to be running")
             }
-            guard status["x_matriarch"] != nil else {
+            guard status.release != nil else {
                 throw CommandFailure("\(member.name) does not run Matriarch: replace or stop it first")
             }
             if !allowsPlainHTTP, base.hasPrefix("http://"), !Self.isLoopback(base) {
@@ -180,9 +181,9 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         }
     }
 
-    static func status(_ access: ClusterAccess, _ base: String) async -> JSONObject? {
-        await access.api.call("GET", base: base, path: "/store/migration", body: nil, within: .seconds(3)).answer?.json?
-            .object
+    static func status(_ access: ClusterAccess, _ base: String) async -> MigrationReport? {
+        let outcome = await access.api.call("GET", base: base, path: "/store/migration", body: nil, within: .seconds(3))
+        return MigrationReport(outcome.answer?.json)
     }
 
     /// Asks the leader to migrate and shows its progress.
@@ -196,14 +197,12 @@ struct StoreMigrateCommand: AsyncParsableCommand {
                     within: max(deadline - SystemClock.now(), .seconds(1)))
             }
             group.addTask {
-                var last: String?
-                while !Task.isCancelled {
-                    if let step = await Self.status(access, base)?["step"]?.string, step != last {
-                        last = step
-                        progress.say("leader: \(step)")
+                var follower = Follower(for: deadline - SystemClock.now(), every: .milliseconds(150))
+                repeat {
+                    if let step = await Self.status(access, base)?.step {
+                        follower.show("leader: \(step)", with: progress.say)
                     }
-                    try? await CommandEnvironment.current.sleep(.milliseconds(150))
-                }
+                } while (try? await follower.pause()) == true
                 return nil
             }
             var outcome: APIOutcome?
@@ -228,17 +227,17 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         _ access: ClusterAccess, _ id: String, _ why: String, _ deadline: Instant, _ progress: MigrationProgress
     ) async throws {
         progress.say("the leader did not report the result (\(why)): asking the members")
-        while SystemClock.now() < deadline {
+        var follower = Follower(for: deadline - SystemClock.now(), every: .milliseconds(300))
+        repeat {
             if let report = try? await access.report(), let leader = report.leader?.base,
                 let status = await Self.status(access, leader)
             {
-                if status["moved"]?.string == id { return }
-                if status["running"]?.isNull ?? true, status["leader"]?.string != nil, status["mark_id"]?.string != id {
+                if status.moved == id { return }
+                if status.running == nil, status.leader != nil, status.markID != id {
                     throw CommandFailure("the migration was cancelled: \(why)")
                 }
             }
-            try await CommandEnvironment.current.sleep(.milliseconds(300))
-        }
+        } while try await follower.pause()
         throw CommandFailure("the result of the migration is unknown (\(why)): run the command again to see it")
     }
 
@@ -246,22 +245,18 @@ struct StoreMigrateCommand: AsyncParsableCommand {
     private func watchOther(
         _ access: ClusterAccess, _ base: String, _ id: String, _ deadline: Instant, _ progress: MigrationProgress
     ) async throws {
-        var last: String?
-        while SystemClock.now() < deadline {
+        var follower = Follower(for: deadline - SystemClock.now(), every: .milliseconds(150))
+        repeat {
             guard let status = await Self.status(access, base) else {
                 return try await findOut(access, id, "it no longer responds", deadline, progress)
             }
-            if status["moved"]?.string == id {
+            if status.moved == id {
                 progress.say("the cluster has moved")
                 return
             }
-            guard status["running"]?.string == id else { throw CommandFailure("migration \(id) was cancelled") }
-            if let step = status["step"]?.string, step != last {
-                last = step
-                progress.say("leader: \(step)")
-            }
-            try await CommandEnvironment.current.sleep(.milliseconds(150))
-        }
+            guard status.running == id else { throw CommandFailure("migration \(id) was cancelled") }
+            if let step = status.step { follower.show("leader: \(step)", with: progress.say) }
+        } while try await follower.pause()
         throw CommandFailure("migration \(id) is still running")
     }
 
@@ -270,12 +265,13 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         _ access: ClusterAccess, _ before: ClusterReport, _ id: String, _ store: String, _ deadline: Instant,
         _ progress: MigrationProgress
     ) async throws {
+        var follower = Follower(for: deadline - SystemClock.now(), every: .milliseconds(300))
         var waits: [String] = []
         repeat {
             waits = []
             let bases = before.members.map(\.base)
             let statuses = await access.api.each(bases) { base in await Self.status(access, base) }
-            for (member, status) in zip(before.members, statuses) where (status ?? nil)?["moved"]?.string != id {
+            for (member, status) in zip(before.members, statuses) where (status ?? nil)?.moved != id {
                 waits.append("\(member.name) has not migrated yet")
             }
             do {
@@ -286,8 +282,8 @@ struct StoreMigrateCommand: AsyncParsableCommand {
                         waits.append("\(member.name) is not in the new store yet")
                         continue
                     }
-                    if !now.isLeader, member.state == "streaming", now.state != "streaming" {
-                        waits.append("\(member.name) is \(now.state)")
+                    if member.condition == .healthy, now.condition != .healthy {
+                        waits.append("\(member.name) is \(report.stateInWords(of: now))")
                     }
                 }
             } catch {
@@ -302,8 +298,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
                 progress.say("the old keys are still in the old store: `matriarch store clear` removes them")
                 return
             }
-            try await CommandEnvironment.current.sleep(.milliseconds(300))
-        } while SystemClock.now() < deadline
+        } while try await follower.pause()
         throw CommandFailure(
             "the cluster has moved, but: " + waits.joined(separator: "; "))
     }

@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterReports
 import Glibc
+import HighAvailability
 
 /// The time for a scheduled operation, as the user typed it.
 enum ScheduleTime {

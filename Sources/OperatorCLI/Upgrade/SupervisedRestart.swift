@@ -1,6 +1,7 @@
 import ClusterModel
 import ClusterReports
 import Glibc
+import HighAvailability
 import SystemServices
 
 /// Replaces an agent of release 0.2.0 or older, which cannot replace itself.
@@ -67,33 +68,33 @@ struct SupervisedRestart {
     /// is consulted.
     func obstacle() async -> String? {
         guard let configuration = await document("/config") else { return "the store does not respond" }
-        if let migration = await document("/store/migration"),
-            migration["running"]?.string != nil || migration["mark"]?.string ?? "here" != "here"
+        if let migration = MigrationReport(await document("/store/migration")),
+            migration.running != nil || migration.mark ?? .here != .here
         {
             return "the cluster is moving to another store"
         }
         if await document("/callbacks")?["running"]?.array?.isEmpty == false { return "a callback is running" }
-        guard let status = await document("/patroni?details=true") else { return "the agent does not respond" }
-        return Self.obstacle(status: status, configuration: configuration, now: CommandEnvironment.current.now())
+        guard let status = await document("/patroni?details=true")?.object else { return "the agent does not respond" }
+        return Self.obstacle(
+            status: MemberReport(status), configuration: configuration, now: CommandEnvironment.current.now())
     }
 
-    static func obstacle(status: JSONValue, configuration: JSONValue, now: WallTime) -> String? {
-        let own = status[Member.ownField]
-        if let job = own?["job"]?.string { return "a job is running: \(job)" }
-        if own?["handover"] != nil || own?["candidacy"] != nil { return "a switchover is in progress" }
-        if status["scheduled_restart"] != nil {
+    static func obstacle(status: MemberReport, configuration: JSONValue, now: WallTime) -> String? {
+        if let job = status.job { return "a job is running: \(job)" }
+        if status.isSwitching { return "a switchover is in progress" }
+        if status.hasScheduledRestart {
             return
                 "a restart is scheduled, which the new agent would not perform; cancel it with `matriarch flush MEMBER restart`"
         }
-        if status["details"]?["archive"]?["backup_running"] == true { return "a base backup is running" }
-        if status["state"] != "running" { return "PostgreSQL is not running, or does not respond" }
-        if status["failsafe_mode_is_active"] != nil { return "the cluster is running in failsafe mode" }
-        if status["pause"] != nil { return nil }
-        if status["cluster_unlocked"] != nil { return "the cluster has no leader" }
-        if status["role"] == "replica" { return nil }
+        if status.details?.isBackupRunning == true { return "a base backup is running" }
+        if status.state != .running { return "PostgreSQL is not running, or does not respond" }
+        if status.isFailsafeActive { return "the cluster is running in failsafe mode" }
+        if status.isPaused { return nil }
+        if !status.knowsLeader { return "the cluster has no leader" }
+        if status.role == .replica { return nil }
         let ttl = configuration["ttl"]?.integer ?? SettingsTable.duration("ttl").components.seconds
         if ttl < leastTTL { return "the lease is too short for a restart of the agent; raise ttl to \(leastTTL)" }
-        let isRenewed = status["dcs_last_seen"]?.integer ?? 0 >= now.seconds - ttl / 4
+        let isRenewed = status.storeLastSeen?.seconds ?? 0 >= now.seconds - ttl / 4
         return isRenewed ? nil : "the lease has not been renewed recently"
     }
 }

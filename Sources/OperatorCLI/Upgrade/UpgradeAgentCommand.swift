@@ -5,6 +5,7 @@ import ClusterReports
 import ClusterStore
 import ConfigurationTree
 import Glibc
+import HighAvailability
 import PostgresControl
 import SystemServices
 
@@ -35,6 +36,8 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
     @Flag(help: "For agents of 0.2.0 and older: a supervisor other than systemd restarts a killed agent at once.")
     var supervised = false
 
+    @Option(help: ConnectionOptions.reasonHelp) var reason: String?
+
     func validate() throws {
         if !(0...86_400).contains(timeout) { throw ValidationError("--timeout: 0 to 86400") }
     }
@@ -50,7 +53,8 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
                     + "the agent's user")
         }
         if agent.isOutdated {
-            let control = ControlConfiguration(node: try terminal.readConfiguration(path))
+            var control = ControlConfiguration(node: try terminal.readConfiguration(path))
+            control.reason = reason
             guard let base = control.bases.first else { throw CommandFailure("restapi.connect_address: missing") }
             let member = LocalMember(
                 name: settings.name, stateDirectory: state, api: try terminal.makeAPI(control), base: base)
@@ -83,30 +87,28 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
             return answer?.status == 200 ? answer?.json : nil
         }
 
+        func status(_ path: String) async -> MemberReport? { await document(path)?.object.map { MemberReport($0) } }
+
         func agent() async -> RunningAgent? {
             await blocking { [stateDirectory] in RunningAgent(stateDirectory: stateDirectory) }
         }
     }
 
     private func upgrade(_ agent: RunningAgent, of member: LocalMember) async throws {
-        let terminal = CommandEnvironment.current
-        let deadline = SystemClock.now() + .seconds(timeout)
-        var reported: String?
+        var follower = Follower(for: .seconds(timeout), every: .milliseconds(500))
         while true {
-            guard let before = await member.document("/patroni") else {
+            guard let before = await member.status("/patroni") else {
                 throw CommandFailure("the agent does not respond at \(member.base); nothing was changed")
             }
             let wasLeader = await member.document("/leader") != nil
             guard let obstacle = try await replace(agent, of: member) else {
                 return try await verify(member, before: before, wasLeader: wasLeader)
             }
-            guard SystemClock.now() < deadline else {
+            if follower.elapsed < follower.limit { follower.show("waiting: \(obstacle)") }
+            guard try await follower.pause() else {
                 throw CommandFailure(
                     "the agent of \(member.name) cannot be replaced now: \(obstacle). Nothing was changed")
             }
-            if obstacle != reported { terminal.writeLine("waiting: \(obstacle)") }
-            reported = obstacle
-            try await terminal.sleep(.milliseconds(500))
         }
     }
 
@@ -119,7 +121,9 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
         case 503?: return outcome.answer?.message
         // If the connection was lost, the agent may have accepted the request.
         case 202?, nil:
-            let hasEnded = try await wait(within: .seconds(5)) { await member.agent()?.isOutdated != true }
+            let hasEnded = try await Follower.wait(for: .seconds(5), every: .milliseconds(50)) {
+                await member.agent()?.isOutdated != true
+            }
             return hasEnded ? nil : "the old agent keeps running; its log has the reason"
         case 501?:
             let restart = SupervisedRestart(agent: agent, document: member.document)
@@ -141,12 +145,12 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
     }
 
     /// Waits until the new agent has resumed the member's role, and reports the result.
-    private func verify(_ member: LocalMember, before: JSONValue, wasLeader: Bool) async throws {
-        var after: JSONValue?
-        let hasResumed = try await wait(within: Self.startLimit) {
+    private func verify(_ member: LocalMember, before: MemberReport, wasLeader: Bool) async throws {
+        var after: MemberReport?
+        let hasResumed = try await Follower.wait(for: Self.startLimit, every: .milliseconds(50)) {
             guard await member.agent()?.isOutdated == false else { return false }
-            after = await member.document(wasLeader ? "/leader" : "/patroni")
-            return after?["state"] == "running" && after?["dcs_last_seen"] != nil
+            after = await member.status(wasLeader ? "/leader" : "/patroni")
+            return after?.state == .running && after?.storeLastSeen != nil
         }
         guard hasResumed, let after else {
             let isRunning = await member.agent() != nil
@@ -156,23 +160,13 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
                     + (wasLeader && !isRunning
                         ? " Without an agent, the guard stops the primary before its lease expires" : ""))
         }
-        func version(_ status: JSONValue) -> String { status[Member.ownField]?["version"]?.string ?? "?" }
-        let upgraded = "the agent of \(member.name) was upgraded from \(version(before)) to \(version(after))"
-        guard after["postmaster_start_time"] == before["postmaster_start_time"] else {
+        let upgraded =
+            "the agent of \(member.name) was upgraded from \(before.release ?? "?") to \(after.release ?? "?")"
+        guard after.serverStart == before.serverStart else {
             throw CommandFailure("\(upgraded), but PostgreSQL has restarted: see `matriarch explain`")
         }
         CommandEnvironment.current.writeLine(
             "\(upgraded); PostgreSQL kept running" + (wasLeader ? ", and \(member.name) is still the leader" : ""))
-    }
-
-    /// Returns whether the condition has become true in time.
-    private func wait(within limit: Duration, until condition: () async -> Bool) async throws -> Bool {
-        let deadline = SystemClock.now() + limit
-        while await !condition() {
-            guard SystemClock.now() < deadline else { return false }
-            try await CommandEnvironment.current.sleep(.milliseconds(50))
-        }
-        return true
     }
 }
 

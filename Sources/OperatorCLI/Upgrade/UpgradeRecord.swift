@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterStore
+import HighAvailability
 import PluginInterfaces
 
 /// The key `upgrade`: what a major upgrade replaced in the store, and how the new cluster was before its first start. Pure.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 

@@ -93,7 +93,7 @@ extension FuzzTarget {
                     }
                 }
             }
-            _ = StatusDocument.make(status: machine.status, now: now)
+            _ = MemberReport.document(status: machine.status, now: now)
             _ = MetricsDocument.make(status: machine.status, now: now)
         }
         try handle(.guardReady(isAdopting: false))

@@ -8,7 +8,7 @@ package struct PeerTable: Hashable, Sendable {
     /// Since when each member that does not answer has not answered.
     private var unreachable: [String: Instant] = [:]
     /// Since when the heartbeat of a member has been late, or its connection gone.
-    private var late: [String: Instant] = [:]
+    private(set) var late: [String: Instant] = [:]
     /// The members that this one keeps a connection to.
     private(set) var watched: [PeerAddress] = []
     /// The view from which they were taken.

@@ -195,9 +195,9 @@ extension Member {
         return state == .startFailed ? "could not start PostgreSQL" : nil
     }
 
-    var canBeSynchronous: Bool { !tags.isNoSync && !tags.isNoStream && tags.replicateFrom == nil }
+    package var canBeSynchronous: Bool { !tags.isNoSync && !tags.isNoStream && tags.replicateFrom == nil }
 
-    fileprivate var lowered: [String] { inheritedParameters(changing: >) }
+    package var lowered: [String] { inheritedParameters(changing: >) }
     fileprivate var raised: [String] { inheritedParameters(changing: <) }
 
     private func inheritedParameters(changing compare: (_ old: Int64, _ new: Int64) -> Bool) -> [String] {
@@ -208,7 +208,7 @@ extension Member {
     }
 
     /// Whether this standby would start with its present value again, because its primary's is no lower.
-    fileprivate func isHeldUp(_ name: String) -> Bool {
+    func isHeldUp(_ name: String) -> Bool {
         guard let old = value("old_value", of: name), let least = value("primary_value", of: name) else { return false }
         return least >= old
     }
@@ -219,5 +219,5 @@ extension Member {
         return reasons.members.count > lowered.count(where: isHeldUp)
     }
 
-    private func value(_ key: String, of name: String) -> Int64? { pendingRestartReason?[name]?[key]?.lenientInteger }
+    func value(_ key: String, of name: String) -> Int64? { pendingRestartReason?[name]?[key]?.lenientInteger }
 }

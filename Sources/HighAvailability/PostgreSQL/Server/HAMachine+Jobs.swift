@@ -170,7 +170,9 @@ extension HAMachine {
         if world.settings.differsByRole { world.server.noteNewSettings(jobRuns: false) }
         world.server.timelineFile.forget()
         world.server.forgetCrash()
-        record("promote.done", .action, "promoted: writes are possible", [Fact("fence", fence)])
+        record(
+            "promote.done", .action, "promoted: writes are possible",
+            [Fact("fence", fence), Fact("timeline", timeline)])
         tellScripts(.primary, timeline: timeline, because: world.callbacks.leadCause) { $0.promoted() }
         world.publication.outdate()
     }

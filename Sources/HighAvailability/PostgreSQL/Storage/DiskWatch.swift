@@ -20,7 +20,7 @@ public struct DiskWatch: Hashable, Sendable {
     private var told: [String: Duration] = [:]
 
     /// PostgreSQL needs one more WAL segment than this.
-    private static let least: UInt64 = 16 << 20
+    package static let least: UInt64 = 16 << 20
     /// Over how many minutes a trend is looked for. Each time has so many parts, and the disk must fill in all of them.
     private static let spans = [360, 120, 40, 10]
     private static let parts = 4

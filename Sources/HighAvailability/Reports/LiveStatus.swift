@@ -1,22 +1,21 @@
-import ClusterModel
-import HighAvailability
+package import ClusterModel
 
 /// An agent's status at one instant, with the values that health checks, documents and metrics share.
-struct LiveStatus {
-    var status: AgentStatus
-    var now: Instant
+package struct LiveStatus {
+    package var status: AgentStatus
+    package var now: Instant
     /// The last view of the store, while it is reliable: it is recent, or the store would have signalled changes.
     /// After that it is valid for another third of `ttl`, because a silent store is detected after two thirds.
-    var view: ClusterView?
-    var mode: ClusterMode
-    var state: MemberState
-    var role: MemberRole
+    package var view: ClusterView?
+    package var mode: ClusterMode
+    package var state: MemberState
+    package var role: MemberRole
     /// This member certainly holds the leader key.
-    var holdsLease: Bool
-    var isSyncStandby: Bool
-    var isQuorumStandby: Bool
+    package var holdsLease: Bool
+    package var isSyncStandby: Bool
+    package var isQuorumStandby: Bool
 
-    init(_ status: AgentStatus, now: Instant) {
+    package init(_ status: AgentStatus, now: Instant) {
         self.status = status
         self.now = now
         self.view = status.view.flatMap { view in
@@ -46,33 +45,33 @@ struct LiveStatus {
         self.isQuorumStandby = isNamed && self.mode.isQuorum
     }
 
-    var sample: PostgresSample? { status.sample }
+    package var sample: PostgresSample? { status.sample }
 
     /// The sample, unless its positions are too old to be reported.
-    var recentSample: PostgresSample? { status.isSampleOld ? nil : status.sample }
+    package var recentSample: PostgresSample? { status.isSampleOld ? nil : status.sample }
 
     /// Whether PostgreSQL runs. That one query of the agent is slow says nothing against it.
-    var isRunning: Bool { state == .running || state == .unknown && status.isSampleOld && sample != nil }
+    package var isRunning: Bool { state == .running || state == .unknown && status.isSampleOld && sample != nil }
 
     /// Whether PostgreSQL has been unable to serve clients for longer than the limit.
-    var isStalled: Bool { status.health.stall?.isDisabling == true }
+    package var isStalled: Bool { status.health.stall?.isDisabling == true }
 
     /// The same, or a tablespace or the operator's own check has failed for as long. Other members can serve the reads of a standby.
-    var isUnfitForReads: Bool { status.health.stall?.isExceeded == true }
+    package var isUnfitForReads: Bool { status.health.stall?.isExceeded == true }
 
     /// There is no leader, or it is unknown.
-    var isUnlocked: Bool { view?.leader == nil }
+    package var isUnlocked: Bool { view?.leader == nil }
 
-    var replicationState: ReplicationState? { sample?.replicationState }
+    package var replicationState: ReplicationState? { sample?.replicationState }
 
     /// The position that the standby has received, or the best estimate.
-    var receivedPosition: LSN { sample.flatMap { $0.receiveLSN ?? $0.replayLSN } ?? .zero }
-    var replayedPosition: LSN { sample?.replayLSN ?? .zero }
+    package var receivedPosition: LSN { sample.flatMap { $0.receiveLSN ?? $0.replayLSN } ?? .zero }
+    package var replayedPosition: LSN { sample?.replayLSN ?? .zero }
 
     /// The highest known position of the leader.
-    var knownLeaderPosition: LSN {
+    package var knownLeaderPosition: LSN {
         max(view?.status?.optime ?? .zero, sample?.receiver?.latestEndLSN ?? .zero)
     }
 
-    var pendingRestart: JSONObject? { status.pendingRestart ?? sample?.pendingRestart }
+    package var pendingRestart: JSONObject? { status.pendingRestart ?? sample?.pendingRestart }
 }

@@ -1,0 +1,187 @@
+import ClusterModel
+import HighAvailability
+
+/// The findings about the cluster as a whole.
+extension ClusterReport {
+    /// Whether the members were asked, and none responded. The cause may well be on the operator's side.
+    var isOutOfReach: Bool { !members.isEmpty && members.allSatisfy { $0.wasAsked && $0.status == nil } }
+
+    /// The members that have not reached the store for longer than a reconnection takes.
+    private var cutFromStore: [(member: Member, silence: Duration)] {
+        members.compactMap { member in
+            guard let silence = member.status?.details?.storeSilence, silence >= .seconds(2) else { return nil }
+            return (member, silence)
+        }
+    }
+
+    /// Whether no member that responds reaches the store.
+    var lacksStore: Bool {
+        isOutdated || isFailsafeActive
+            || !cutFromStore.isEmpty && cutFromStore.count == members.count { $0.status != nil }
+    }
+
+    var storeFindings: [ClusterFinding] {
+        func words(_ member: Member, _ silence: Duration) -> String {
+            "for \(silence.ageText)" + (member.activity?.storeTrouble.map { " (\($0))" } ?? "")
+        }
+        var found = (view?.problems ?? []).map {
+            ClusterFinding(.invalidKey, .unknown, "Invalid key in the store: \($0)", brief: "invalid key \($0)")
+        }
+        if isOutOfReach {
+            found.append(
+                ClusterFinding(
+                    .unreachable, .warning, "No member responds: the table shows the data in the store",
+                    remedy: "check the agents, and that this host can reach their REST API"))
+        }
+        let repair = "start the store's servers until a majority of them is up, or repair the network to them"
+        if isFailsafeActive {
+            let text = "Failsafe mode: active (the store is unreachable; the table may be out of date)"
+            return found + [ClusterFinding(.failsafe, .warning, text, remedy: repair)]
+        }
+        guard lacksStore else {
+            return found
+                + cutFromStore.map { member, silence in
+                    ClusterFinding(
+                        .store, of: member.name, .warning,
+                        "\(member.name) has not reached the store \(words(member, silence))",
+                        remedy: "check the network between its host and the store")
+                }
+        }
+        let age = cutFromStore.min { $0.silence < $1.silence }.map { "has been unreachable \(words($0, $1))" }
+        let effect =
+            isPaused
+            ? "The cluster is paused, so PostgreSQL is left alone"
+            : leader == nil
+                ? "No member can be the leader without it, so no writes are possible"
+                : "The leader stops accepting writes before its lease expires"
+        let text = "The store \(age ?? "is unreachable"), and the table may be out of date. \(effect)"
+        return found + [ClusterFinding(.store, .critical, text, remedy: repair)]
+    }
+
+    var leaderFindings: [ClusterFinding] {
+        var found: [ClusterFinding] = []
+        if let name = view?.leader?.name, leader == nil {
+            let text = "the leader has no member key"
+            found.append(ClusterFinding(.noLeader, of: name, .critical, "\(name): \(text)", brief: text))
+        } else if leader == nil, !lacksStore {
+            found.append(
+                ClusterFinding(
+                    .noLeader, .critical, "The cluster has no leader",
+                    remedy: "unless an election is under way, `matriarch explain` shows why no member takes over",
+                    brief: members.isEmpty ? "no members" : "no leader"))
+        }
+        if Partnership.isReplaced(configuration) {
+            found.append(
+                ClusterFinding(
+                    .partner, .critical, "The partner site has replaced this one, which accepts no writes",
+                    remedy: "run `matriarch demote-cluster` to follow it", brief: "replaced by its partner site"))
+        }
+        if let partner = leader?.status?.partner {
+            found.append(ClusterFinding(.partner, partner.isHealthy ? .ok : .warning, partner.text))
+        }
+        return found + zones.map { ClusterFinding(.zone, $0.isHarmless ? .ok : .warning, $0.text) }
+    }
+
+    var missingFindings: [ClusterFinding] {
+        missingMembers.map { entry in
+            let time = entry.lastSeen.map { $0.iso8601(fractionDigits: 0, separator: " ", zone: " UTC") }
+            let text = "\(entry.name.printable) is missing" + (time.map { " (last seen \($0))" } ?? "")
+            let remedy =
+                "start its host and its agent, check that it reaches the store, or remove it from the cluster with "
+                + "`matriarch remove-member \(entry.name.shellArgument)`"
+            return ClusterFinding(.missing, of: entry.name, .warning, text, remedy: remedy, brief: text)
+        }
+    }
+
+    /// What would prevent a failover, or make it lose commits.
+    var failoverFindings: [ClusterFinding] {
+        guard let leader, !lacksStore else { return [] }
+        var found: [ClusterFinding] = []
+        if leader.fence == .unfenced, !isPaused {
+            found.append(
+                ClusterFinding(
+                    .unfenced, of: leader.name, .warning,
+                    "\(leader.name) is unfenced: no guard would stop its PostgreSQL",
+                    remedy: "run `matriarch doctor` on its host", brief: "the leader is unfenced"))
+        }
+        let standbys = members.filter { !$0.isLeader }
+        let lacksSynchrony =
+            ClusterMode(configuration: configuration).isSynchronous && leader.role == .leader
+            && !standbys.contains(where: \.isSynchronous)
+        let isBlocked = lacksSynchrony && configuration?["synchronous_mode_strict"]?.flag == true
+        // The members publish their positions at different times, so these cannot show a lag as small as
+        // `maximum_lag_on_failover`.
+        var withoutLag = view
+        withoutLag?.status?.optime = nil
+        if standbys.isEmpty, !isBlocked {
+            found.append(ClusterFinding(.noStandby, .warning, "No standby could take over", brief: "no standby"))
+        } else if lacksSynchrony {
+            let isPending = standbys.contains {
+                $0.state == "streaming" && $0.key.canBeSynchronous && !$0.key.tags.isNoFailover
+            }
+            found.append(
+                ClusterFinding(
+                    isPending ? .synchronyPending : .noSynchronousStandby, isBlocked ? .critical : .warning,
+                    "No standby is synchronous, so "
+                        + (isBlocked ? "all commits wait (synchronous_mode_strict)" : "no failover is possible"),
+                    remedy: isPending ? nil : "start or repair a standby that does not have the tag nosync",
+                    brief: "no synchronous standby"))
+        } else if let view = withoutLag, !standbys.map(\.key).contains(where: Eligibility(view: view).admits) {
+            found.append(
+                ClusterFinding(
+                    .noCandidate, .warning, "No standby can be promoted", brief: "no standby can be promoted"))
+        }
+        return found
+    }
+
+    var slotFindings: [ClusterFinding] {
+        let logical = slotWarnings.map { warning in
+            let brief =
+                switch warning.kind {
+                case .mayBeAhead: "the client of the logical slot \(warning.slot) may be ahead of the primary"
+                case .ahead: "the logical slot \(warning.slot) was dropped because its client was ahead"
+                case .lost: "the logical slot \(warning.slot) was lost in a failover"
+                }
+            return ClusterFinding(.logicalSlot, .warning, warning.sentences.joined(separator: "\n  "), brief: brief)
+        }
+        // A member that does not use its slot has a finding of its own.
+        let ours = (members.map(\.name) + missingMembers.map(\.name)).map(ReplicationSlot.name(forMember:))
+        let unused = (leader?.status?.details?.unusedSlots ?? []).filter {
+            !ours.contains($0) && $0 != ArchiveProgress.slot
+        }
+        return logical
+            + unused.map {
+                ClusterFinding(
+                    .unusedSlot, .warning, "No client uses the slot \($0), which may retain WAL on the leader",
+                    remedy: "start its client, or drop the slot if nobody needs it")
+            }
+    }
+
+    /// What a site needs to choose `primary_stall_timeout` and `takeover_after`.
+    var pastFindings: [ClusterFinding] {
+        var found = members.compactMap { member in
+            member.health.shortStalls.map {
+                ClusterFinding(.pastStalls, of: member.name, .ok, $0.text(of: member.name))
+            }
+        }
+        let silences = members.compactMap { member in member.health.silences.map { (name: member.name, of: $0) } }
+        // The member that would have replaced a leader most often.
+        if let (name, worst) = silences.max(by: { ($0.of.takeovers, $0.of.count) < ($1.of.takeovers, $1.of.count) }) {
+            let text =
+                "In the last 7 days \(name) lost contact with the leader \(counted(worst.count, "time")) "
+                + "(\(counted(worst.falseAlarms, "false alarm")), \(worst.takeovers) long enough for a takeover), "
+                + "last at \(worst.lastAt ?? "an unknown time")"
+            found.append(ClusterFinding(.pastSilences, of: name, .ok, text))
+        }
+        return found
+    }
+}
+
+extension String {
+    /// A name as a shell needs it. Members choose their own names, and operators paste the command.
+    var shellArgument: String {
+        let isPlain = allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) }
+        let quoted = printable.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined()
+        return (hasPrefix("-") ? "-- " : "") + (isPlain ? self : "'\(quoted)'")
+    }
+}

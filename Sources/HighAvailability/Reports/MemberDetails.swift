@@ -1,0 +1,128 @@
+package import ClusterModel
+
+/// What operators' commands and the page need, and members do not tell each other: `details` in `GET /patroni?details=true`.
+package struct MemberDetails: Sendable {
+    package let json: JSONValue
+    /// The number of the last decision that changed something.
+    package let decision: Int64?
+    /// The free space on all disks of its data together.
+    package let freeBytes: UInt64?
+    /// The disk with the least free space, if that is too little.
+    package let shortDisk: FreeSpace?
+    /// The physical replication slots without a client.
+    package let unusedSlots: [String]
+    package let isBackupRunning: Bool
+    /// For how long the store has not responded; nil if it does.
+    package let storeSilence: Duration?
+    /// The same for each member that does not respond.
+    package let silentMembers: [String: Duration]
+
+    init(_ json: JSONValue) {
+        self.json = json
+        decision = json["decision"]?.integer
+        freeBytes = json["free_bytes"]?.integer.map { UInt64(clamping: $0) }
+        shortDisk = ReportedHealth.line(json["short_disk"]?["path"]).map {
+            FreeSpace(path: $0, bytes: UInt64(clamping: json["short_disk"]?["free_bytes"]?.integer ?? 0))
+        }
+        let unused = json["slots"]?.array?.filter { $0["physical"]?.bool == true && $0["active"]?.bool == false }
+        unusedSlots = unused?.compactMap { $0["name"]?.string } ?? []
+        isBackupRunning = json["archive"]?["backup_running"]?.bool == true
+        storeSilence = Duration(reported: json["store_silent_ms"])
+        let silent = json["silent_ms"]?.object?.members ?? []
+        silentMembers = silent.reduce(into: [:]) { $0[$1.key] = Duration(reported: $1.value) }
+    }
+
+    package static func document(_ status: AgentStatus, now: Instant) -> JSONValue {
+        let (sample, archive) = (status.sample, status.archive.report)
+        let free = status.disks.spaces.map(\.bytes).reduce(0, &+)
+        let silent = status.activity.silentMembers.sorted { $0.key < $1.key }
+        return [
+            "decision": .integer(Int64(clamping: status.decisions.last { $0.weight != .routine }?.sequence ?? 0)),
+            "free_bytes": status.disks.spaces.isEmpty ? .null : .integer(Int64(clamping: free)),
+            "short_disk": (status.disks.short ?? status.disks.full).map {
+                ["path": .string($0.path), "free_bytes": .integer(Int64(clamping: $0.bytes))]
+            } ?? .null,
+            "store_silent_ms": status.storeSilentSince.map { .integer((now - $0).milliseconds) } ?? .null,
+            "silent_ms": .object(JSONObject(silent.map { ($0.key, .integer((now - $0.value).milliseconds)) })),
+            "slots": .array(
+                (sample?.slots ?? []).map { slot in
+                    [
+                        "name": .string(slot.name), "physical": .bool(slot.isPhysical), "active": .bool(slot.isActive),
+                        "lost": .bool(slot.isLost),
+                        "wal_bytes": .integer(Int64(clamping: sample?.walKept(by: slot) ?? 0)),
+                    ]
+                }),
+            "archive": [
+                "known": .bool(archive.isKnown), "waiting": .integer(Int64(archive.waiting)),
+                "missing": .integer(Int64(status.archive.missing)), "backup_running": .bool(archive.isBackupRunning),
+                "last_backup_ms": archive.lastBackupAt.map { .integer($0.microseconds / 1000) } ?? .null,
+            ],
+        ]
+    }
+}
+
+/// What an agent is doing, or why it does nothing: `now` in `GET /decisions`, which `restapi.protect_decisions` protects.
+package struct MemberActivity: Sendable {
+    package var rule = ""
+    package var text = ""
+    package var weight = Decision.Weight.routine
+    /// Why the last job has failed, such as a start of PostgreSQL, and how long it is until the next attempt.
+    package var failure: String?
+    package var retryIn: Duration?
+    /// Why the standby cannot use its upstream.
+    package var upstreamTrouble: String?
+    package var storeTrouble: String?
+
+    /// The same as the machine has it, without ages.
+    struct Source: Sendable {
+        var activity = MemberActivity()
+        var retryAt = Instant.distantPast
+        var silentMembers: [String: Instant] = [:]
+    }
+
+    package static func document(_ status: AgentStatus, now: Instant) -> JSONValue {
+        let (activity, retryAt) = (status.activity.activity, status.activity.retryAt)
+        var object: JSONObject = [
+            "rule": .string(activity.rule), "text": .string(activity.text), "weight": .string(activity.weight.rawValue),
+        ]
+        object["failure"] = activity.failure.map(JSONValue.string)
+        if retryAt > now { object["retry_ms"] = .integer((retryAt - now).milliseconds) }
+        object["upstream_trouble"] = activity.upstreamTrouble.map(JSONValue.string)
+        object["store_trouble"] = activity.storeTrouble.map(JSONValue.string)
+        return .object(object)
+    }
+}
+
+extension MemberActivity {
+    /// Reads a response to `GET /decisions`; nil for Patroni and for older releases.
+    package init?(decisions: JSONValue?) {
+        guard let json = decisions?["now"], let rule = json["rule"]?.string else { return nil }
+        let line = ReportedHealth.line
+        self.init(
+            rule: rule, text: line(json["text"]) ?? "",
+            weight: json["weight"]?.string.flatMap(Decision.Weight.init) ?? .routine, failure: line(json["failure"]),
+            retryIn: Duration(reported: json["retry_ms"]), upstreamTrouble: line(json["upstream_trouble"]),
+            storeTrouble: line(json["store_trouble"]))
+    }
+}
+
+extension HAMachine {
+    var activity: MemberActivity.Source {
+        var activity = MemberActivity(failure: world.jobs.lastFailure, storeTrouble: world.store.trouble)
+        if let verdict = lastVerdict {
+            (activity.rule, activity.text, activity.weight) = (verdict.rule.description, verdict.text, verdict.weight)
+        }
+        if case .some(.some(let upstream)) = world.server.receiving.upstream {
+            activity.upstreamTrouble = world.server.receiving.check.answer(of: upstream)?.trouble
+        }
+        return MemberActivity.Source(activity: activity, retryAt: world.jobs.nextAt, silentMembers: world.peers.late)
+    }
+}
+
+extension Duration {
+    /// Milliseconds from another program, limited to a year.
+    init?(reported value: JSONValue?) {
+        guard let milliseconds = value?.integer else { return nil }
+        self = .milliseconds(min(max(milliseconds, 0), 366 * 86_400_000))
+    }
+}

@@ -1,0 +1,286 @@
+public import ClusterModel
+
+/// What a member says about itself: the body of `GET /patroni`, of health checks, and of the members' stream.
+///
+/// It also has the fields of ``PeerStatus``, which are those that other members decide by.
+@dynamicMemberLookup
+package struct MemberReport: Sendable {
+    /// The document as it was received.
+    package let json: JSONObject
+    package let peer: PeerStatus
+    /// Nil if the member runs Patroni.
+    package let release: String?
+    package let patroniVersion: String?
+    package let serverVersion: Int64?
+    package let serverStart: String?
+    package let replayedPosition: LSN?
+    /// The time of the last commit that was replayed.
+    package let replayedCommit: WallTime?
+    /// The application names of the standbys that it sends WAL to.
+    package let receivers: [String]
+    package let pendingRestartReason: JSONObject?
+    package let hasScheduledRestart: Bool
+    /// Whether it publishes its zone as `site`.
+    package let knowsSite: Bool
+    package let knowsLeader: Bool
+    package let isFailsafeActive: Bool
+    package let storeLastSeen: WallTime?
+    /// Whether it hands over, or prepares to take over.
+    package let isSwitching: Bool
+    package let job: String?
+    package let progress: CopyProgress?
+    package let health: ReportedHealth
+    /// The server's own value.
+    package let synchronousCommit: SynchronousCommit
+    package let logicalReplication: LogicalReplicationStatus
+    /// Disks, slots and recovery commands. Those about the archive are among them, and also by themselves.
+    package let storageWarnings: [String]
+    package let archiveWarnings: [String]
+    /// Whether WAL is missing from the archive, or unconfirmed there.
+    package let isArchiveBroken: Bool
+    /// Settings that are not in effect.
+    package let configurationWarnings: [String]
+    /// What a leader knows of the partner site.
+    package let partner: Partner?
+    /// Only with `?site=true`.
+    package let site: SiteReport?
+    /// Only with `?details=true`.
+    package let details: MemberDetails?
+
+    package struct Partner: Sendable {
+        package let text: String
+        package let isHealthy: Bool
+    }
+
+    package subscript<Value>(dynamicMember path: KeyPath<PeerStatus, Value>) -> Value { peer[keyPath: path] }
+
+    /// Reads a document from Matriarch or Patroni. Missing and invalid fields are unknown.
+    package init(_ json: JSONObject, name: String = "") {
+        func texts(_ value: JSONValue?) -> [String] { value?.array?.compactMap(\.string) ?? [] }
+        let own = json[Member.ownField]
+        self.json = json
+        peer = PeerStatus.read(name: name, document: json, askedAt: .distantPast)
+        release = own.map { $0["version"]?.string ?? "?" }
+        patroniVersion = json["patroni"]?["version"]?.string
+        serverVersion = json["server_version"]?.lenientInteger
+        serverStart = json["postmaster_start_time"]?.string
+        replayedPosition = LSN(stored: json["xlog"]?["replayed_location"])
+        replayedCommit = json["xlog"]?["replayed_timestamp"]?.string.flatMap(WallTime.parse)?.time
+        receivers = json["replication"]?.array?.compactMap { $0["application_name"]?.string } ?? []
+        pendingRestartReason = json["pending_restart_reason"]?.object
+        hasScheduledRestart = json["scheduled_restart"] != nil
+        knowsSite = json["site"] != nil
+        knowsLeader = json["cluster_unlocked"] == nil
+        isFailsafeActive = json["failsafe_mode_is_active"]?.bool == true
+        storeLastSeen = json["dcs_last_seen"]?.integer.map { WallTime(seconds: min(max($0, 0), 1 << 40)) }
+        isSwitching = own?["handover"] != nil || own?["candidacy"] != nil
+        job = own?["job"]?.string
+        progress = CopyProgress(own?["progress"])
+        health = ReportedHealth(own)
+        synchronousCommit = own?["synchronous_commit"]?.string.flatMap(SynchronousCommit.init(setting:)) ?? .on
+        logicalReplication = LogicalReplicationStatus(json: own?["logical_replication"])
+        storageWarnings = texts(own?["storage_warnings"])
+        let archive = own?["archive"]
+        archiveWarnings = texts(archive?["warnings"])
+        isArchiveBroken = archive?["missing"]?.integer ?? 0 > 0 || !texts(archive?["unconfirmed"]).isEmpty
+        configurationWarnings = texts(own?["configuration_warnings"])
+        partner = own?["partner"]?["text"]?.string.map {
+            Partner(text: $0, isHealthy: own?["partner"]?["healthy"]?.bool == true)
+        }
+        site = SiteReport(json: own?["site"])
+        details = json["details"].map(MemberDetails.init)
+    }
+}
+
+// MARK: - Writing
+
+extension MemberReport {
+    package static func document(status: AgentStatus, now: Instant) -> JSONObject {
+        document(of: LiveStatus(status, now: now))
+    }
+
+    package static func document(of live: LiveStatus, withSite: Bool = false) -> JSONObject {
+        let status = live.status
+        var document: JSONObject = ["state": .string(live.state.rawValue)]
+        if let sample = live.sample, !sample.postmasterStartTime.isEmpty {
+            document["postmaster_start_time"] = .string(sample.postmasterStartTime)
+        }
+        document["role"] = .string(live.role.rawValue)
+        if let sample = live.recentSample { put(sample, live: live, into: &document) }
+        if status.isPaused { document["pause"] = true }
+        if live.isUnlocked { document["cluster_unlocked"] = true }
+        if status.isFailsafeActive { document["failsafe_mode_is_active"] = true }
+        if let seen = status.storeLastSeen { document["dcs_last_seen"] = .integer(seen.seconds) }
+        let tags = status.tags.published
+        if !tags.isEmpty { document["tags"] = .object(tags) }
+        if let zone = status.tags.zone { document["site"] = .string(zone) }
+        if let identifier = status.systemIdentifier ?? live.sample?.systemIdentifier {
+            document["database_system_identifier"] = .string(identifier)
+        }
+        if let reason = live.pendingRestart {
+            document["pending_restart"] = true
+            if !reason.isEmpty { document["pending_restart_reason"] = .object(reason) }
+        }
+        if status.watchdogFailed { document["watchdog_failed"] = true }
+        document["patroni"] = .object([
+            "version": .string(advertisedVersion), "scope": .string(status.scope), "name": .string(status.name),
+        ])
+        if var scheduled = status.scheduledRestart {
+            scheduled["postmaster_start_time"] = nil
+            document["scheduled_restart"] = .object(scheduled)
+        }
+        var own = own(live)
+        if withSite {
+            own["site"] = SiteReport(status, isOutdated: live.view == nil && live.sample?.isInRecovery != false)?.json
+        }
+        document[Member.ownField] = .object(own)
+        return document
+    }
+
+    private static func put(_ sample: PostgresSample, live: LiveStatus, into document: inout JSONObject) {
+        document["server_version"] = .integer(Int64(sample.serverVersion))
+        if sample.isInRecovery {
+            document["xlog"] = .object([
+                "received_location": .integer(Int64(clamping: live.receivedPosition.bytes)),
+                "replayed_location": .integer(Int64(clamping: live.replayedPosition.bytes)),
+                "replayed_timestamp": sample.replayTimestamp.map(JSONValue.string) ?? .null,
+                "paused": .bool(sample.isReplayPaused),
+            ])
+        } else {
+            document["xlog"] = .object(["location": .integer(Int64(clamping: sample.position.bytes))])
+        }
+        if live.isSyncStandby { document["sync_standby"] = true }
+        if live.isQuorumStandby { document["quorum_standby"] = true }
+        document["timeline"] = sample.timeline.number == 0 ? .null : .integer(Int64(sample.timeline.number))
+        if let state = sample.replicationState { document["replication_state"] = .string(state.rawValue) }
+        guard !sample.senders.isEmpty else { return }
+        document["replication"] = .array(
+            sample.senders.map { sender in
+                [
+                    "usename": .string(sender.user),
+                    "application_name": .string(StandbyLogin.memberName(sender.applicationName)),
+                    "client_addr": sender.clientAddress.map(JSONValue.string) ?? .null,
+                    "state": .string(sender.state), "sync_state": .string(sender.syncState),
+                    "sync_priority": .integer(Int64(sender.syncPriority)),
+                ]
+            })
+    }
+
+    /// Fields that only Matriarch members read.
+    private static func own(_ live: LiveStatus) -> JSONObject {
+        let status = live.status
+        var own: JSONObject = [
+            "fence": .string(status.guardCoverage.rawValue), "silent": .bool(status.acceptsNoWrites),
+            "version": .string(matriarchVersion),
+        ]
+        if !status.instance.isEmpty { own["instance"] = .string(status.instance) }
+        if status.isAccepting { own["accepting"] = true }
+        if status.hasLetGo { own["let_go"] = true }
+        if let ballot = status.ballot { own["ballot"] = .string(ballot.description) }
+        if let term = status.silentTerm { own["silent_term"] = .string(term.description) }
+        if status.hasUnprovenSlots { own["unproven_slots"] = true }
+        own["ready_slots"] = .array(status.readySlots.map(JSONValue.string))
+        if let why = status.refusedSwitchover { own["refused_switchover"] = .string(why) }
+        if let notice = status.handover { own["handover"] = notice.json }
+        if let report = status.candidacy { own["candidacy"] = report.json }
+        if let term = status.term { own["term"] = .string(term.description) }
+        if let timeline = status.timeline { own["timeline"] = .integer(Int64(timeline.number)) }
+        if status.newestFence > .none { own["newest_term"] = .string(status.newestFence.description) }
+        if let list = status.failsafeList { own["failsafe_list"] = .string(list.description) }
+        if status.removals > 0 { own["removals"] = .integer(status.removals) }
+        if let grant = status.grant {
+            own["failsafe_granted_to"] = .string(grant.holder)
+            own["failsafe_grant_ms"] = .integer(grant.lasts.milliseconds)
+        }
+        if !status.keptFromLeadingBy.isEmpty {
+            own["kept_from_leading_by"] = .array(status.keptFromLeadingBy.map(JSONValue.string))
+        }
+        if let sample = live.recentSample { own["position"] = .integer(Int64(clamping: sample.position.bytes)) }
+        if let wait = live.recentSample?.replayWait { own["replay_wait"] = wait.json }
+        if !status.walClients.isEmpty { own["wal_clients"] = .array(status.walClients.map(\.json)) }
+        if status.isSampleOld, let sample = live.sample { own["was_in_recovery"] = .bool(sample.isInRecovery) }
+        if let value = live.sample?.synchronousCommit, value != "on" { own["synchronous_commit"] = .string(value) }
+        let logical = status.logicalReplication.json
+        if !logical.isEmpty { own["logical_replication"] = .object(logical) }
+        ReportedHealth.put(status, into: &own)
+        // If slots are the cause, they are named with the remedy.
+        let warnings =
+            (status.tightSlots.isEmpty ? status.disks.warnings : status.tightSlots.map(\.text))
+            + [status.lackOfRoom, status.recoveryWarning, status.unfencedWarning].compactMap(\.self)
+            + status.archive.warnings
+        if !warnings.isEmpty { own["storage_warnings"] = .array(warnings.map(JSONValue.string)) }
+        if !status.archive.warnings.isEmpty {
+            own["archive"] = [
+                "warnings": .array(status.archive.warnings.map(JSONValue.string)),
+                "missing": .integer(Int64(status.archive.missing)),
+                "unconfirmed": .array(status.archive.unconfirmed.map(JSONValue.string)),
+            ]
+        }
+        if !status.configurationRemarks.isEmpty {
+            own["configuration_warnings"] = .array(status.configurationRemarks.map(JSONValue.string))
+        }
+        own["partner"] = status.partner?.json
+        if let job = status.job { own["job"] = .string(job) }
+        if let progress = status.progress { own["progress"] = .object(progress) }
+        return own
+    }
+}
+
+// MARK: - What other members read
+
+extension PeerStatus {
+    /// Reads a status document from Matriarch or Patroni. Missing and invalid fields are unknown; it never fails.
+    public static func read(name: String, document: JSONObject, askedAt: Instant) -> PeerStatus {
+        var status = PeerStatus(name: name, askedAt: askedAt)
+        status.state = document["state"]?.string.flatMap(MemberState.init(rawValue:)) ?? .unknown
+        status.role = document["role"]?.string.flatMap(MemberRole.init(stored:))
+        // Without this object the member's PostgreSQL did not answer. Patroni may rename it to `wal`.
+        if let log = document["xlog"]?.object ?? document["wal"]?.object {
+            func position(_ key: String) -> LSN { LSN(stored: log[key]) ?? .zero }
+            let location = position("location")
+            let isPrimary = location > .zero || status.role == .primary
+            status.isInRecovery = !isPrimary
+            status.position =
+                isPrimary ? location : max(position("received_location"), position("replayed_location"))
+            if let replayed = LSN(stored: log["replayed_location"]), !isPrimary {
+                status.receivedPosition = position("received_location")
+                status.replayBacklog = position("received_location").bytes(aheadOf: replayed)
+            }
+            status.isReplayPaused = log["paused"]?.bool ?? false
+        }
+        status.timeline = Timeline(stored: document["timeline"])
+        status.tags = Tags(describedBy: document)
+        status.watchdogFailed = document["watchdog_failed"]?.bool ?? false
+        status.isPaused = document["pause"]?.bool ?? false
+        status.isAccepting = status.state == .running
+        status.isStreaming = document["replication_state"]?.string == ReplicationState.streaming.rawValue
+        status.systemIdentifier = document["database_system_identifier"]?.string
+        if let own = document[Member.ownField]?.object {
+            status.guardCoverage = own["fence"]?.string.flatMap(GuardCoverage.init(rawValue:))
+            status.acceptsNoWrites = own["silent"]?.bool ?? false
+            status.isAccepting = own["accepting"]?.bool ?? status.isAccepting
+            status.isStalled = own["stall"]?.object != nil
+            status.isInRecovery = status.isInRecovery ?? own["was_in_recovery"]?.bool
+            status.replayWait = ReplayWait(json: own["replay_wait"])
+            status.walClients = (own["wal_clients"]?.array ?? []).prefix(100).compactMap(WALClient.init(json:))
+            status.hasLetGo = own["let_go"]?.bool ?? false
+            status.ballot = own["ballot"]?.string.flatMap { EntryVersion($0) }
+            status.silentTerm = own["silent_term"]?.string.flatMap { Fence($0) }
+            status.hasUnprovenSlots = own["unproven_slots"]?.bool ?? false
+            status.readySlots = ReplicationSlot.names(in: own["ready_slots"])
+            status.keptFromLeadingBy = own["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []
+            status.refusedSwitchover = own["refused_switchover"]?.string
+            status.handover = HandoverNotice(json: own["handover"])
+            status.candidacy = CandidateReport(json: own["candidacy"])
+            status.timeline = status.timeline ?? Timeline(stored: own["timeline"])
+            status.newestFence = own["newest_term"]?.string.flatMap { Fence($0) }
+            status.grantedTo = own["failsafe_granted_to"]?.string
+            status.failsafeList = own["failsafe_list"]?.string
+            status.removals = own["removals"]?.integer ?? 0
+            if status.grantedTo != nil, let lasts = own["failsafe_grant_ms"]?.integer, lasts > 0 {
+                status.grantLasts = Duration.milliseconds(lasts).believable
+            }
+        }
+        return status
+    }
+}
