@@ -123,20 +123,6 @@ extension HAMachine {
         }
     }
 
-    /// A request waits for a fresh view, if one can be had.
-    private mutating func asked(_ request: OperatorRequest, _ id: RequestID) {
-        record("operator.asked", .action, "operator request: \(request.name)", describe(request))
-        // ZooKeeper does not notify about the record of a restore.
-        if case .restore = request { world.store.reads.distrust(before: world.now) }
-        if world.store.facts != nil, world.view != nil, !world.isViewFresh {
-            var pending = pendingRequest(id, request)
-            pending.deadline = world.now + .seconds(5)
-            world.requests.postpone(pending)
-        } else {
-            handle(request, id)
-        }
-    }
-
     /// What the agent found when it started.
     private mutating func begin(_ start: InstanceStart) {
         world.lineage = Lineage(stored: start.marker, wasStandby: start.wasStandby)

@@ -16,10 +16,12 @@ extension RequestHandler {
             ("client", request.clientAddress), ("reason", request.reason), ("result", result),
         ]
         let facts = fields.compactMap { name, value in
-            value.map { Fact(name, .string(String(decoding: $0.utf8.prefix(300), as: UTF8.self))) }
+            value.map { Fact(name, .string(String(decoding: $0.utf8.prefix(300), as: UTF8.self).printable)) }
         }
         let decision = Decision(request: facts, status: answer.status, at: begunAt)
-        logger.notice("\(decision.line)")
+        // In quotes, so that a reason cannot pass for another field.
+        let quoted = decision.facts.map { "\($0.name)=\($0.value.serialized())" }
+        logger.notice("\(decision.text) [\(decision.rule)] \(quoted.joined(separator: " "))")
         if isAdmitted { control.keep(decision) }
     }
 }

@@ -88,9 +88,9 @@ struct MigrationRulesTests {
     func `no migration starts during failsafe mode, a grant, or right after the store lost data`(row: Int) throws {
         let row = Self.degraded[row]
         let calm = Self.machine { _ in }.world
-        #expect(MigrationRules.degraded(calm, try #require(calm.view)) == nil)
+        #expect(MigrationRules.degraded(calm) == nil)
         let world = Self.machine(row.change).world
-        let why = MigrationRules.degraded(world, try #require(world.view))
+        let why = MigrationRules.degraded(world)
         #expect(why?.contains(row.part) == true, "\(row.why): \(why ?? "nothing")")
         // It is what a request is answered with.
         var asked = Self.machine(row.change)
@@ -107,7 +107,7 @@ struct MigrationRulesTests {
         let world = Self.machine {
             $0.grant(GrantRecord(holder: "pg2", until: Self.now, lasts: .seconds(10)))
         }.world
-        #expect(MigrationRules.degraded(world, try #require(world.view)) == nil)
+        #expect(MigrationRules.degraded(world) == nil)
     }
 
     @Test(arguments: [false, true])

@@ -38,6 +38,16 @@ struct StallStories {
         #expect(!cluster.said(leader.name, "stall.begin"), "\(cluster.story())")
     }
 
+    @Test func `a leader that stays although it is stalled says so in its key`() throws {
+        let (cluster, leader, _) = try cluster()
+        for other in cluster.all where other !== leader { cluster.killHost(other) }
+        cluster.run(for: .seconds(60))
+        cluster.sicken(leader, .diskHangs)
+        let isShown = cluster.run(
+            until: { $0.store.members[leader.name]?.value.stall == .disabling }, within: .seconds(20))
+        #expect(isShown != nil && cluster.leader == leader.name, "\(cluster.story())")
+    }
+
     @Test func `the time for which the agent itself was held up does not count`() throws {
         let (cluster, leader, _) = try cluster()
         report(.noAnswer, of: leader, in: cluster, for: .seconds(1), since: cluster.now - .seconds(10))

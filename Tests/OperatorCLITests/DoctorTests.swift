@@ -183,7 +183,7 @@ import Testing
             grade: .error, says: "000000010000000000000005 is missing", remedy: "new backup"),
         Row(
             testDescription: "the end of the archive", area: .archive, grade: .fine,
-            says: "from the backup 20260131T030000Z up to 2026-01-31 10:00:00 UTC"),
+            says: "possible up to 2026-01-31 10:00:00 UTC"),
         Row(
             testDescription: "no commit since the backup",
             host: { $0.archive = archive { $0.lastCommit = WallTime(seconds: 0) } }, area: .archive, grade: .fine,
@@ -215,10 +215,10 @@ import Testing
             host: { host in
                 host.archive = archive { facts in
                     var older = facts.content.backups[0]
-                    (older.name, older.end, older.finishedAt) = ("older", .zero, WallTime(seconds: 86_400))
+                    (older.name, older.end, older.finishedAt) = ("older", .zero, WallTime(seconds: 0))
                     facts.content.backups.insert(older, at: 0)
                 }
-            }, area: .archive, grade: .fine, says: "The earliest target is 1970-01-02 00:00:00 UTC"),
+            }, area: .archive, grade: .fine, says: "The earliest target is 1970-01-01 00:00:00 UTC"),
         // Files
         Row(
             testDescription: "a full disk", host: { $0.freeForWAL = 0 }, area: .files, grade: .error, says: "is full",

@@ -61,7 +61,7 @@ struct ReportTests {
         #expect(kept.count == 1 && kept.first?.line.contains("\n") == false)
         #expect(
             kept.first?.facts.map(\.value) == [
-                "POST /restart", "CN=ops", "ann", "10.0.0.7", "new\nkernel", "done", 200,
+                "POST /restart", "CN=ops", "ann", "10.0.0.7", #"new\nkernel"#, "done", 200,
             ])
     }
 }

@@ -126,6 +126,8 @@ struct SwitchoverRestart {
             preview.sentences.insert("A rolling restart is in progress. These steps are left:", at: 0)
         } else if at != nil {
             preview.sentences.append("The members are chosen and checked again at \(at ?? "").")
+        } else if let why = ClusterOperation.rollingRestart.obstacle(among: report.operations) {
+            preview.obstacle = why
         } else if preview.obstacle == nil, let (name, text) = plan.trouble {
             preview.obstacle =
                 "\(name) \(text), so no member is restarted: repair it first (see `matriarch explain \(name)`)"

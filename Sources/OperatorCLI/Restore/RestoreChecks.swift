@@ -16,9 +16,7 @@ enum RestoreChecks {
             }
             return finding.member.flatMap(report.member).map(mayBeDown) != true
         }.map(\.sentence)
-        if report.scheduledSwitchover != nil {
-            found.append("a switchover is scheduled: cancel it with `matriarch flush switchover`")
-        }
+        found += ClusterOperation.restore.obstacle(among: report.operations).map { [$0] } ?? []
         if report.leader?.role == .standbyLeader {
             found.append("this is a standby cluster: restore the cluster that it follows")
         }

@@ -113,6 +113,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
     /// Checks that every member can migrate.
     private func check(_ report: ClusterReport) throws -> [(name: String, base: String)] {
         if report.isPaused { throw CommandFailure("the cluster is paused: resume it first") }
+        if let why = ClusterOperation.migration.obstacle(among: report.operations) { throw CommandFailure(why) }
         var members: [(name: String, base: String)] = []
         for member in report.members {
             guard let base = member.base, let status = member.status else {

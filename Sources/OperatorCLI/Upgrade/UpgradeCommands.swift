@@ -2,6 +2,7 @@ import AgentConfiguration
 public import ArgumentParser
 import ClusterModel
 import ClusterStore
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 import SystemServices
@@ -109,6 +110,9 @@ struct UpgradeRunCommand: AsyncParsableCommand {
 
         let snapshot = try await host.keysOfStoppedCluster(within: timeout)
         let view = ClusterCodec.view(of: snapshot)
+        if let why = ClusterOperation.majorUpgrade.obstacle(among: view.operations) {
+            throw CommandFailure("\(why): start the agents, and let that end first")
+        }
         guard let control = try await host.control() else {
             throw CommandFailure("\(host.data.path) has no control file")
         }

@@ -45,7 +45,7 @@ extension HAMachine {
         noteFailsafeList(view, before: before)
         settleAcquisition(view)
         if case .releasing = world.handover?.phase, !world.isLeaderKeyOurs { world.succession.endHandover() }
-        for pending in world.requests.takeDeferred() { handle(pending.request, pending.id) }
+        for pending in world.requests.takeDeferred(for: view) { handle(pending.request, pending.id) }
     }
 
     /// A glimpse does not change the view. If it differs, everything is read.

@@ -64,7 +64,7 @@ extension HAMachine {
             abandonMigration("this member is no longer the leader")
         } else if !migration.isCutting, world.now >= migration.deadline {
             cancelMigration("it did not finish in time")
-        } else if !migration.isCutting, let view = world.view, let why = MigrationRules.degraded(world, view) {
+        } else if !migration.isCutting, world.view != nil, let why = MigrationRules.degraded(world) {
             cancelMigration(why)
         }
         // The step may make a renewal due.

@@ -108,7 +108,7 @@ enum MigrationRules {
         if world.store.change != nil { return "this member is changing its session with the store: try again" }
         if world.migrations.prepared != id { return "this member has not been told which store to move to" }
         if view.migration?.state == .leaving { return "an earlier migration is still being cancelled: try again" }
-        if let reason = degraded(world, view) { return reason }
+        if let reason = degraded(world) { return reason }
         if view.systemIdentifier == nil || view.configuration == nil { return "the cluster is not registered yet" }
         if let other = view.members.first(where: { !$0.isMatriarch }) {
             return
@@ -118,10 +118,9 @@ enum MigrationRules {
     }
 
     /// What must not happen at the same time as a migration.
-    static func degraded(_ world: World, _ view: ClusterView) -> String? {
+    static func degraded(_ world: World) -> String? {
         if world.isPaused { return "the cluster is paused" }
-        if world.handover != nil || view.failover != nil { return "a switchover is in progress or scheduled" }
-        if view.rollingRestart?.isActive == true { return "a rolling restart is in progress or scheduled" }
+        if let why = ClusterOperation.migration.obstacle(among: world.operations) { return why }
         if world.stopping.isAsked { return "this agent is stopping" }
         if let job = world.job?.job, !job.onlyWritesSettings { return "\(job.name) is under way" }
         return failsafe(world)

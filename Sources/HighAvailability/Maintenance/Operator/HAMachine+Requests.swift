@@ -7,6 +7,31 @@ extension HAMachine {
         world.requests.remove(id)
     }
 
+    /// A request waits for a new view if its answer may depend on that, and if one can be had.
+    mutating func asked(_ request: OperatorRequest, _ id: RequestID) {
+        record("operator.asked", .action, "operator request: \(request.name)", describe(request))
+        guard world.store.facts != nil, world.view != nil, !world.isViewFresh || needsNewView(request, id) else {
+            return handle(request, id)
+        }
+        var pending = pendingRequest(id, request)
+        pending.deadline = world.now + OperatorRequests.viewLimit
+        world.requests.postpone(pending)
+        world.store.reads.want()
+    }
+
+    /// The store does not notify about all keys, so a view may be minutes old. That must neither refuse a request, nor hide an
+    /// operation that excludes it.
+    private func needsNewView(_ request: OperatorRequest, _ id: RequestID) -> Bool {
+        switch request {
+        case .restore, .rollingRestart, .migrate: return true
+        case .prepareMigration, .forgetMigration, .restart, .cancelRestart: return false
+        default:
+            var trial = self
+            let code = trial.begin(request, id)?.code
+            return world.store.trouble == nil && (code == .conditionsNotMet || code == .notFound)
+        }
+    }
+
     mutating func handle(_ request: OperatorRequest, _ id: RequestID) {
         if let answer = begin(request, id) { emit(.answer(id, answer)) }
     }

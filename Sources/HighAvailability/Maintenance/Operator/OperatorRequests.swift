@@ -24,7 +24,9 @@ package struct PendingRequest: Hashable, Sendable {
 /// What operators have asked for.
 package struct OperatorRequests: Hashable, Sendable {
     package private(set) var pending: [PendingRequest] = []
-    /// Requests that came while the view was older than our own last change. They are judged by the next view.
+    /// How long a request waits for a view.
+    static let viewLimit: Duration = .seconds(5)
+    /// Requests that are judged by the first view that is read after they came.
     private(set) var deferred: [PendingRequest] = []
     private(set) var restart: RestartRequest?
     /// When the server was started for which the restart is scheduled.
@@ -80,9 +82,10 @@ package struct OperatorRequests: Hashable, Sendable {
         deferred.append(request)
     }
 
-    mutating func takeDeferred() -> [PendingRequest] {
-        defer { deferred = [] }
-        return deferred
+    mutating func takeDeferred(for view: ClusterView) -> [PendingRequest] {
+        func isCovered(_ request: PendingRequest) -> Bool { request.deadline - Self.viewLimit <= view.requestedAt }
+        defer { deferred.removeAll(where: isCovered) }
+        return deferred.filter(isCovered)
     }
 
     mutating func dropDeferred(_ id: RequestID) {

@@ -58,7 +58,8 @@ enum CutOverRules {
     static func obstacle(_ world: World, _ view: ClusterView) -> String? {
         if world.isPaused { return "the cluster is paused" }
         if world.isStandbyCluster { return "this is a standby cluster" }
-        if world.isChangingStores || world.migration != nil { return "the cluster is moving to another store" }
+        // The cut-over has a switchover of its own.
+        if let why = ClusterOperation.restore.obstacle(among: world.operations, ignoring: .switchover) { return why }
         if world.rollback.loss != nil { return "the store has lost data, which is still being written again" }
         if world.failsafe.isActive { return "the leader is running in failsafe mode" }
         // Such a member would not know that it cannot be promoted after the commit point.

@@ -128,7 +128,7 @@ extension RestoreRequest {
             // A leader that is still a standby is about to choose a timeline of its own.
             leader.name != world.me || world.isRunningPrimary
         else { return "the cluster has no running primary, or a promotion has only just ended" }
-        if view.failover != nil { return "a switchover or failover is requested or scheduled" }
+        if let why = ClusterOperation.restore.obstacle(among: view.operations) { return why }
         if member == leader.name { return nil }
         return SwitchoverRules.refusal(world, FailoverRequest(leader: leader.name, candidate: member))
             .map { "\(member) cannot become the leader: \($0.text)" }

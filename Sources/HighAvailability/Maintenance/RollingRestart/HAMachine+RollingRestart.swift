@@ -20,6 +20,11 @@ extension HAMachine {
         if let why = RollingRestartPlan.refusal(of: involved, view.configuration ?? JSONObject()) {
             return OperatorAnswer(.conditionsNotMet, why)
         }
+        // A restore may have ended by the scheduled time.
+        let ignored: ClusterOperation? = wanted.scheduledAt == nil ? nil : .restore
+        if let why = ClusterOperation.rollingRestart.obstacle(among: world.operations, ignoring: ignored) {
+            return OperatorAnswer(.conditionsNotMet, why)
+        }
         let record = RollingRestartRecord(
             id: String(world.random, radix: 16), wanted, after: view.rollingRestart, at: world.wall)
         write(

@@ -54,8 +54,8 @@ enum RollingRestartRules {
         if let why = RollingRestartPlan.refusal(of: plan.members, now.view.configuration ?? JSONObject()) {
             return stop(why)
         }
-        if let restore = now.view.promotions.restore, [.reserved, .requested, .committed].contains(restore.state) {
-            return stop("an in-place restore is in progress; run the command again when that has ended")
+        if let why = ClusterOperation.rollingRestart.obstacle(among: world.operations) {
+            return stop("\(why); run the command again when that has ended")
         }
         guard let step = record.current else {
             if let (member, text) = trouble(plan, world, now) { return wait(member, text) }

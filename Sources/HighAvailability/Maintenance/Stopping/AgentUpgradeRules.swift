@@ -12,15 +12,7 @@ enum AgentUpgradeRules {
     static func work(_ world: World) -> String? {
         if world.stopping.isAsked { return "the agent is shutting down" }
         if let job = world.job { return "a job is running: \(job.job.name)" }
-        let isRequested = world.view?.failover.map { $0.scheduledAt == nil && ($0.leader ?? $0.candidate) != nil }
-        if world.handover != nil || world.candidateReport != nil || isRequested == true {
-            return "a switchover is in progress"
-        }
-        if world.migration != nil || world.isChangingStores { return "the cluster is moving to another store" }
-        if [.requested, .committed].contains(world.view?.promotions.restore?.state) {
-            return "an in-place restore is in progress"
-        }
-        if world.view?.rollingRestart?.state == .running { return "a rolling restart is in progress" }
+        if let why = ClusterOperation.agentUpgrade.obstacle(among: world.operations) { return why }
         if !world.requests.pending.isEmpty || !world.requests.deferred.isEmpty {
             return "an operator's request is in progress"
         }

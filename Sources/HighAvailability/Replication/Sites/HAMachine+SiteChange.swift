@@ -12,6 +12,11 @@ extension HAMachine {
             if let change = world.sites.change {
                 return OperatorAnswer(.conflict, "a \(change.name) of this site is in progress: try again")
             }
+            if !ClusterMode.isStandbyCluster(base), ClusterMode.isStandbyCluster(document),
+                let why = ClusterOperation.demotion.obstacle(among: world.operations)
+            {
+                return OperatorAnswer(.conditionsNotMet, "the demotion of this site is refused: \(why)")
+            }
             begin(SiteChange(to: document, from: base, request: pendingRequest(id, request), at: world.now))
             return nil
         }
