@@ -8,6 +8,7 @@ import acts
 import agent_upgrade
 import benchmark
 import check
+import diagnosis
 import hosts
 import options
 import restore
@@ -27,11 +28,13 @@ def main():
         run = functools.partial(soak.run if chosen.soak else benchmark.run, selection)
     if chosen.upgrade_agent:
         run = agent_upgrade.run
+    if chosen.diagnose:
+        run = diagnosis.run
     if chosen.patch_day:
         run = patch_day.run
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     try:
-        if chosen.soak:
+        if chosen.soak or chosen.diagnose:
             hosts.on_each(hosts.MEMBERS, lambda host: host.add_disk())
         site_setup.install(chosen.upgrade_agent)
         return 0 if run(chosen) else 1

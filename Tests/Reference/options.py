@@ -26,6 +26,7 @@ def parse():
     mode.add_argument("--patch-day", action="store_true", help="a minor update of PostgreSQL, judged by a client")
     mode.add_argument("--soak", type=positive, metavar="SECONDS", help="random acts for so long, each at least once")
     mode.add_argument("--benchmark", action="store_true", help="measure each row of the table")
+    mode.add_argument("--diagnose", action="store_true", help="twelve ordinary faults, and what `list` says about each")
     mode.add_argument("--restore", action="store_true", help="restore a dropped table in place, and undo that")
     mode.add_argument("--upgrade-agent", type=existing_file, metavar="PACKAGE",
                       help="begin with this .deb of the previous release, and upgrade the agents")

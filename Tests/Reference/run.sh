@@ -5,6 +5,7 @@
 #                                                               then the Ansible collection. --manual runs only the former
 #   sudo Tests/run.sh extras hosts --ansible [--only STEP]...   from empty hosts to a secured cluster, and its changes
 #   sudo Tests/run.sh extras hosts --restore                    a restore in place and its undo
+#   sudo Tests/run.sh extras hosts --diagnose                   twelve ordinary faults, and what `list` says about each
 #   sudo Tests/run.sh extras hosts --patch-day                  a minor update of PostgreSQL, judged by a client
 #   sudo Tests/run.sh extras hosts --soak SECONDS [--seed N]    random faults, reboots and operators' acts
 #   sudo Tests/run.sh extras hosts --benchmark [--only ROW]...  seconds without a write, beside Patroni and the floor
@@ -134,7 +135,8 @@ if ! has --ansible; then
     if has --patch-day; then download_update; fi
     drive main.py
 fi
-if ! has --manual && ! has --restore && ! has --upgrade-agent && ! has --patch-day && ! has --soak && ! has --benchmark; then
+if ! has --manual && ! has --restore && ! has --upgrade-agent && ! has --patch-day && ! has --soak &&
+    ! has --diagnose && ! has --benchmark; then
     ensure_installed 'dpkg-dev|command -v dpkg-scanpackages' 'gpg|command -v gpg' 'gpg-agent|command -v gpg-agent'
     use "$work/ansible"
     if [[ $(cat "$place/packages.txt" 2>/dev/null) != "${EMPTY_HOST[*]}; ${MIRROR[*]}" ]]; then

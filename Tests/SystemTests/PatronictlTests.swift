@@ -70,7 +70,7 @@ import Testing
                 try tool.rows("list", "demo", "-e", "-f", "json").map { row in
                     var row = row
                     // Ours on top.
-                    for key in ["Fence", "API"] { row[key] = nil }
+                    for key in ["Fence", "API", "Findings"] { row[key] = nil }
                     return JSONObject(row.members.sorted { $0.key < $1.key })
                 }
             }
@@ -79,7 +79,11 @@ import Testing
                 try tool.run("topology", "demo").split(separator: "\n").filter { $0.hasPrefix("|") }
                     .map { $0.split(separator: "|")[0] }
             }
-            try Self.compare(cluster, "history") { try $0.rows("history", "demo", "-f", "json") }
+            try Self.compare(cluster, "history") {
+                try $0.rows("history", "demo", "-f", "json").map { $0.merging(["Cause": .null]) }
+            }
+            let causes = try ours.run("history", "demo")
+            try check(causes.contains("switchover requested by"), causes)
             for words in [["-r", "leader"], ["-r", "replica"], ["-m", new.name], []] {
                 try Self.compare(cluster, "dsn \(words)") {
                     try $0.attempt(["-c", cluster.members[0].configuration, "dsn", "demo"] + words).output
