@@ -388,7 +388,7 @@ public actor Agent {
     private func isStatusEvent(_ event: Event, before: PostgresSample?, after: PostgresSample?) -> Bool {
         switch event {
         case .wake, .peer, .peerLate, .peerPunctual, .peerAnswers, .peerSilent, .peerEnded, .store(_, .renewed),
-            .store(_, .changed), .store(_, .glimpse), .health, .ownCheckEnded, .walSurveyed:
+            .store(_, .changed), .store(_, .glimpse), .health, .ownCheckEnded, .walSurveyed, .listening:
             return false
         case .sample:
             guard var same = before, let sample = after else { return true }

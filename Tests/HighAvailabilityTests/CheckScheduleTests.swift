@@ -45,7 +45,7 @@ struct CheckScheduleTests {
 
     @Test func `a single WAL record causes neither a connection nor a login, but continued work does`() {
         #expect(counts(run { answer(flushed: $0 / 100) }).suffix(2) == [3, 1])
-        #expect(run { answer(flushed: max($0, 100)) }[.login]?.first == 106)
+        #expect(run { answer(flushed: max($0, 100)) }[.login]?.first == 112)
     }
 
     @Test func `readers prove nothing about the disks and the postmaster`() {

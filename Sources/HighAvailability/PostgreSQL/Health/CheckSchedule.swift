@@ -8,7 +8,10 @@ struct CheckSchedule: Sendable {
     /// Whether the last two session checks have shown no work between them.
     var isIdle: Bool { busyRounds == 0 }
     /// How many session checks in a row have not found the server idle.
-    private var busyRounds = 2
+    private var busyRounds = Self.lasting
+    /// Autovacuum and the background writer work now and then, which says nothing about new sessions. Work that lasts for so
+    /// many checks counts.
+    private static let lasting = 5
     /// A refused login may add lines to the server's log.
     var isLoginRefused = false
     /// From when the pause before each check counts.
@@ -23,18 +26,17 @@ struct CheckSchedule: Sendable {
 
     mutating func restart(at now: Instant) {
         (pauseFrom, slow, last) = ([.login: now], [], nil)
-        (busyRounds, isLoginRefused) = (2, false)
+        (busyRounds, isLoginRefused) = (Self.lasting, false)
     }
 
     /// Something is amiss, so all checks run at their usual intervals.
     mutating func alert() {
-        busyRounds = 2
+        busyRounds = Self.lasting
     }
 
     /// In intervals.
     private func pause(before check: Check) -> Int {
-        // An idle server writes a WAL record now and then, which says nothing about new sessions.
-        let isUnvisited = busyRounds < 2 && !hasVisitors
+        let isUnvisited = busyRounds < Self.lasting && !hasVisitors
         return switch check {
         case .session, .activity: isIdle ? 5 : 1
         case .disk: isIdle || slow.contains(check) ? 5 : 1
@@ -82,7 +84,7 @@ struct CheckSchedule: Sendable {
         // The postmaster also wakes up for autovacuum, and once a minute by itself.
         let own = max(next.launcherWakeUps, use.launcherWakeUps) - use.launcherWakeUps &+ 1
         hasVisitors = hasVisitors || next.wakeUps > use.wakeUps &+ own && knockedAt < before
-        busyRounds = writes || next.work != use.work ? min(busyRounds + 1, 2) : 0
+        busyRounds = writes || next.work != use.work ? min(busyRounds + 1, Self.lasting) : 0
         if !next.isPostmasterAsleep, knockedAt < instant { alert() }
     }
 }
