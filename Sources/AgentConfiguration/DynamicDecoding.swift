@@ -166,6 +166,12 @@ struct DynamicDecoding {
         var result = StandbyClusterSettings()
         result.host = section.string("host", allowEmpty: true)
         result.port = section.string("port", allowEmpty: true)
+        let ports = result.port?.filter { $0 != " " }.split(separator: ",") ?? []
+        if ports.contains(where: { UInt16($0) == nil }), let node = section.node["port"] {
+            section.complain(
+                isStrict ? .error : .warning, at: node.mark, path: section.path(of: "port"),
+                "is not a port or a list of ports")
+        }
         result.primarySlotName = section.string("primary_slot_name", allowEmpty: true)
         result.createReplicaMethods = section.stringList("create_replica_methods")
         result.restoreCommand = section.string("restore_command", allowEmpty: true)

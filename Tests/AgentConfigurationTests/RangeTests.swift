@@ -85,6 +85,13 @@ import Testing
         #expect(Samples.load(text).complaints.filter { $0.severity == .error }.map(\.description) == [])
     }
 
+    @Test func `a remote port that is no number is refused, but does not block other changes once it is stored`() {
+        let wrong: JSONObject = ["standby_cluster": ["host": "far", "port": "54x2"]]
+        #expect(ConfigurationChange(from: [:], to: wrong).refusals.count == 1)
+        #expect(ConfigurationChange(from: wrong, to: wrong.merging(["ttl": 40])).refusals == [])
+        #expect(ConfigurationChange(from: [:], to: ["standby_cluster": ["port": "5432, 5433"]]).refusals == [])
+    }
+
     @Test func `a ttl above the longest lease is lowered, with a warning`() throws {
         let dynamic = try #require(try Samples.dynamic(#"{"ttl": 30000}"#).settings)
         let (timing, complaints) = dynamic.timing(allPeersOurs: true)
