@@ -26,7 +26,7 @@ extension StringProtocol {
 extension Duration {
     /// `12 s`, `5 min` or `3 h`.
     var ageText: String {
-        let seconds = (milliseconds + 500) / 1000
+        let seconds = max(1, (milliseconds + 500) / 1000)
         return seconds < 120 ? "\(seconds) s" : seconds < 7200 ? "\(seconds / 60) min" : "\(seconds / 3600) h"
     }
 

@@ -11,7 +11,7 @@ extension RequestHandler {
         var result: String?
         if case .text(let text) = answer.body, answer.contentType == "text/html" { result = text }
         let fields: [(name: String, value: String?)] = [
-            ("request", "\(request.method) \(request.path)"), ("user", isAdmitted ? access().user : nil),
+            ("request", "\(request.method) /\(request.firstSegment)"), ("user", isAdmitted ? access().user : nil),
             ("certificate", await request.certificateName()), ("operator", request.operatorName),
             ("client", request.clientAddress), ("reason", request.reason), ("result", result),
         ]

@@ -73,7 +73,7 @@ struct RequestHandler: Sendable {
             let status = control.status()
             // In failsafe mode the cached view is authoritative: no member can change the cluster.
             let mayBeOutdated = request.query["outdated"] == "true"
-            let limit: Duration? = mayBeOutdated ? .seconds(status.storeSilentSince == nil ? 3 : 1) : nil
+            let limit: Duration? = mayBeOutdated ? .seconds(status.storeSilentSince == nil ? 2 : 1) : nil
             guard let view = await view(within: limit) ?? (status.isFailsafeActive ? status.view : nil) else {
                 return mayBeOutdated ? .json(.object(ClusterDocument.outdated(status))) : .errorPage(502)
             }

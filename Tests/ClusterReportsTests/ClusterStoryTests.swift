@@ -77,4 +77,36 @@ import Testing
         let found = events("1 a lease.acquired", "5 a configuration.changed", "5 b configuration.changed")
         #expect(found.map(\.kind) == [.configuration])
     }
+
+    private static let causes: [([(Int, String, String)], String)] = [
+        ([], "switchover requested by dora"),
+        ([(-50, "operator.asked", "operator request: cancel switchover")], "switchover requested by an operator"),
+        ([(-5, "rolling.step", "rolling restart: restarting c")], "switchover requested by dora"),
+        (
+            [(-5, "rolling.step", "rolling restart: switching over from a")],
+            "switchover for a rolling restart requested by an operator"
+        ),
+        ([(5, "configuration.changed", "standby_cluster is removed")], "promotion of the standby cluster"),
+    ]
+
+    /// dora has scheduled a switchover, and then these things happen.
+    @Test(arguments: causes)
+    func `a change is attributed only to the request that has caused it`(more: [(Int, String, String)], cause: String) {
+        let zero = WallTime(seconds: 1_800_000_000)
+        let lines = [
+            (-90, "operator.request", ""), (0, "switchover.confirm", ""), (1, "leader.none", ""),
+            (2, "lease.acquired", ""),
+        ]
+        let decisions = (lines + more).compactMap { second, rule, text in
+            let facts: JSONValue = ["before": "a", "request": "POST /switchover", "operator": "dora", "status": 202]
+            let at = (zero + .seconds(second)).iso8601()
+            return MemberDecision(
+                member: second > 0 ? "b" : "a",
+                ["at": .string(at), "rule": .string(rule), "text": .string(text), "facts": facts])
+        }
+        let row = TimelineHistory.Row(
+            timeline: Timeline(1), switchLSN: .zero, reason: "", timestamp: (zero + .seconds(9)).iso8601(),
+            newLeader: "b")
+        #expect(TimelineHistory(rows: [row]).explained(by: decisions).map(\.cause) == [cause])
+    }
 }

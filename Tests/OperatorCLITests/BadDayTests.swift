@@ -75,7 +75,9 @@ struct BadDayTests {
         member(
             1, ["details": ["store_silent_ms": 40_000]], now: ["rule": "store.waiting", "store_trouble": "no quorum"])
         let output = await list()
-        #expect(output.contains("The store has been unreachable for 40 s (no quorum)"), "\(output)")
+        #expect(
+            output.contains("The store has been unreachable for at least 40 s") && output.contains("no quorum"),
+            "\(output)")
         #expect(output.contains("until a majority of them is up"), "\(output)")
         #expect(await fake.run("explain", url) == 0)
     }
@@ -98,7 +100,7 @@ struct BadDayTests {
             [
                 decision("09:00:00", "operator.request", asked), decision("09:00:01", "switchover.confirm"),
                 decision("10:00:30", "leader.none", ["before": "pg2"]), decision("10:00:31", "lease.acquired"),
-                decision("11:00:00", "restore.committed"),
+                decision("11:00:00", "restore.committed"), decision("12:00:00", "primary.startAsStandby"),
             ],
             [
                 decision("09:00:02", "leader.none", ["before": "pg1"]), decision("09:00:03", "lease.acquired"),
@@ -110,13 +112,15 @@ struct BadDayTests {
         }
         fake.answer(
             "GET /history",
-            #"[[1,9,"x"],[2,19,"x","2026-01-31T10:00:32Z","pg1"],[3,29,"x","2026-01-31T11:00:00Z","pg1"]]"#)
+            #"[[1,9,"x"],[2,19,"x","2026-01-31T10:00:32Z","pg1"],[3,29,"x","2026-01-31T11:00:00Z","pg1"],"#
+                + #"[4,39,"x","2026-01-31T12:00:09Z","pg1"]]"#)
         #expect(await fake.run("history", "-f", "json", url) == 0)
         let rows = try #require(try JSONValue.parse(fake.output).array)
-        #expect(rows.map { $0["New Leader"]?.string } == ["pg2", "pg1", "pg1"])
+        #expect(rows.map { $0["New Leader"]?.string } == ["pg2", "pg1", "pg1", "pg1"])
         #expect(
             rows.map { $0["Cause"]?.string } == [
                 "switchover requested by ann: new kernel", "failover: pg2 stopped responding", "in-place restore",
+                "no failover: pg1 promoted its PostgreSQL again after it was down",
             ])
     }
 }

@@ -78,6 +78,12 @@ import Testing
             ["restart": RollingRestartRecord(id: "1", .init(), at: WallTime(seconds: 0)).stoppedText], 1,
             ["a rolling restart has stopped"]
         ),
+        (
+            [
+                "config": #"{"standby_cluster":{"host":"far"}}"#,
+                "members/pg1": member(["role": "standby_leader", "replication_state": .null]),
+            ], 1, ["pg1 receives no WAL from the cluster that this one follows"]
+        ),
         (["config": "[]"], 3, ["invalid key config: not a JSON object"]),
     ]
 

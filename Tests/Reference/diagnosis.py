@@ -90,7 +90,7 @@ def archive_is_unwritable(cluster, leader, standby):
     leader.run(f"chmod -R a-w {manual.ARCHIVE}")
     with afterwards(lambda: leader.run(f"chmod -R u+w {manual.ARCHIVE}")):
         sql(leader, "select pg_switch_wal()")
-        yield standby, "archive"
+        yield standby, "for archive_command", "writable"
 
 
 @contextlib.contextmanager

@@ -21,8 +21,8 @@ extension ClusterReport {
     }
 
     var storeFindings: [ClusterFinding] {
-        func words(_ member: Member, _ silence: Duration) -> String {
-            "for \(silence.ageText)" + (member.activity?.storeTrouble.map { " (\($0))" } ?? "")
+        func quote(_ member: Member?) -> String {
+            member?.activity?.storeTrouble.map { "\n  The last error: \($0)" } ?? ""
         }
         var found = (view?.problems ?? []).map {
             ClusterFinding(.invalidKey, .unknown, "Invalid key in the store: \($0)", brief: "invalid key \($0)")
@@ -43,18 +43,20 @@ extension ClusterReport {
                 + cutFromStore.map { member, silence in
                     ClusterFinding(
                         .store, of: member.name, .warning,
-                        "\(member.name) has not reached the store \(words(member, silence))",
+                        "\(member.name) has not reached the store for at least \(silence.ageText)" + quote(member),
                         remedy: "check the network between its host and the store")
                 }
         }
-        let age = cutFromStore.min { $0.silence < $1.silence }.map { "has been unreachable \(words($0, $1))" }
+        let latest = cutFromStore.min { $0.silence < $1.silence }
+        let age = latest.map { "has been unreachable for at least \($0.silence.ageText)" }
         let effect =
             isPaused
             ? "The cluster is paused, so PostgreSQL is left alone"
             : leader == nil
                 ? "No member can be the leader without it, so no writes are possible"
                 : "The leader stops accepting writes before its lease expires"
-        let text = "The store \(age ?? "is unreachable"), and the table may be out of date. \(effect)"
+        let text =
+            "The store \(age ?? "is unreachable"), and the table may be out of date. \(effect)" + quote(latest?.member)
         return found + [ClusterFinding(.store, .critical, text, remedy: repair)]
     }
 

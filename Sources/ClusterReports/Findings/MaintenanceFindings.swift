@@ -48,7 +48,8 @@ extension ClusterReport {
             ClusterFinding(
                 .pendingRestart, .warning,
                 "Changed settings need a restart of PostgreSQL on \(names.joined(last: "and"))",
-                remedy: "run `matriarch restart --pending`, or add --switchover to avoid a restart of the primary",
+                remedy:
+                    "run `matriarch restart --pending`; with --switchover, the leader switches over before it restarts",
                 brief: "pending restart: \(names.joined(separator: ", "))")
         ]
     }

@@ -28,12 +28,16 @@ extension ClusterReport.Member {
             let isStandby = status.map { $0.role == .replica } ?? (key.role != .primary && key.role != .standbyLeader)
             return isStandby ? .notPromoted : .healthy
         }
-        // Patroni reports whether it streams since 3.0.4.
-        let version = (status?.patroniVersion ?? key.version)?.split(separator: ".").map { Int($0) ?? 0 }
-        if isLeader || key.tags.isNoStream || version?.lexicographicallyPrecedes([3, 0, 4]) == true { return .healthy }
+        if isLeader || key.tags.isNoStream || !reportsStreaming { return .healthy }
         let isPublished = key.replicationState == .streaming
         guard status?.isStreaming ?? isPublished else { return isDelayed ? .delayed : .notStreaming }
         return isPublished ? .healthy : .unpublished
+    }
+
+    /// Patroni reports whether it streams since 3.0.4.
+    var reportsStreaming: Bool {
+        let version = (status?.patroniVersion ?? key.version)?.split(separator: ".").map { Int($0) ?? 0 }
+        return version?.lexicographicallyPrecedes([3, 0, 4]) != true
     }
 
     /// Whether its replay waits for `recovery_min_apply_delay`.

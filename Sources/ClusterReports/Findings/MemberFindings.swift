@@ -24,7 +24,12 @@ extension ClusterReport {
                     "health_check has failed\(times) on \(name)" + (check.result.map { ": \($0)" } ?? ""),
                     remedy: "run the check on that host as the agent's user"))
         }
-        if case let reasons = member.key.keptFromLeadingBy.joined(separator: ", "), !reasons.isEmpty {
+        let told = [
+            stall.map { _ in Obstacle.stall("", isLasting: true) },
+            member.status?.details?.shortDisk.map(Obstacle.disk),
+        ]
+        let untold = member.key.keptFromLeadingBy.filter { reason in !told.contains { $0?.reason == reason } }
+        if case let reasons = untold.joined(separator: ", "), !reasons.isEmpty {
             found.append(
                 ClusterFinding(
                     .unfit, of: name, .warning,
@@ -32,9 +37,12 @@ extension ClusterReport {
                     brief: "\(name): \(reasons)"))
         }
         guard let status = member.status else { return found }
-        found += status.storageWarnings.map {
-            ClusterFinding(
-                status.archiveWarnings.contains($0) ? .archive : .storage, of: name, .warning, "\(name): \($0)")
+        found += status.storageWarnings.map { warning in
+            let log = "see the errors of archive_command in PostgreSQL's log, and check that the archive is writable"
+            return ClusterFinding(
+                status.archiveWarnings.contains(warning) ? .archive : .storage, of: name, .warning,
+                "\(name): \(warning)",
+                remedy: warning.contains("for archive_command") ? log : nil)
         }
         return found
             + status.configurationWarnings.map { ClusterFinding(.configuration, of: name, .warning, "\(name): \($0)") }
@@ -70,9 +78,11 @@ extension ClusterReport {
         case .unpublished:
             return ClusterFinding(.unpublished, of: name, .ok, "\(name) has not published its new state yet")
         case .healthy:
-            guard member.role == .standbyLeader, member.key.replicationState == nil, member.status?.isStreaming == false
+            guard member.role == .standbyLeader, member.reportsStreaming, member.key.replicationState == nil,
+                member.status?.isStreaming != true
             else { return nil }
-            return finding(.notFollowing, "\(name) receives no WAL from the cluster that this one follows", brief: nil)
+            let text = "\(name) receives no WAL from the cluster that this one follows"
+            return finding(.notFollowing, text, brief: text)
         }
     }
 

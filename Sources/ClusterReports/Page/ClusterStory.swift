@@ -97,7 +97,20 @@ extension TimelineHistory {
         return rows.indices.map { index in
             var row = rows[index]
             if let name = row.newLeader, let at = row.timestamp.flatMap(WallTime.parse)?.time {
-                return (row, story.change(to: name, at: at)?.cause)
+                let change = story.change(to: name, at: at)
+                let isOfSite = decisions.contains {
+                    $0.member == name && $0.rule == "configuration.changed" && $0.text.contains("standby_cluster")
+                        && $0.time > change?.at ?? at + .seconds(-300) && $0.time <= at
+                }
+                if isOfSite { return (row, "promotion of the standby cluster") }
+                if let change { return (row, change.cause) }
+                let isSameLeader = decisions.contains {
+                    $0.member == name && $0.rule == "primary.startAsStandby"
+                        && (.zero ... .seconds(3600)).contains(at - $0.time)
+                }
+                return (
+                    row, isSameLeader ? "no failover: \(name) promoted its PostgreSQL again after it was down" : nil
+                )
             }
             guard let next = rows.dropFirst(index + 1).first?.timeline,
                 let event = story.events.last(where: { $0.timeline == next })

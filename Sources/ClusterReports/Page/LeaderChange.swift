@@ -119,19 +119,26 @@ struct LeaderChange {
             && missed.map { vacancy.time - $0.time < .seconds(1) } ?? true
     }
 
+    /// The step of a rolling restart that has asked for this switchover, unless an operator has asked for one since.
+    private var rollingStep: MemberDecision? {
+        let step = before.last { $0.member == old && $0.rule == "rolling.step" && $0.text.contains("switching over") }
+        return step.flatMap { isOvertaken($0) ? nil : $0 }
+    }
+
+    /// Whether a later request has replaced or cancelled this one. Members of older releases record only that it came.
+    private func isOvertaken(_ decision: MemberDecision) -> Bool {
+        term.contains { later in
+            later.rule == "operator.asked" && later.time - decision.time > .seconds(1) && later.time < vacancy.time
+                && (later.text.hasSuffix("switchover") || later.text.hasSuffix("failover"))
+        }
+    }
+
     /// The operator's request for the change. A scheduled one may be much older.
     private var request: MemberDecision? {
-        func asks(_ decision: MemberDecision) -> Bool {
-            decision.rule == "operator.request" && decision.facts["status"]?.integer ?? 0 < 300
-                && ["POST /switchover", "POST /failover", "POST /rolling-restart"].contains(
-                    decision.facts["request"]?.string)
-        }
-        let isRolling = last(nil, ["rolling.step"]) != nil
-        return term.last { decision in
-            guard asks(decision) else { return false }
-            if decision.facts["status"] == 200 { return true }
-            return isRolling == (decision.facts["request"] == "POST /rolling-restart")
-        }
+        let wanted: [JSONValue?] =
+            rollingStep == nil ? ["POST /switchover", "POST /failover"] : ["POST /rolling-restart"]
+        let last = term.last { $0.rule == "operator.request" && wanted.contains($0.facts["request"]) && $0.isSuccess }
+        return last.flatMap { $0.facts["status"] == 200 || rollingStep != nil || !isOvertaken($0) ? $0 : nil }
     }
 
     /// `requested by alice from 10.0.0.5: kernel update`
@@ -151,7 +158,7 @@ struct LeaderChange {
         }
         let purpose =
             last(new, ["restore.switchover"]) != nil
-            ? " for an in-place restore" : last(old, ["rolling.step"]) != nil ? " for a rolling restart" : ""
+            ? " for an in-place restore" : rollingStep != nil ? " for a rolling restart" : ""
         let (cause, why): (String, StoryEvent.Sentence) =
             if begin?.rule == "stop.handover" {
                 (
@@ -233,4 +240,8 @@ struct LeaderChange {
             .init("\(old) came back as a standby.", $0)
         }
     }
+}
+
+extension MemberDecision {
+    fileprivate var isSuccess: Bool { facts["status"] == 200 || facts["status"] == 202 }
 }

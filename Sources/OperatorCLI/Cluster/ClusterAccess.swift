@@ -135,10 +135,11 @@ struct ClusterAccess: Sendable {
         report.configuration = await dynamic
         let others = report.members.filter { $0.status?.knowsLeader == true && $0.status?.details?.storeSilence == nil }
         guard report.isOutdated, !others.isEmpty else { return report }
-        // Only the member that was asked is cut off.
-        var access = self
-        (access.configuration.bases, access.store) = (others.compactMap(\.base), nil)
-        guard let fresh = try? await access.report(of: cluster) else { return report }
+        // Perhaps only the member that was asked is cut off.
+        let answers = await api.each(others.map(\.base)) {
+            await api.call("GET", base: $0, path: "/cluster", body: nil, within: .seconds(1)).answer?.json
+        }
+        guard let fresh = answers.compactMap({ ($0 ?? nil).flatMap(ClusterReport.init) }).first else { return report }
         return await api.withStatuses(fresh, isDetailed: true)
     }
 

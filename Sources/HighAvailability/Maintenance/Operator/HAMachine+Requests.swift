@@ -10,7 +10,7 @@ extension HAMachine {
     /// A request waits for a new view if its answer may depend on that, and if one can be had.
     mutating func asked(_ request: OperatorRequest, _ id: RequestID) {
         record("operator.asked", .action, "operator request: \(request.name)", describe(request))
-        guard world.store.facts != nil, world.view != nil, !world.isViewFresh || needsNewView(request, id) else {
+        guard world.store.facts != nil, world.view != nil, !world.isViewFresh || needsNewView(request) else {
             return handle(request, id)
         }
         var pending = pendingRequest(id, request)
@@ -21,14 +21,19 @@ extension HAMachine {
 
     /// The store does not notify about all keys, so a view may be minutes old. That must neither refuse a request, nor hide an
     /// operation that excludes it.
-    private func needsNewView(_ request: OperatorRequest, _ id: RequestID) -> Bool {
+    private func needsNewView(_ request: OperatorRequest) -> Bool {
         switch request {
         case .restore, .rollingRestart, .migrate: return true
         case .prepareMigration, .forgetMigration, .restart, .cancelRestart: return false
-        default:
-            var trial = self
-            let code = trial.begin(request, id)?.code
-            return world.store.trouble == nil && (code == .conditionsNotMet || code == .notFound)
+        default: return world.store.trouble == nil && refusalByView(of: request) != nil
+        }
+    }
+
+    /// How the present view would have the request refused. Changes nothing.
+    func refusalByView(of request: OperatorRequest) -> OperatorAnswer? {
+        var trial = self
+        return trial.begin(request, RequestID(0)).flatMap {
+            [.conditionsNotMet, .notFound].contains($0.code) ? $0 : nil
         }
     }
 

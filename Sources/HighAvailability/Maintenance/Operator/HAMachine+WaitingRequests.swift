@@ -40,7 +40,10 @@ extension HAMachine {
     mutating func keepRequests() -> Instant? {
         for pending in world.requests.deferred where world.now >= pending.deadline {
             world.requests.dropDeferred(pending.id)
-            answer(pending.id, OperatorAnswer(.unavailable, "\(pending.request.name): the store does not respond"))
+            let refusal = refusalByView(of: pending.request).map { "; according to its last state, \($0.text)" } ?? ""
+            answer(
+                pending.id,
+                OperatorAnswer(.unavailable, "\(pending.request.name): the store does not respond\(refusal)"))
         }
         var deadlines: [Instant?] = []
         for pending in world.requests.pending { deadlines.append(keepSwitchover(pending)) }
