@@ -81,10 +81,18 @@ import Testing
     private static let causes: [([(Int, String, String)], String)] = [
         ([], "switchover requested by dora"),
         ([(-50, "operator.asked", "operator request: cancel switchover")], "switchover requested by an operator"),
+        (
+            [(-50, "operator.asked", "operator request: switchover"), (-50, "operator.refused", "")],
+            "switchover requested by dora"
+        ),
         ([(-5, "rolling.step", "rolling restart: restarting c")], "switchover requested by dora"),
         (
             [(-5, "rolling.step", "rolling restart: switching over from a")],
             "switchover for a rolling restart requested by an operator"
+        ),
+        (
+            [(3, "promote.done", ""), (6, "primary.startAsStandby", "")],
+            "no failover: b promoted its PostgreSQL again after it was down"
         ),
         ([(5, "configuration.changed", "standby_cluster is removed")], "promotion of the standby cluster"),
     ]

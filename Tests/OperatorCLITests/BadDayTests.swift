@@ -80,6 +80,8 @@ struct BadDayTests {
             "\(output)")
         #expect(output.contains("until a majority of them is up"), "\(output)")
         #expect(await fake.run("explain", url) == 0)
+        #expect(await fake.run("switchover", "--force", url) == 1)
+        #expect(fake.complaints.contains("the member cannot read the store"), "\(fake.complaints)")
     }
 
     @Test func `statistics of the past week are left to doctor`() async {

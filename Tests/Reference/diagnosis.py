@@ -1,6 +1,7 @@
 """Twelve ordinary faults, and what one `matriarch list` says about each."""
 
 import contextlib
+import json
 import time
 
 import application
@@ -152,5 +153,8 @@ def run(options):
         # The files do not name their faults, so that a reader can be asked what is wrong.
         (directory / f"{number}.txt").write_text(text)
         print(f"ok: {fault.__name__.replace('_', ' ')}; list took {took:.1f} s", flush=True)
-    print(cluster.wait_until_whole(180).as_postgres("matriarch history"), end="")
+    leader = cluster.wait_until_whole(180)
+    print(leader.as_postgres("matriarch history"), end="")
+    if not all("Cause" in row for row in json.loads(leader.as_postgres("matriarch history --format json"))):
+        raise Failure("history does not give a cause for each row")
     return reference.judge(cluster, ledger)

@@ -160,7 +160,9 @@ extension ClusterReport {
     private func replay(of member: Member, maximumLag: Int64) -> [ClusterFinding] {
         let name = member.name
         var found: [ClusterFinding] = []
-        if let timeline = member.key.timeline, let theirs = leader?.key.timeline, timeline != theirs, !isOutdated {
+        if let timeline = member.key.timeline, let theirs = leader?.key.timeline, timeline != theirs, !isOutdated,
+            !member.isDelayed
+        {
             let text = "\(name) is on timeline \(timeline)"
             found.append(
                 ClusterFinding(.timeline, of: name, .warning, "\(text), and the leader on \(theirs)", brief: text))

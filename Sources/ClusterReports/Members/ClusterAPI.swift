@@ -60,7 +60,10 @@ extension ClusterAPI {
         for (index, outcome) in await ask(isDetailed ? "/patroni?details=true" : path).enumerated() {
             let name = report.members[index].name
             report.members[index].status = outcome?.answer?.json?.object.map { MemberReport($0, name: name) }
-            if case .unreachable(let why)? = outcome { report.members[index].failure = why }
+            if case .unreachable(let why)? = outcome {
+                report.members[index].failure =
+                    why.lowercased().contains("connection refused") ? "connection refused" : why
+            }
             if report.isOutdated { report.members[index].believeStatus() }
         }
         for (index, outcome) in await activities.enumerated() {

@@ -73,10 +73,24 @@ struct ClusterStory {
     }
 
     /// The change of leader that a row of the history records.
-    fileprivate func change(to name: String, at: WallTime) -> StoryEvent? {
+    private func change(to name: String, at: WallTime) -> StoryEvent? {
         let around = Duration.seconds(-5) ... .seconds(300)
         func distance(_ event: StoryEvent) -> Duration { max(at - event.at, event.at - at) }
         return events.filter { $0.leader == name && around.contains(at - $0.at) }.min { distance($0) < distance($1) }
+    }
+
+    /// The member may have been the leader long before the promotion.
+    fileprivate func cause(ofPromotionBy name: String, at: WallTime, _ decisions: [MemberDecision]) -> String? {
+        let change = change(to: name, at: at)
+        let since = change?.at ?? at + .seconds(-300)
+        let own = decisions.filter { $0.member == name && $0.time > since && $0.time <= at }.sorted()
+        if own.contains(where: { $0.rule == "configuration.changed" && $0.text.contains("standby_cluster") }) {
+            return "promotion of the standby cluster"
+        }
+        guard let start = own.lastIndex(where: { $0.rule == "primary.startAsStandby" }),
+            change?.cause == nil || own[..<start].contains(where: { $0.rule == "promote.done" })
+        else { return change?.cause }
+        return "no failover: \(name) promoted its PostgreSQL again after it was down"
     }
 
     /// A promotion for which no member has decisions: Patroni made it, the member is down, or it is too old.
@@ -97,20 +111,7 @@ extension TimelineHistory {
         return rows.indices.map { index in
             var row = rows[index]
             if let name = row.newLeader, let at = row.timestamp.flatMap(WallTime.parse)?.time {
-                let change = story.change(to: name, at: at)
-                let isOfSite = decisions.contains {
-                    $0.member == name && $0.rule == "configuration.changed" && $0.text.contains("standby_cluster")
-                        && $0.time > change?.at ?? at + .seconds(-300) && $0.time <= at
-                }
-                if isOfSite { return (row, "promotion of the standby cluster") }
-                if let change { return (row, change.cause) }
-                let isSameLeader = decisions.contains {
-                    $0.member == name && $0.rule == "primary.startAsStandby"
-                        && (.zero ... .seconds(3600)).contains(at - $0.time)
-                }
-                return (
-                    row, isSameLeader ? "no failover: \(name) promoted its PostgreSQL again after it was down" : nil
-                )
+                return (row, story.cause(ofPromotionBy: name, at: at, decisions))
             }
             guard let next = rows.dropFirst(index + 1).first?.timeline,
                 let event = story.events.last(where: { $0.timeline == next })

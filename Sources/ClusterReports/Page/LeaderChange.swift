@@ -127,9 +127,15 @@ struct LeaderChange {
 
     /// Whether a later request has replaced or cancelled this one. Members of older releases record only that it came.
     private func isOvertaken(_ decision: MemberDecision) -> Bool {
-        term.contains { later in
+        func isRefused(_ asked: MemberDecision) -> Bool {
+            let next = term.first {
+                $0.member == asked.member && $0.time >= asked.time && $0.rule == "operator.refused"
+            }
+            return next.map { $0.time - asked.time < .seconds(1) } ?? false
+        }
+        return term.contains { later in
             later.rule == "operator.asked" && later.time - decision.time > .seconds(1) && later.time < vacancy.time
-                && (later.text.hasSuffix("switchover") || later.text.hasSuffix("failover"))
+                && (later.text.hasSuffix("switchover") || later.text.hasSuffix("failover")) && !isRefused(later)
         }
     }
 

@@ -12,6 +12,8 @@ struct ClusterAccess: Sendable {
     /// How long a member may take to answer.
     static let patience = Duration.seconds(5)
 
+    private static let lacksStore = "the member cannot read the store (HTTP status 502)"
+
     /// Runs the body with access to the cluster that the options name, or to another cluster in the same store.
     static func with<Result>(
         _ options: some ClusterSelection, cluster: String? = nil, _ body: (ClusterAccess) async throws -> Result
@@ -65,6 +67,8 @@ struct ClusterAccess: Sendable {
                     switch await api.call("GET", base: base, path: path, body: nil, within: Self.patience) {
                     case .unreachable(let why):
                         return .failure(CommandFailure("\(base): \(why)"))
+                    case .answer(let answer) where answer.status == 502:
+                        return .failure(CommandFailure("\(base): \(Self.lacksStore)"))
                     case .answer(let answer):
                         guard answer.status == 200, var report = answer.json.flatMap(ClusterReport.init) else {
                             return .failure(CommandFailure("\(base): \(answer.message)"))
@@ -88,6 +92,9 @@ struct ClusterAccess: Sendable {
                 }
             }
             if let outdated { return .success(outdated) }
+            if complaints.contains(where: { $0.hasSuffix(Self.lacksStore) }) {
+                return .failure(CommandFailure(complaints.sorted().joined(separator: "; ") + "; see `matriarch list`"))
+            }
             return .failure(
                 CommandFailure(
                     "no member's REST API responded (\(complaints.sorted().joined(separator: "; "))); "
