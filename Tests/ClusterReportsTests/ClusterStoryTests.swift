@@ -82,7 +82,7 @@ import Testing
         ([], "switchover requested by dora"),
         ([(-50, "operator.asked", "operator request: cancel switchover")], "switchover requested by an operator"),
         (
-            [(-50, "operator.asked", "operator request: switchover"), (-50, "operator.refused", "")],
+            [(-50, "operator.asked", "operator request: switchover"), (-49, "operator.refused", "")],
             "switchover requested by dora"
         ),
         ([(-5, "rolling.step", "rolling restart: restarting c")], "switchover requested by dora"),

@@ -82,9 +82,10 @@ struct ClusterStory {
     /// The member may have been the leader long before the promotion.
     fileprivate func cause(ofPromotionBy name: String, at: WallTime, _ decisions: [MemberDecision]) -> String? {
         let change = change(to: name, at: at)
-        let since = change?.at ?? at + .seconds(-300)
+        let since = change?.at ?? at + .seconds(-3600)
         let own = decisions.filter { $0.member == name && $0.time > since && $0.time <= at }.sorted()
-        if own.contains(where: { $0.rule == "configuration.changed" && $0.text.contains("standby_cluster") }) {
+        let recent = own.filter { at - $0.time < .seconds(300) }
+        if recent.contains(where: { $0.rule == "configuration.changed" && $0.text.contains("standby_cluster") }) {
             return "promotion of the standby cluster"
         }
         guard let start = own.lastIndex(where: { $0.rule == "primary.startAsStandby" }),

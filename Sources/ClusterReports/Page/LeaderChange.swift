@@ -128,10 +128,11 @@ struct LeaderChange {
     /// Whether a later request has replaced or cancelled this one. Members of older releases record only that it came.
     private func isOvertaken(_ decision: MemberDecision) -> Bool {
         func isRefused(_ asked: MemberDecision) -> Bool {
-            let next = term.first {
-                $0.member == asked.member && $0.time >= asked.time && $0.rule == "operator.refused"
+            let own = term.filter {
+                $0.member == asked.member && ["operator.asked", "operator.refused"].contains($0.rule)
             }
-            return next.map { $0.time - asked.time < .seconds(1) } ?? false
+            guard let next = own.first(where: { $0 > asked }) else { return false }
+            return next.rule == "operator.refused" && next.time - asked.time <= .seconds(5)
         }
         return term.contains { later in
             later.rule == "operator.asked" && later.time - decision.time > .seconds(1) && later.time < vacancy.time

@@ -92,7 +92,7 @@ struct ClusterAccess: Sendable {
                 }
             }
             if let outdated { return .success(outdated) }
-            if complaints.contains(where: { $0.hasSuffix(Self.lacksStore) }) {
+            if !mayBeOutdated, complaints.contains(where: { $0.hasSuffix(Self.lacksStore) }) {
                 return .failure(CommandFailure(complaints.sorted().joined(separator: "; ") + "; see `matriarch list`"))
             }
             return .failure(
