@@ -34,7 +34,8 @@ if [[ " $* " == *' page '* ]]; then
     ensure_installed 'chromium|command -v chromium' 'fonts-dejavu-core|[[ -d /usr/share/fonts/truetype/dejavu ]]'
 fi
 if [[ " $* " == *' recipes '* ]]; then
-    ensure_installed 'python3-yaml|/usr/bin/python3 -c "import yaml"' 'python3-psycopg2|/usr/bin/python3 -c "import psycopg2"'
+    ensure_installed 'python3-yaml|/usr/bin/python3 -c "import yaml"' 'python3-psycopg2|/usr/bin/python3 -c "import psycopg2"' \
+        "${NEEDS_ETCD[@]}" 'etcd-client|command -v etcdctl' "${NEEDS_CONSUL[@]}"
 fi
 ensure_account
 if [[ -z ${MATRIARCH_BIN:-} ]]; then
