@@ -291,7 +291,9 @@ extension Agent {
         surveys.changes += 1
         let upstream = machine.status.sample?.upstream
         jobTasks[id] = Task { [runner] in
-            if case .start(.primary) = job, let judged = runner.inputs.judgedData, await self.reportsOtherData(than: judged) {
+            if case .start(.primary) = job, let judged = runner.inputs.judgedData,
+                await self.reportsOtherData(than: judged)
+            {
                 yield(.jobEnded(id, .failed("the data directory has changed since PostgreSQL stopped")))
                 return self.forget(id)
             }

@@ -17,7 +17,8 @@ extension JobRunner {
         var runner = self
         switch job {
         case .start(.standby), .restart(.standby):
-            guard inputs.strayTimeline == nil, let foreignTimeline = inputs.foreignTimeline, !inputs.leftOut.contains(.restore),
+            guard inputs.strayTimeline == nil, let foreignTimeline = inputs.foreignTimeline,
+                !inputs.leftOut.contains(.restore),
                 await hasArchived(foreignTimeline, within: .seconds(3)) == true
             else { break }
             logger.warning(

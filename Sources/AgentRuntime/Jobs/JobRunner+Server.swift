@@ -181,7 +181,8 @@ extension JobRunner {
                     logicalSlots: inputs.doomedSlots.map(LogicalSlotChange.dropAtOnce))
             } catch {
                 // The primary tries again before anything else.
-                logger.warning("cannot drop \(inputs.doomedSlots.joined(separator: ", ")) before the promotion: \(error)")
+                logger.warning(
+                    "cannot drop \(inputs.doomedSlots.joined(separator: ", ")) before the promotion: \(error)")
             }
         }
         let server = postmaster(.promoting, fence)

@@ -168,7 +168,9 @@ extension JobRunner {
             try await undoCopy(isOurs: true)
             return DataFault(text: error.description)
         }
-        if let fault = try await fault(ofDataIn: site.draft, cluster: inputs.systemIdentifier ?? facts?.systemIdentifier) {
+        if let fault = try await fault(
+            ofDataIn: site.draft, cluster: inputs.systemIdentifier ?? facts?.systemIdentifier)
+        {
             try await undoCopy(isOurs: true)
             if method.keepsData, fault.isForeign {
                 // The method has changed the old data itself.
