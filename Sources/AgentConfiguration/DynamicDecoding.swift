@@ -80,7 +80,9 @@ struct DynamicDecoding {
         settings.pause = reader.flag("pause")
         settings.standbyCluster = standbyCluster()
         checkPartner()
-        settings.backups = backups()
+        settings.backups = reader.givenSection("backup").map {
+            BackupDecoding(section: $0, severity: isStrict ? .error : .warning).plan()
+        }
         (settings.slots, settings.reservedSlots) = slots(inStandbyCluster: settings.isStandbyCluster)
         settings.ignoreSlots = reader.list("ignore_slots")?.map(\.json) ?? []
         if let postgresql = reader.reader(for: "postgresql") {
@@ -126,39 +128,6 @@ struct DynamicDecoding {
             return PermanentSlot(pair.key, kind, database: database, plugin: plugin)
         }
         return (slots, pairs.map(\.key).filter { key in !slots.contains { $0.name == key } })
-    }
-
-    /// ```yaml
-    /// backup:
-    ///   schedule: '0 3 * * *'   # as in cron, in UTC
-    ///   keep: 7                 # backups
-    ///   keep_for: 14d           # recovery to any moment of that time
-    /// ```
-    private func backups() -> BackupPlan? {
-        guard let section = reader.givenSection("backup") else { return nil }
-        func wrong(_ key: String, _ message: String) {
-            section.complain(
-                isStrict ? .error : .warning, at: section.node[key]?.mark ?? section.node.mark,
-                path: section.path(of: key), message)
-        }
-        let text = section.string("schedule")
-        let schedule = text.flatMap { BackupSchedule($0) }
-        if let text, schedule == nil {
-            wrong(
-                "schedule",
-                "'\(text)' is not a schedule such as '0 3 * * *' (minute, hour, day, month, day of the week, in UTC); no backups are made"
-            )
-        }
-        let rules = [section.node("keep"), section.node("keep_for")]
-        let keep = rules[0].flatMap { section.row("keep").number($0) }
-        let age = rules[1].flatMap { section.row("keep_for").duration($0) }
-        for (key, rule, isWrong) in [("keep", rules[0], keep == nil), ("keep_for", rules[1], age == nil)] where isWrong
-        {
-            if let rule { wrong(key, "\(section.row(key).refusal(of: rule)); no backup is removed") }
-        }
-        // The other rule alone would remove what this one was to keep.
-        let isSure = (rules[0] == nil) == (keep == nil) && (rules[1] == nil) == (age == nil)
-        return BackupPlan(schedule: schedule, keep: isSure ? keep : nil, keepFor: isSure ? age : nil)
     }
 
     private func standbyCluster() -> StandbyClusterSettings? {

@@ -68,6 +68,8 @@ extension Agent {
         case .useLastSettings(let areUsed): lastStart.isUsed = areUsed
         case .callback(let call): tell(call)
         case .makeBackup(let plan): makeBackup(plan)
+        case .runBackupJob(let job): run(job)
+        case .stopBackupJob: backupJob?.cancel()
         case .archive(let id, let work): perform(id, work)
         case .answer(let id, let answer):
             shared.answer(id, answer)

@@ -77,6 +77,7 @@ public actor Agent {
     var jobTasks: [EffectID: Task<Void, Never>] = [:]
     var surveys = WALSurveys()
     var archiveLook = ArchiveInspection()
+    var backupJob: Task<Void, Never>?
     nonisolated let health = Mutex(HealthChecks())
     /// Wakes the periodic work that rests while the server is idle.
     var restAlarm = OneShot<Void>()

@@ -72,6 +72,7 @@ extension HAMachine {
         case .archiveWorkEnded(let id, let outcome): archiveWorkEnded(id, outcome)
         case .strayTimelineSought(let timeline, let isFound): strayTimelineSought(timeline, isFound: isFound)
         case .backupEnded(let failure): backupEnded(failure)
+        case .backupJobEnded(let failure): backupJobEnded(failure)
         case .keptDataListed(let kept): keptDataListed(kept)
         case .programsCompared(let outdated): world.outdatedPrograms = outdated
         case .sampleFailed: world.server.samples.failed(world.moment)

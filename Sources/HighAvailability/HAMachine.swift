@@ -173,6 +173,9 @@ public struct HAMachine: Sendable {
         deadlines += [keepReceiver(), keepUpstreamCheck(), keepTimelineProof(), keepElection()]
         keepReplay()
 
+        // The member's key and the leader's record contain the result.
+        deadlines += [keepBackupJobs()]
+
         // Writes to the store. The record of an unfenced leader precedes the other changes of the key `status`.
         deadlines += [keepUnfencedRecord(), keepFormerSync(), keepRestore(), keepMemberKey()]
 

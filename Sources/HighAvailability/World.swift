@@ -48,6 +48,7 @@ package struct World: Sendable {
     @Shared package internal(set) var disks = DiskWatch()
     @Shared package internal(set) var archive = ArchiveWatch()
     @Shared package internal(set) var archiveLedger = ArchiveLedger()
+    @Shared package internal(set) var backupDuty = BackupDuty()
     @Shared package internal(set) var synchrony = Synchrony()
     @Shared package internal(set) var confirmations = Confirmations()
     @Shared package internal(set) var stateDisk = StateDisk()

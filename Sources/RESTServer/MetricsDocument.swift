@@ -180,10 +180,20 @@ public enum MetricsDocument {
             String(status.archive.unconfirmed.count))
         if archive.isKnown {
             page.flag("matriarch_archive_readable", "1 if the WAL archive can be read.", archive.failure == nil)
+        }
+        let runs = status.backupJobs.map { job in ([job.name], status.backupRuns.first { $0.job == job.name }) }
+        page.series(
+            "matriarch_backup_job_success_seconds",
+            "Epoch seconds when the last successful run of each backup job started, 0 if none.", ["backup"],
+            runs.map { ($0, String($1?.succeededAt?.seconds ?? 0)) })
+        page.series(
+            "matriarch_backup_job_failures", "Failed runs of each backup job since its last success.", ["backup"],
+            runs.map { ($0, String($1?.failures ?? 0)) })
+        if archive.isKnown || status.backupJobs.contains(where: { !$0.isRehearsal }) {
             page.gauge(
                 "matriarch_last_backup_seconds",
                 "Epoch seconds when the newest complete base backup started, 0 if none.",
-                String(archive.lastBackupAt?.seconds ?? 0))
+                String(status.lastBackupAt?.seconds ?? 0))
         }
         if let free = status.budget.free {
             page.gauge("matriarch_wal_free_bytes", "Free space on the disk with the WAL.", String(free))

@@ -67,7 +67,14 @@ import Testing
         check_timeline: true
         max_timelines_history: 5
         minimum_free_space: 1GB
-        backup: {schedule: '5 5 * * *', keep: 5, keep_for: 5d}
+        backup:
+          schedule: '5 5 * * *'
+          keep: 5
+          keep_for: 5d
+          command: a
+          run_on: standby
+          timeout: 5h
+          jobs: {a: {schedule: '5 5 * * *', command: a, run_on: leader, rehearsal: true}}
         primary_start_timeout: 5
         master_start_timeout: 5
         primary_stall_timeout: 5

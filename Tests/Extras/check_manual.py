@@ -99,6 +99,8 @@ def alerts(hosts):
     fires("ArchiveIncomplete")
     hosts.shell("matriarch edit-config -s partner.urls=http://127.0.0.9:8008")
     fires("PartnerSite")
+    hosts.shell("matriarch edit-config -s backup.jobs.full.schedule='0 3 * * *' -s backup.jobs.full.command=/bin/false")
+    fires("BackupJobFails")
     hosts.shell("matriarch pause --wait")
     fires("LongPause")
     postmaster = int(pathlib.Path(f"pg{replicas[0]}/demo/postmaster.pid").read_text().split()[0])

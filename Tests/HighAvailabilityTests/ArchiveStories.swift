@@ -45,7 +45,7 @@ struct ArchiveStories {
         let (cluster, leader, _) = try calmCluster { settings, _ in settings.backups = Self.plan }
         look(cluster, for: .seconds(60)) { $0.isKnown = false }
         let told = cluster.decisions(leader, "archive.incomplete").map(\.text)
-        #expect(told == ["no backups are made, because the leader's configuration file has no section wal_archive"])
+        #expect(told.count == 1 && told[0].hasSuffix("the leader's configuration file has no section wal_archive"))
     }
 
     @Test func `what is wrong with the archive is said once, by the leader`() throws {

@@ -1,4 +1,5 @@
 import ClusterHarness
+import ClusterModel
 import Glibc
 import TestServers
 import Testing
@@ -16,6 +17,35 @@ import Testing
     func `pgBackRest restores a new cluster as of a given moment, and replicas with and without a leader`() async throws
     {
         try await restore("pgbackrest", PgBackRestRepository.init)
+    }
+
+    @Test(.timeLimit(.minutes(4)))
+    func `a scheduled command runs once on a standby, and one that hangs is terminated and reported`() async throws {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 2
+        try await TestCluster.with(plan) { cluster in
+            let leader = try cluster.leader()
+            let standby = try #require(cluster.members.first { $0 !== leader })
+            let file = standby.dataDirectory + ".backups"
+            let command = #"sh -c 'echo "$0 $1 $PGDATA" >>\#(file)' {name} {datadir}"#
+            try cluster.set([
+                "backup": [
+                    "schedule": "0 0 1 1 *", "command": .string(command), "run_on": "standby", "timeout": "3s",
+                    "jobs": ["slow": ["schedule": "0 0 1 1 *", "command": "sh -c 'echo no room >&2; sleep 600'"]],
+                ]
+            ])
+            try waitUntil("list reports the failure", within: 120) {
+                let output = try cluster.matriarch(["list"]).output
+                return output.contains("the backup slow failed on \(standby.name): sh ")
+                    && output.contains(": no room; ")
+            }
+            let runs = readText(file)
+            try check(
+                runs == "\(standby.name) \(standby.dataDirectory) \(standby.dataDirectory)\n",
+                "the runs: \(runs ?? "none")")
+            let report = try cluster.matriarch(["doctor"]).output
+            try check(report.contains("the backup default last succeeded"), report)
+        }
     }
 
     private func restore(
@@ -77,7 +107,7 @@ import Testing
         plan.members = 2
         var section = ""
         var subsection = ""
-        for line in text.split(separator: "\n").map(String.init) {
+        for line in text.replacing("# method:", with: "method:").split(separator: "\n").map(String.init) {
             let indentation = line.prefix { $0 == " " }.count
             if indentation == 0 { section = line }
             if indentation == 2 { subsection = line.filter { $0 != " " } }
@@ -86,7 +116,8 @@ import Testing
                 .replacing("--type=time --target='2026-01-31 10:00:00+00'", with: "--type=name --target=good")
                 .replacing("--target-time '2026-01-31 10:00:00+00'", with: "--target-name good")
             switch (section, subsection) {
-            case ("bootstrap:", "dcs:"): if indentation > 2 { plan.dynamicLines.append(line) }
+            // pgBackRest's scheduled backups have a campaign of their own, `Tests/run.sh backups`.
+            case ("bootstrap:", "dcs:"): if indentation > 2, tool != "pgbackrest" { plan.dynamicLines.append(line) }
             case ("bootstrap:", _): plan.bootstrapLines.append(line)
             case ("postgresql:", "parameters:"):
                 let parts = line.split(separator: ":", maxSplits: 1)

@@ -1,16 +1,20 @@
-# The parts of a member's configuration file for using pgBackRest. Tested with pgBackRest 2.45.
+# The parts of a member's configuration file for using pgBackRest. Tested with pgBackRest 2.55 and PostgreSQL 18.
 #
-# On each host, /etc/pgbackrest.conf specifies this member's data directory and the shared repository:
-#   [global]
-#   repo1-path=/backup
-#   [demo]
-#   pg1-path=/var/lib/postgresql/demo
-# Then, once for the cluster:  pgbackrest --stanza=demo stanza-create  and  pgbackrest --stanza=demo backup
+# Install pgbackrest.conf on each host. When the cluster is running, create the repository once, as PostgreSQL's user:
+#   pgbackrest --stanza=demo stanza-create
 
 bootstrap:
-  # Only for bootstrapping from a backup. Without --type and --target, recovery replays all WAL.
-  method: pgbackrest
+  dcs:
+    # In an existing cluster, add this section with `matriarch edit-config`. The times are in UTC.
+    backup:
+      run_on: standby
+      jobs:
+        full: {schedule: '0 3 * * 0', command: 'pgbackrest --stanza=demo --type=full backup'}
+        incremental: {schedule: '0 3 * * 1-6', command: 'pgbackrest --stanza=demo --type=incr backup'}
+        restore-test: {schedule: '0 6 * * *', rehearsal: true}
+  # method: pgbackrest                          # only to create a new cluster from a backup
   pgbackrest:
+    # Without --type and --target, recovery replays all WAL.
     command: pgbackrest --stanza=demo --delta --type=time --target='2026-01-31 10:00:00+00' --target-action=promote restore
     no_params: true
     keep_existing_recovery_conf: true           # pgBackRest writes the recovery settings
@@ -31,4 +35,5 @@ postgresql:
     restore_command: pgbackrest --stanza=demo archive-get %f "%p"
   parameters:
     archive_mode: 'on'
+    archive_timeout: 300s                       # limits what is lost if all members are lost
     archive_command: pgbackrest --stanza=demo archive-push %p

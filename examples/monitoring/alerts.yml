@@ -90,6 +90,14 @@ groups:
           summary: "{{ $labels.scope }} has not been backed up for more than two days"
           description: Run matriarch explain --rule backup to see whether a backup has failed.
 
+      - alert: MatriarchBackupJobFails
+        expr: max by (scope, backup) (matriarch_backup_job_failures) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup job {{ $labels.backup }} of {{ $labels.scope }} is failing"
+          description: Run matriarch list to see the member and the error.
+
       - alert: MatriarchLongPause
         expr: max by (scope) (patroni_is_paused) == 1
         for: 4h

@@ -1,9 +1,6 @@
 import AgentConfiguration
-import ChildProcesses
 import ClusterModel
 import HighAvailability
-import LeaseGuard
-import Logging
 import PluginInterfaces
 import PostgresControl
 import SystemServices
@@ -108,29 +105,5 @@ extension Agent {
         var setup = self.setup
         setup.settings = local
         return ArchiveSetup(setup)
-    }
-
-    /// Makes a backup in a process of its own, which ends with the agent.
-    func makeBackup(_ plan: BackupPlan) {
-        let yield = self.yield
-        guard let archive = archiveSetup else {
-            return yield(.backupEnded(failure: "wal_archive is no longer configured"))
-        }
-        var command = archive.backupCommand
-        if let keep = plan.keep { command.arguments.append("--keep=\(keep)") }
-        if let time = plan.keepFor { command.arguments.append("--keep-for=\(time.components.seconds)s") }
-        let leash = local.guardProcess.executable ?? GuardClient.defaultExecutable
-        let (logger, environment) = (self.logger, inForce.childEnvironment)
-        Task {
-            let tail = LineTail(limit: 3)
-            let end = await ChildProcess.run(
-                command, environment: environment, leash: leash,
-                onLine: { _, line in
-                    tail.add(line)
-                    logger.info("backup: \(line)")
-                }, logger: logger)
-            yield(
-                .backupEnded(failure: end.isSuccess ? nil : "matriarch backup create \(end.explanation)\(tail.suffix)"))
-        }
     }
 }

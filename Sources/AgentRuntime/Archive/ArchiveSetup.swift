@@ -15,8 +15,6 @@ struct ArchiveSetup: Sendable {
     let factory: any WALArchiveFactory
     let scope: String
     private let file: String
-    /// The agent's own, with the settings that are not in the file.
-    private let environment: [String: String]
 
     /// Nil if there is no section, or no file that could tell the commands of it.
     init?(_ setup: AgentSetup) {
@@ -27,7 +25,6 @@ struct ArchiveSetup: Sendable {
         self.factory = factory
         self.file = file
         scope = setup.settings.scope
-        environment = setup.environment.filter { $0.key.hasPrefix("PATRONI_") || $0.key.hasPrefix("MATRIARCH_") }
     }
 
     /// A command for PostgreSQL, which replaces `%f` and `%p`. The cluster's name may come from the environment, which
@@ -41,10 +38,6 @@ struct ArchiveSetup: Sendable {
     var strictFetchCommand: String { command(["wal", "fetch"], scope: nil) }
     private var pushCommand: String { command(["wal", "push"], scope: scope) + " %p" }
     var restoreCommand: String { command(["wal", "fetch", "--standby"], scope: scope) + " %f %p" }
-
-    var backupCommand: PluginCommand {
-        PluginCommand(GuardClient.ownExecutable, ["backup", "create", "-c", file], environment: environment)
-    }
 
     func archive() throws(ConfigurationComplaints) -> any WALArchive {
         try factory.makeArchive(section, scope: scope) { command, onLine in

@@ -89,6 +89,8 @@ public struct ClusterStatus: Hashable, Sendable {
     public var releasedTerm: Fence?
     /// Matriarch only, with `archive_mode = on`.
     public var archive: ArchiveProgress?
+    /// Matriarch only: the latest run of each backup job.
+    public var backups: [BackupRun] = []
 
     public init(optime: LSN? = nil, slots: [String: LSN] = [:], retainSlots: [String] = []) {
         self.optime = optime
@@ -115,6 +117,7 @@ public struct ClusterStatus: Hashable, Sendable {
         if !failoverSlots.isEmpty { own["failover_slots"] = .array(failoverSlots.map(JSONValue.string)) }
         own["roster"] = roster?.json
         own["archive"] = archive?.json
+        if !backups.isEmpty { own["backups"] = .array(backups.map(\.json)) }
         own["released_term"] = releasedTerm.map { .string($0.description) }
         if !own.isEmpty { object[Member.ownField] = .object(own) }
         return .object(object)
@@ -145,6 +148,7 @@ public struct ClusterStatus: Hashable, Sendable {
         status.failoverSlots = ReplicationSlot.names(in: own?["failover_slots"]) ?? []
         status.roster = own?["roster"].flatMap(Roster.init(json:))
         status.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
+        status.backups = BackupRun.all(in: own?["backups"])
         status.releasedTerm = own?["released_term"]?.string.flatMap { Fence($0) }
         if own?["acknowledged"] != nil && status.acknowledged == nil
             || own?["unfenced"] != nil && status.unfenced == nil

@@ -124,6 +124,10 @@ public struct Member: Hashable, Sendable {
     public var outdatedPrograms: [OutdatedProgram] = []
     /// Matriarch only: the WAL that the member has archived, or keeps for the archive.
     public var archive: ArchiveProgress?
+    /// Matriarch only: whether backup jobs are configured, and the member's release can run them.
+    public var runsBackupJobs = false
+    /// Matriarch only: the run that the leader has given to this member.
+    public var backup: BackupRun?
     /// Matriarch only: for monitoring that reads only the store. No member decides by it.
     public var stall: Stall?
     /// The session that owns the key.
@@ -177,6 +181,8 @@ public struct Member: Hashable, Sendable {
         if usesLastSettings { own["last_settings"] = true }
         if !outdatedPrograms.isEmpty { own["outdated"] = .array(outdatedPrograms.map { .string($0.rawValue) }) }
         own["archive"] = archive?.json
+        if runsBackupJobs { own["backup_jobs"] = true }
+        own["backup"] = backup?.json
         own["stall"] = stall.map { .string($0.rawValue) }
         return own
     }
@@ -291,6 +297,8 @@ public struct Member: Hashable, Sendable {
         member.usesLastSettings = own?["last_settings"]?.bool ?? false
         member.outdatedPrograms = OutdatedProgram.all(in: own?["outdated"])
         member.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
+        member.runsBackupJobs = own?["backup_jobs"]?.bool ?? false
+        member.backup = own?["backup"].flatMap(BackupRun.init(json:))
         member.stall = own?["stall"]?.string.flatMap(Stall.init)
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []
         return (member, problems)

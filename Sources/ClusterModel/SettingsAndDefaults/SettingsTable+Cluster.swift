@@ -150,17 +150,37 @@ extension SettingsTable {
         SettingRow(
             "partner.state", .mapping, ours: true, "The agents' record of the two sites. Do not change it."),
 
-        // Backups into `wal_archive`.
+        // Backups.
         SettingRow(
             "backup.schedule", .text, ours: true,
             "When base backups are taken, in cron syntax and in UTC, such as 0 3 * * *."),
         SettingRow(
+            "backup.command", .text, ours: true,
+            "The command that takes these backups on one member. Without it, they are taken into wal_archive."),
+        SettingRow(
+            "backup.run_on", backupPlaces, default: "leader", ours: true,
+            "Where backup commands run. With standby, the leader runs them only if no standby is streaming."),
+        SettingRow(
+            "backup.timeout", .duration, default: 86_400, least: 1, most: year, ours: true,
+            "After this time, a backup command or a scheduled rehearsal is terminated and counts as failed."),
+        SettingRow("backup.jobs", .mapping, ours: true, "Further schedules, each with a name of your choice."),
+        SettingRow("backup.jobs.*.schedule", .text, ours: true, "When the job runs, in cron syntax and in UTC."),
+        SettingRow("backup.jobs.*.command", .text, ours: true, "The job's command."),
+        SettingRow(
+            "backup.jobs.*.run_on", backupPlaces, ours: true,
+            "Where the job runs. The default is backup.run_on, or standby for a rehearsal."),
+        SettingRow(
+            "backup.jobs.*.rehearsal", .flag, default: false, ours: true,
+            "The job does not count as a backup. Without a command, it runs matriarch backup rehearse."),
+        SettingRow(
             "backup.keep", .number, least: 1, most: 100_000, ours: true,
-            "How many of the newest backups are kept."),
+            "How many of the newest backups are kept in wal_archive."),
         SettingRow(
             "backup.keep_for", .duration, least: 0, most: year, ours: true,
             "How far back point-in-time recovery (PITR) must remain possible."),
     ]
 
+    private static let backupPlaces = SettingRow.Kind.word(
+        ["leader", "standby"], synonyms: ["primary": "leader", "replica": "standby"])
     private static let yesAndNo = ["true": "on", "yes": "on", "1": "on", "false": "off", "no": "off", "0": "off"]
 }

@@ -1,16 +1,43 @@
 /// When base backups are made, and how long they stay: the section `backup` of the dynamic configuration.
 public struct BackupPlan: Hashable, Sendable {
-    /// Nil: only an operator makes them.
+    /// When backups are made in `wal_archive`; nil: only an operator makes them.
     public var schedule: BackupSchedule?
     /// So many of the newest stay; nil: no rule.
     public var keep: Int?
     /// Recovery to any moment of this last time stays possible; nil: no rule.
     public var keepFor: Duration?
+    public var jobs: [BackupJob] = []
 
     public init(schedule: BackupSchedule?, keep: Int? = nil, keepFor: Duration? = nil) {
         self.schedule = schedule
         self.keep = keep
         self.keepFor = keepFor
+    }
+}
+
+/// A command that one member runs on a schedule: a backup by the site's own tool, or a rehearsal of its restore.
+public struct BackupJob: Hashable, Sendable {
+    public var name: String
+    public var schedule: BackupSchedule
+    /// With its placeholders.
+    public var command: String
+    public var prefersStandby: Bool
+    public var timeout: Duration
+    /// Whether its success does not count as a backup.
+    public var isRehearsal = false
+
+    /// The greatest number of jobs.
+    public static let limit = 16
+
+    public init(_ name: String, _ schedule: BackupSchedule, _ command: String, prefersStandby: Bool, timeout: Duration)
+    {
+        (self.name, self.schedule, self.command) = (name, schedule, command)
+        (self.prefersStandby, self.timeout) = (prefersStandby, timeout)
+    }
+
+    public static func isValid(name: String) -> Bool {
+        (1...63).contains(name.utf8.count)
+            && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }
     }
 }
 
@@ -69,6 +96,11 @@ public struct BackupSchedule: Hashable, Sendable {
             if let time = times.filter({ $0 <= latest }).max() { return WallTime(seconds: (day * 24 * 60 + time) * 60) }
         }
         return nil
+    }
+
+    /// The moment before that one. A backup that is older has been missed, and is not just late.
+    public func dueBeforeLast(at now: WallTime) -> WallTime? {
+        lastDue(at: now).flatMap { lastDue(at: $0 + .seconds(-60)) }
     }
 
     private func matches(day number: Int64) -> Bool {

@@ -2,18 +2,18 @@ extension RuleTable {
     /// The rules about PostgreSQL and its data.
     static let data = """
         archive.incomplete
-        WAL files are missing from the archive or unconfirmed, the archive cannot be read or has a foreign timeline, archiving is off or too slow, or a scheduled backup was not made. The message says which.
+        WAL files are missing from the archive or unconfirmed, the archive cannot be read or has a foreign timeline, archiving is off or too slow, or a scheduled backup or rehearsal has failed or was not made. The message says which.
         Repair the archive as the message says. If WAL is permanently lost, take a new backup.
 
         archive.inherited archive.late
         This member archives WAL that a former primary, or its own archiver, has not archived.
 
         backup.begun backup.made
-        This member has started or completed a scheduled base backup.
+        This member has started or completed a scheduled backup or rehearsal.
 
         backup.failed
-        A scheduled backup has failed.
-        Fix the cause that the message reports, and run `matriarch backup create`.
+        A scheduled backup or rehearsal has failed. It is tried again later.
+        Fix the cause that the message reports. The agent's log on that member has the command's whole output.
 
         bootstrap.race bootstrap.reading bootstrap.begin bootstrap.standbyCluster bootstrap.script bootstrap.finish bootstrap.register
         The store contains no cluster, so this member bootstraps a new one.

@@ -114,6 +114,9 @@ public struct AgentStatus: Sendable {
     public var budget = WALBudget()
     public var disks = DiskWatch()
     public var archive = ArchiveWatch()
+    /// The configured backup jobs, and the latest run of each that has had one.
+    public var backupJobs: [BackupJob] = []
+    public var backupRuns: [BackupRun] = []
     /// `watchdog.mode` is `required`, and the device cannot be used.
     public var watchdogFailed = false
     /// The replication slots that will fill the disk within a day.
@@ -137,5 +140,13 @@ public struct AgentStatus: Sendable {
         self.nextRunBy = .distantPast
         self.decisions = []
         self.checkpointAfterPromotePending = false
+    }
+}
+
+extension AgentStatus {
+    /// When the newest complete backup began, in `wal_archive` or by a job.
+    public var lastBackupAt: WallTime? {
+        (backupRuns.filter { !$0.isRehearsal }.map(\.succeededAt) + [archive.report.lastBackupAt]).compactMap(\.self)
+            .max()
     }
 }

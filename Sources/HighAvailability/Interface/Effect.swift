@@ -259,6 +259,9 @@ public enum Effect: Hashable, Sendable {
     case callback(CallbackCall)
     /// Makes a base backup of the cluster, then removes those that need not stay; answered with `backupEnded`.
     case makeBackup(BackupPlan)
+    /// Runs the job's command; answered with `backupJobEnded`, also after `stopBackupJob`.
+    case runBackupJob(BackupJob)
+    case stopBackupJob
     /// Answered by ``Event/archiveWorkEnded(_:_:)``.
     case archive(EffectID, ArchiveWork)
     case answer(RequestID, OperatorAnswer)

@@ -304,6 +304,8 @@ public enum Event: Hashable, Sendable {
     case strayTimelineSought(Timeline, isFound: Bool)
     /// The backup of ``Effect/makeBackup(_:)`` has ended; nil: it is complete.
     case backupEnded(failure: String?)
+    /// The same for ``Effect/runBackupJob(_:)``.
+    case backupJobEnded(failure: String?)
     /// The diverged data that is kept on this host.
     case keptDataListed([KeptData])
     /// The running programs that differ from the installed ones.

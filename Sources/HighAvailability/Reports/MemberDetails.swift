@@ -12,6 +12,7 @@ package struct MemberDetails: Sendable {
     /// The physical replication slots without a client.
     package let unusedSlots: [String]
     package let isBackupRunning: Bool
+    package let backupRuns: [BackupRun]
     /// For how long the store has not responded; nil if it does.
     package let storeSilence: Duration?
     /// The same for each member that does not respond.
@@ -27,6 +28,7 @@ package struct MemberDetails: Sendable {
         let unused = json["slots"]?.array?.filter { $0["physical"]?.bool == true && $0["active"]?.bool == false }
         unusedSlots = unused?.compactMap { $0["name"]?.string } ?? []
         isBackupRunning = json["archive"]?["backup_running"]?.bool == true
+        backupRuns = BackupRun.all(in: json["archive"]?["jobs"])
         storeSilence = Duration(reported: json["store_silent_ms"])
         let silent = json["silent_ms"]?.object?.members ?? []
         silentMembers = silent.reduce(into: [:]) { $0[$1.key] = Duration(reported: $1.value) }
@@ -55,7 +57,8 @@ package struct MemberDetails: Sendable {
             "archive": [
                 "known": .bool(archive.isKnown), "waiting": .integer(Int64(archive.waiting)),
                 "missing": .integer(Int64(status.archive.missing)), "backup_running": .bool(archive.isBackupRunning),
-                "last_backup_ms": archive.lastBackupAt.map { .integer($0.microseconds / 1000) } ?? .null,
+                "last_backup_ms": status.lastBackupAt.map { .integer($0.microseconds / 1000) } ?? .null,
+                "jobs": .array(status.backupRuns.map(\.json)),
             ],
         ]
     }

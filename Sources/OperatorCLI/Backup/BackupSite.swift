@@ -28,7 +28,9 @@ struct BackupSite: Sendable {
         let settings = try environment.readSettings(file)
         if writes { try Self.requireOwner(settings) }
         guard let section = settings.tree["wal_archive"], !section.isNull else {
-            throw CommandFailure("\(file) has no section wal_archive, which specifies where backups are kept")
+            throw CommandFailure(
+                "\(file) has no section wal_archive, which specifies where backups are kept. If backup.command or "
+                    + "backup.jobs runs another tool, `matriarch doctor` reports its last runs")
         }
         guard let factory = environment.archive else {
             throw CommandFailure("this program was built without an archive plugin")

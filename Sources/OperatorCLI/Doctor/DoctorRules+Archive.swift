@@ -1,5 +1,6 @@
 import ClusterModel
 import ClusterReports
+import HighAvailability
 import PluginInterfaces
 
 extension DoctorRules {
@@ -23,6 +24,19 @@ extension DoctorRules {
             ]
         case .success(let facts)?: return found + recovery(facts)
         }
+    }
+
+    /// The last success of each backup job. Failures are among the findings of `list`.
+    static func backupJobs(_ report: ClusterReport) -> [DoctorFinding] {
+        (report.leader?.status?.details?.backupRuns ?? []).map { run in
+            let success = run.succeededAt.map { "last succeeded in the run of \(words($0))" } ?? "has not succeeded yet"
+            let running = run.isRunning ? "; it has been running on \(run.member) since \(words(run.begunAt))" : ""
+            return DoctorFinding(.archive, run.failure == nil ? .fine : .warning, "\(run.title) \(success)\(running)")
+        }
+    }
+
+    private static func words(_ time: WallTime) -> String {
+        time.iso8601(fractionDigits: 0, separator: " ", zone: " UTC")
     }
 
     private static func recovery(_ facts: ArchiveFacts) -> [DoctorFinding] {
@@ -74,7 +88,6 @@ extension DoctorRules {
 
     /// Only the WAL since the newest backup is known to be complete.
     private static func reach(_ facts: ArchiveFacts, from backup: BaseBackup) -> String {
-        func words(_ time: WallTime) -> String { time.iso8601(fractionDigits: 0, separator: " ", zone: " UTC") }
         var text =
             "recovery is possible up to the end of the backup \(backup.name): no later commit has been archived yet"
         if let commit = facts.lastCommit, let finished = backup.finishedAt, commit > finished {

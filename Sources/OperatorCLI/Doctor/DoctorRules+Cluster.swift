@@ -14,17 +14,18 @@ extension DoctorRules {
 
     /// What `list` reports too. A member that is down is only a warning, because `doctor` may run before its agent starts.
     static func cluster(_ report: ClusterReport) -> [DoctorFinding] {
-        report.findings().compactMap { finding in
-            guard let area = areas[finding.code] else { return nil }
-            let isError =
-                switch finding.code {
-                case .diskFull: true
-                case .stalled: finding.severity == .critical
-                case .archive: finding.member.flatMap(report.member)?.status?.isArchiveBroken == true
-                default: false
-                }
-            let grade: StoreFinding.Grade = isError ? .error : finding.severity == .ok ? .fine : .warning
-            return DoctorFinding(area, grade, finding.text.replacing("\n  ", with: ". "), remedy: finding.remedy)
-        }
+        backupJobs(report)
+            + report.findings().compactMap { finding in
+                guard let area = areas[finding.code] else { return nil }
+                let isError =
+                    switch finding.code {
+                    case .diskFull: true
+                    case .stalled: finding.severity == .critical
+                    case .archive: finding.member.flatMap(report.member)?.status?.isArchiveBroken == true
+                    default: false
+                    }
+                let grade: StoreFinding.Grade = isError ? .error : finding.severity == .ok ? .fine : .warning
+                return DoctorFinding(area, grade, finding.text.replacing("\n  ", with: ". "), remedy: finding.remedy)
+            }
     }
 }

@@ -115,15 +115,16 @@ function showMore({ members, zones }) {
   const archives = members.map(member => member.archive).filter(Boolean);
   const backup = lastBackup(members);
   const known = archives.filter(archive => archive.known);
+  const jobs = members.find(member => member.leads)?.archive?.jobs ?? [];
   const missing = Math.max(0, ...known.map(archive => archive.missing));
   const waiting = members.find(member => member.leads)?.archive?.waiting;
   show('more',
     card('Slots', slots.length ? table(['Slot', 'On', 'State', 'Retained WAL'], slots) : make('p', 'There are none.')),
-    card('Backups and archive', known.length === 0
-      ? make('p', 'No member reports a wal_archive. Backups made by other tools are not shown here.')
+    card('Backups and archive', known.length + jobs.length === 0
+      ? make('p', 'No member reports a wal_archive or a backup command. Backups that the agents do not start are not shown here.')
       : [make('p', backup ? `The newest backup began ${when(backup)}.` : make('span.warn', 'There is no backup yet.')),
-        known.some(archive => archive.backup_running) && make('p', 'A backup is running.'),
-        make('p', missing ? make('span.warn', `The archive lacks ${missing} WAL files.`) : 'The archive has no gap.')],
+        (known.some(archive => archive.backup_running) || jobs.some(job => !job.ended && !job.rehearsal)) && make('p', 'A backup is running.'),
+        known.length > 0 && make('p', missing ? make('span.warn', `The archive lacks ${missing} WAL files.`) : 'The archive has no gap.')],
       waiting > 0 && make('p', `WAL files waiting to be archived: ${waiting}.`)),
     restarts.length > 0 && card('Pending restarts', table(['Member', 'Because of'], restarts.map(one => [one.name, one.pending_restart]))),
     zones.length > 0 && card('Zones', make('ul', zones.map(text => make('li', `${text}.`)))));

@@ -97,7 +97,7 @@ extension SimulatedCluster {
         case .persistSlotNames(let names): keep(node, fault, isRemoval: names.isEmpty) { $0.slotNames = names }
         // Permanent logical slots are not modelled, but the write holds up those behind it.
         case .persistCompleteSlots: keep(node, fault) { _ in }
-        case .removeOldData, .removeKeptData, .makeBackup: break
+        case .removeOldData, .removeKeptData, .makeBackup, .runBackupJob, .stopBackupJob: break
         case .archive(let id, let work): perform(node, id, work)
         case .requestGrants(let id, let peers, let request, let within):
             requestGrants(node, id, peers, request, within)
@@ -326,7 +326,8 @@ extension Effect {
             .stopServer, .killPostmaster, .cancelJob, .answerCopy, .sample, .wakeReceiver, .queryPeers, .watchPeers,
             .persistBootstrap,
             .answerGrant, .removeOldData, .removeKeptData, .useStandbyNames, .useLastSettings, .persistSlotNames,
-            .persistCompleteSlots, .persistIncomplete, .persistTwin, .callback, .makeBackup, .answer, .probeDuplicate,
+            .persistCompleteSlots, .persistIncomplete, .persistTwin, .callback, .makeBackup, .runBackupJob,
+            .stopBackupJob, .answer, .probeDuplicate,
             .exit, .signalBackends, .resumeReplay, .askSite:
             nil
         }

@@ -68,7 +68,8 @@ package struct MishapSource {
             return nil
         // These stay inside the agent, or no election depends on their outcome.
         case .changeSessions, .changeStores, .applyConfiguration, .cancelJob, .answerCopy, .useStandbyNames,
-            .useLastSettings, .answer, .exit, .askHooks, .callback, .makeBackup, .archive, .removeOldData,
+            .useLastSettings, .answer, .exit, .askHooks, .callback, .makeBackup, .runBackupJob, .stopBackupJob,
+            .archive, .removeOldData,
             .removeKeptData:
             return nil
         }

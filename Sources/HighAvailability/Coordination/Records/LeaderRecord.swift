@@ -187,6 +187,8 @@ package enum LeaderRecord: Hashable, Sendable {
         (status.logicalClients, status.slotWarnings) = world.logicalStatus(now.view, now.sample)
         status.failoverSlots = world.readySlots.filter(now.sample.failoverSlots.map(\.name).contains)
         status.archive = world.publishedArchive
+        let backups = BackupRules.next(world, now.view)
+        status.backups = backups.runs
         status.roster = world.describedRoster(now.view)
         status.retainSlots.removeAll(where: status.releasedSlots(besides: now.view.members).contains)
         // The standbys' copies, the next election and its winner's warnings depend on these, so they are written without delay.
@@ -197,11 +199,14 @@ package enum LeaderRecord: Hashable, Sendable {
             || status.slotWarnings != now.view.status?.slotWarnings ?? []
             || status.failoverSlots != now.view.status?.failoverSlots ?? []
             || status.archive?.json != now.view.status?.archive?.json
+            || status.backups != now.view.status?.backups ?? []
             || !world.pendingRemovals.isEmpty
         let logical = world.settings.slots.permanentLogical.map(\.name)
         if let known = now.view.status, !status.isNews(after: known, logical: logical), !isUrgent { return .upToDate }
         let next = world.upkeep.nextStatusAt
         if world.now < next, !isUrgent { return .later(next) }
-        return .write(ClusterChange(if: world.leaderIsOurs(now.term.fence), [.putStatus(status)]), because: nil)
+        return .write(
+            ClusterChange(if: world.leaderIsOurs(now.term.fence) + backups.conditions, [.putStatus(status)]),
+            because: backups.why)
     }
 }

@@ -15,6 +15,9 @@ extension HAMachine {
         let reads = world.store.reads
         guard world.store.facts != nil, !world.stopping.isLeaving, reads.inFlight == nil else { return nil }
         var due = reads.viewedAt + readInterval
+        if world.view?.runningBackup != nil || !world.dueBackupJobs.isEmpty {
+            due = min(due, reads.viewedAt + BackupDuty.readInterval)
+        }
         if let at = reads.membersAt { due = min(due, at) }
         let readsAll = reads.isWanted || reads.needsResolving || world.now >= due
         let glimpseDue = reads.glimpsedAt + Self.glimpseInterval

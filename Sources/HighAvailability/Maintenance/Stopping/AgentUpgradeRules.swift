@@ -20,6 +20,7 @@ enum AgentUpgradeRules {
             return
                 "a restart is scheduled, which the new agent would not perform; cancel it with `matriarch flush MEMBER restart`"
         }
+        if world.backupDuty.isRunning, let run = world.backupDuty.own { return "\(run.title) is running" }
         return world.archive.report.isBackupRunning ? "a base backup is running" : nil
     }
 

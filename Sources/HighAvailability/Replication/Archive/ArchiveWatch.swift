@@ -33,6 +33,7 @@ public struct ArchiveWatch: Hashable, Sendable {
 
     private enum Problem: Hashable, Sendable {
         case noPlace, off, slow, unreadable, gap, noBackup, unconfirmed, late, limit, stray
+        case job(String)
     }
 
     /// PostgreSQL archives a file within seconds.
@@ -58,7 +59,7 @@ public struct ArchiveWatch: Hashable, Sendable {
     /// not count.
     private func missed(at wall: WallTime) -> WallTime? {
         guard report.isKnown, !report.isBackupRunning, let last = report.lastBackupAt, let schedule, let scheduledSince,
-            let due = schedule.lastDue(at: wall), let before = schedule.lastDue(at: due + .seconds(-60)), last < before,
+            let before = schedule.dueBeforeLast(at: wall), last < before,
             before >= scheduledSince
         else { return nil }
         return before
@@ -81,7 +82,9 @@ public struct ArchiveWatch: Hashable, Sendable {
     /// Finds the problems, and returns the new ones in words. The leader tells those that all members see.
     mutating func review(_ world: World) -> [String] {
         missing = 0
-        let found = (world.term == nil ? [] : problems(world) + loss(world)) + ownProblems(world)
+        let found =
+            (world.term == nil ? [] : problems(world) + loss(world)) + ownProblems(world)
+            + BackupRules.warnings(world).map { (Problem.job($0.job), $0.text) }
         let news = found.filter { !told.contains($0.0) }.map(\.1)
         told = Set(found.map(\.0))
         warnings = found.map(\.1)
@@ -92,7 +95,11 @@ public struct ArchiveWatch: Hashable, Sendable {
         var found: [(Problem, String)] = []
         if schedule != nil, !report.isKnown, report.look > 0 {
             found.append(
-                (.noPlace, "no backups are made, because the leader's configuration file has no section wal_archive"))
+                (
+                    .noPlace,
+                    "no backups are made at backup.schedule, because backup.command is not set and the leader's "
+                        + "configuration file has no section wal_archive"
+                ))
         }
         if report.isKnown, let why = world.whyNothingIsArchived {
             found.append((.off, "no WAL is archived, because \(why)"))
@@ -223,7 +230,8 @@ extension HAMachine {
     /// Asked after each look into the archive.
     private mutating func makeDueBackup() {
         guard let plan = world.settings.backups, !world.stopping.isLeaving, world.isServerUp, world.sample != nil,
-            let place = world.placeForBackup, let at = world.archive.turn(plan, place: place, world.moment),
+            let place = world.view?.backupSources.firstIndex(where: { $0.name == world.me }),
+            let at = world.archive.turn(plan, place: place, world.moment),
             world.now >= at
         else { return }
         world.archive.begin()
@@ -254,16 +262,5 @@ extension World {
             return "archive_mode needs a restart: matriarch restart --pending"
         }
         return settings.archives ? nil : "archive_mode is off"
-    }
-
-    /// How many members have precedence over this one for making a backup; nil if this one cannot.
-    fileprivate var placeForBackup: Int? {
-        guard let view else { return nil }
-        let able = view.members.compactMap { member -> (rank: Int, name: String)? in
-            let state = member.replicationState?.rawValue ?? member.stateText
-            return BackupSource.rank(role: ClusterDocument.role(of: member, view: view), state: state)
-                .map { ($0, member.name) }
-        }.sorted { $0 < $1 }
-        return able.firstIndex { $0.name == me }
     }
 }

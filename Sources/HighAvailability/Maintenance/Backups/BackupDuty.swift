@@ -1,0 +1,110 @@
+import ClusterModel
+
+/// Each member's part in backup jobs.
+///
+/// The chosen member publishes the run in its key, and runs the command only while recent views show the run both there and
+/// in the leader's record. The leader gives up a run only when that key has lacked it for longer. So no two commands overlap.
+package struct BackupDuty: Hashable, Sendable {
+    /// The run that this member publishes.
+    private(set) var own: BackupRun?
+    /// When each schedule was last due.
+    private(set) var dueTimes: [BackupSchedule: WallTime] = [:]
+    /// When the run in the leader's record was new, or was last seen in its member's key.
+    private(set) var heardAt = Instant.distantPast
+    /// Since when there are jobs, and a leader that does not run them.
+    private(set) var unattendedSince: Instant?
+    private var watched: BackupRun?
+    private var confirmedAt = Instant.distantPast
+    private var phase = Phase.idle
+    /// What `dueTimes` was computed for.
+    private var minute: Int64 = 0
+    private var jobs: [BackupJob] = []
+
+    private enum Phase: Hashable, Sendable {
+        case idle, running
+        case stopping(why: String)
+    }
+
+    enum Order {
+        case start(BackupJob, BackupRun)
+        case stop
+    }
+
+    /// How often the store is read while a job is due. It does not notify of the keys that are involved.
+    static let readInterval: Duration = .seconds(5)
+    /// The difference leaves a command time to end.
+    static let stopsAfter: Duration = .seconds(60), lostAfter: Duration = .seconds(90)
+
+    package init() {}
+
+    var isRunning: Bool { phase != .idle }
+
+    mutating func observe(_ world: World) {
+        if minute != world.wall.seconds / 60 || jobs != world.backupJobs {
+            (minute, jobs) = (world.wall.seconds / 60, world.backupJobs)
+            dueTimes = jobs.reduce(into: [:]) { $0[$1.schedule] = $1.schedule.lastDue(at: world.wall) }
+        }
+        let run = world.view?.runningBackup
+        if let run, !run.isSame(as: watched) || world.view?.report(of: run) != nil { heardAt = world.now }
+        watched = run
+        let isUnattended = !jobs.isEmpty && world.view?.leaderMember?.runsBackupJobs == false
+        unattendedSince = isUnattended ? unattendedSince ?? world.now : nil
+    }
+
+    mutating func order(_ world: World) -> Order? {
+        let job = jobs.first { $0.name == watched?.job }
+        let given = watched?.member == world.me && job != nil ? watched : nil
+        let isGiven = given?.isSame(as: own) == true
+        if phase == .idle, !isGiven { (own, confirmedAt) = (given, .distantPast) }
+        if let own, isGiven, let view = world.view, view.report(of: own)?.isRunning == true {
+            confirmedAt = view.requestedAt
+        }
+        let isConfirmed = confirmedAt + Self.stopsAfter > world.now
+        if phase == .running, !isGiven || !isConfirmed {
+            let why = isGiven ? "this member has lost contact with the store" : "the job was removed or withdrawn"
+            phase = .stopping(why: why)
+            return .stop
+        }
+        guard phase == .idle, isConfirmed, let job, let own, own.isRunning, !world.stopping.isAsked else { return nil }
+        phase = .running
+        return .start(job, own)
+    }
+
+    /// The time at which a running command is stopped, unless a newer view confirms it.
+    var deadline: Instant? { phase == .running ? confirmedAt + Self.stopsAfter : nil }
+
+    mutating func end(failure: String?, at wall: WallTime) {
+        var failure = failure
+        if case .stopping(let why) = phase, failure != nil { failure = "it was stopped, because \(why)" }
+        own = own?.ended(failure: failure, at: wall)
+        phase = .idle
+    }
+}
+
+extension HAMachine {
+    mutating func keepBackupJobs() -> Instant? {
+        var duty = world.backupDuty
+        guard !world.backupJobs.isEmpty || world.view?.runningBackup != nil || duty != BackupDuty() else { return nil }
+        duty.observe(world)
+        let order = duty.order(world)
+        world.backupDuty = duty
+        switch order {
+        case .start(let job, let run)?:
+            record("backup.begun", .action, "starting \(run.title)")
+            emit(.runBackupJob(job))
+        case .stop?: emit(.stopBackupJob)
+        case nil: break
+        }
+        return duty.deadline
+    }
+
+    mutating func backupJobEnded(_ failure: String?) {
+        world.backupDuty.end(failure: failure, at: world.wall)
+        guard let run = world.backupDuty.own else { return }
+        if let failure = run.failure {
+            record("backup.failed", .warning, "\(run.title) failed: \(failure)")
+        } else {
+            record("backup.made", .action, "\(run.title) has succeeded")
+        }
+    }
+}
