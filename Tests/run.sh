@@ -5,6 +5,7 @@
 #   Tests/run.sh upgrade [REF] [options of swift test]
 #   Tests/run.sh audit [--seed N] [--rounds N] [--upgrade-to DIR] ...   (Tests/run.sh audit --help)
 #   Tests/run.sh archive [--archiver NAME] [--events N] [--seed N] ...  (Tests/run.sh archive --help)
+#   Tests/run.sh backups [--bin DIR]                                    (scheduled backups with pgBackRest and S3)
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/Sanitizers/run.sh --help)
 #   Tests/run.sh versions [13 14 ...]                                  (Tests/Versions/run.sh --help)
@@ -77,7 +78,7 @@ sanitize) exec bash "$ROOT/Tests/Sanitizers/run.sh" "${@:2}" ;;
 versions) exec bash "$ROOT/Tests/Versions/run.sh" "${@:2}" ;;
 extras) exec bash "$ROOT/Tests/Extras/run.sh" "${@:2}" ;;
 sites) exec bash "$ROOT/Tests/Sites/run.sh" "${@:2}" ;;
-audit | archive) exec bash "$ROOT/Tests/Audit/run.sh" "$@" ;;
+audit | archive | backups) exec bash "$ROOT/Tests/Audit/run.sh" "$@" ;;
 fuzz) exec bash "$ROOT/Tests/Fuzzing/run.sh" "${@:2}" ;;
 pure | stores | system | faults | simulate | upgrade | all)
     selection=$1
@@ -88,7 +89,7 @@ pure | stores | system | faults | simulate | upgrade | all)
     exit 0
     ;;
 '' | -*) ;;
-*) fail_setup "no such selection: $1" 'One of: pure, stores, system, faults, simulate, upgrade, all, audit, archive, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
+*) fail_setup "no such selection: $1" 'One of: pure, stores, system, faults, simulate, upgrade, all, audit, archive, backups, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
 esac
 previous=''
 if [[ $selection == upgrade && ${1:--} != -* ]]; then

@@ -188,6 +188,35 @@ fetch_packages() {
 # The heartbeat runs it in another shell.
 export -f fetch_packages
 
+# Unpacks packages of another Debian release with their libraries, including its glibc, and makes the programs in a
+# directory of the tree use these: unpack_foreign TREE DIRECTORY 'SUITE...' PACKAGE...
+unpack_foreign() {
+    local tree=$1 programs=$1/$2 suites=$3 place=$1/fetched file line options libraries
+    shift 3
+    fetch_packages bookworm "$place" patchelf || return
+    line=$(<"$place/sources.list")
+    for file in $suites; do echo "${line/ bookworm / $file }"; done >"$place/sources.list"
+    options=(-q -o Dir::Etc::sourcelist="$place/sources.list" -o Dir::Etc::sourceparts=/dev/null
+        -o Dir::State::lists="$place/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$place" -o APT::Sandbox::User=root)
+    apt-get "${options[@]}" update || return
+    # Not `apt-get install`, which fails whenever an unrelated package of unstable is in a transition.
+    mapfile -t libraries < <(apt-cache "${options[@]}" depends --recurse --important "$1" |
+        grep -E '^(lib|zlib)' | grep -v -E 'perl|llvm|libpq5|:')
+    # A server needs the libpq5 of its own version.
+    line=$(apt-cache "${options[@]}" show "$1" | sed -n 's/^Version: //p' | head -n 1)
+    apt-cache "${options[@]}" show libpq5 | grep -q -x -F "Version: $line" || line=''
+    (cd "$place" && apt-get "${options[@]}" download "$@" "libpq5${line:+=$line}" "${libraries[@]}") || return
+    for file in "$place"/*.deb; do dpkg-deb -x "$file" "$tree" || return; done
+    mv "$tree/usr/bin/patchelf" "$place/"
+    for file in "$programs"/*; do
+        "$place/patchelf" --set-interpreter "$tree"/usr/lib/*-linux-gnu*/ld-linux*.so.* \
+            --force-rpath --set-rpath "$(echo "$tree"/usr/lib/*-linux-gnu*)" "$file" || return
+    done
+    rm -rf "$place"
+    chmod -R a+rX "$tree"
+}
+export -f unpack_foreign
+
 # Packages that Debian 12 does not have, with the release that does: 11 was the last one with Consul, and vip-manager reads
 # the present API of etcd from 13 on.
 declare -A RELEASE_OF=([consul]=bullseye [vip-manager2]=trixie)

@@ -62,7 +62,7 @@ class Host:
         spaces = f"/proc/{self.init.pid}/ns"
         return ["nsenter", f"--mount={spaces}/mnt", f"--ipc={spaces}/ipc", f"--pid={spaces}/pid_for_children",
                 *self.cluster.account.prefix, "env", "-i", "-C", str(self.cluster.work), "PATH=/usr/bin:/bin",
-                f"HOME={self.disk}", *map(str, command)]
+                f"HOME={self.disk}", *self.cluster.environment(self), *map(str, command)]
 
     def launch(self, log, *words):
         """Starts `matriarch` in the background."""
@@ -172,6 +172,10 @@ class Cluster:
 
     def adjust(self, host, file):
         """Lets a subclass change a member's configuration."""
+
+    def environment(self, _host):
+        """Further variables of a host's programs, as NAME=VALUE."""
+        return []
 
     def create(self):
         # The first backup precedes every target, and has no tablespaces.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh audit|archive [OPTION...]
+# run.sh audit|archive|backups [OPTION...]
 # Builds Matriarch, unless --bin or MATRIARCH_BIN names a directory with its programs, and runs that campaign.
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -9,6 +9,7 @@ source "$ROOT/Tests/setup.sh"
 
 script=$HERE/campaign.py
 if [[ ${1:-} == archive ]]; then script=$HERE/archiving.py; fi
+if [[ ${1:-} == backups ]]; then script=$HERE/backups.py; fi
 programs=${MATRIARCH_BIN:-} options=()
 shift
 while (($#)); do
@@ -39,4 +40,21 @@ fi
 stage=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-programs.XXXXXX")
 trap 'rm -rf "$stage"' EXIT
 stage_programs "$programs" "$stage"
+if [[ $script == */backups.py ]]; then
+    ensure_installed 'python3-yaml|/usr/bin/python3 -c "import yaml"' 'openssl|command -v openssl'
+    command -v micromamba >/dev/null || fail_setup 'micromamba is missing' 'It fetches PostgreSQL 18 and MinIO from conda-forge.'
+    # pgBackRest 2.45 of Debian 12 cannot read PostgreSQL 16 or later.
+    tools=$ROOT/.build/backup-tools
+    as_account test -x "$ROOT" || tools=$stage/tools
+    if [[ ! -e $tools/complete ]]; then
+        rm -rf "$tools"
+        { quiet_heartbeat 'fetching pgBackRest from Debian 13' unpack_foreign "$tools" usr/bin trixie pgbackrest &&
+            quiet_heartbeat 'fetching PostgreSQL 18 and MinIO' \
+                micromamba create -q -y -p "$tools/conda" -c conda-forge postgresql=18 minio-server &&
+            chmod -R a+rX "$tools" && : >"$tools/complete"; } || fail_setup 'the tools could not be fetched (see above)'
+    fi
+    /usr/bin/python3 -B "$script" --bin "$stage" --pg-bin "$tools/conda/bin" --pgbackrest "$tools/usr/bin/pgbackrest" \
+        --minio "$tools/conda/bin/minio" --account "$MATRIARCH_ACCOUNT" "$@"
+    exit
+fi
 python3 -B "$script" --bin "$stage" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" "$@"
