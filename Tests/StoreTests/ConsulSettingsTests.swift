@@ -79,7 +79,7 @@
                     \.description)
                     == ["http://127.0.0.1:8500", "http://consul1:8501"])
             for text in [
-                "consul1:8500", "ftp://consul1", "https://", "http://consul1/v1", "http://u:p@consul1", "http://a:b:c",
+                "consul1:8500", "ftp://consul1", "https://", "http:///v1", "http://u:p@consul1", "http://a:b:c",
             ] {
                 let words = complaint(["url": scalar(text)])
                 #expect(words.contains("consul.url: is not a URL"), "\(text)")
@@ -88,9 +88,35 @@
             }
             #expect(warning(["url": scalar("http://a"), "host": scalar("b")]).contains("remove one of the two"))
             #expect(warning(["url": scalar("http://a"), "scheme": scalar("https")]).contains("contradicts the url"))
-            #expect(complaint(["port": scalar("0")]).contains("consul.port: 0 is out of range"))
+            #expect(complaint(["port": scalar("-1")]).contains("consul.port: -1 is out of range"))
             #expect(complaint(["scheme": scalar("ftp")]).contains("consul.scheme: 'ftp' is not one of http or https"))
             #expect(complaint(["hosts": list()]).contains("contains no host"))
+        }
+
+        @Test(arguments: ["/v1", "/consul/v1/", "?token=s3cret", "/#s3cret"])
+        func `what follows the port in a URL is ignored, with a warning`(_ rest: String) {
+            let (settings, complaints) = read(["url": scalar("https://consul1:8501" + rest)])
+            #expect(settings?.endpoints.map(\.description) == ["https://consul1:8501"])
+            #expect(
+                complaints.map(\.description) == [
+                    "c.yml:2:9: consul.url: the path has no effect; only the scheme, host and port are used"
+                ])
+            #expect(read(["url": scalar("https://consul1:8501/")]).complaints.isEmpty)
+        }
+
+        @Test func `port 0 is the default port`() {
+            let alone = read(["port": scalar("0")])
+            #expect(alone.settings?.endpoints.map(\.description) == ["http://127.0.0.1:8500"])
+            #expect(alone.complaints.isEmpty)
+            let besideURL = read(["url": scalar("http://consul1:8501"), "port": scalar("0")])
+            #expect(besideURL.settings?.endpoints.map(\.description) == ["http://consul1:8501"])
+            // Patroni drops the port in host too, and both must reach the same agent.
+            let besideHost = read(["host": scalar("consul1:8501"), "port": scalar("0")])
+            #expect(besideHost.settings?.endpoints.map(\.description) == ["http://consul1:8500"])
+            #expect(
+                besideHost.complaints.map(\.message) == [
+                    "0 means 8500, which replaces the port in 'consul1:8501'; remove one of the two"
+                ])
         }
 
         @Test func everythingElse() {

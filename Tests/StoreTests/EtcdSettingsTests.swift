@@ -63,6 +63,19 @@
             #expect(try !settings(["hosts": list("a")]).usesProxies)
         }
 
+        @Test(arguments: ["url", "proxy"], ["/v3", "/etcd/v3/", "?s3cret"])
+        func `what follows the port in a URL is ignored, with a warning`(_ key: String, _ rest: String) {
+            let url = text("http://pg:s3cret@a:1" + rest)
+            let (settings, complaints) = EtcdSettings.read(
+                key == "url" ? section(["url": url]) : section(["proxy": url]), path: "etcd3")
+            #expect(settings?.endpoints.map(\.url) == ["http://a:1"])
+            #expect(settings?.password == Secret("s3cret"))
+            #expect(
+                complaints.map(\.description) == [
+                    "c.yml:9:1: etcd3.\(key): the path has no effect; only the scheme, host and port are used"
+                ])
+        }
+
         @Test func domains() throws {
             let plain = try settings(["srv": text("example.org")])
             #expect(plain.domain == ServiceDomain(name: "example.org"))

@@ -30,19 +30,19 @@
 
         private mutating func readEndpoints(_ reader: ConfigurationReader) {
             let scheme = reader.choice("scheme", ["http": false, "https": true])
-            let port = reader.int("port", in: 1...65535)
+            let port = reader.int("port", in: 0...65535)
             let given = ["url", "hosts", "host"].filter(reader.has)
             reader.allow("url", "host", "hosts")
             for other in given.dropFirst() {
                 reader.warn(other, "has no effect because \(given[0]) is set; remove one of the two")
             }
             if let url = reader.string("url") {
-                guard let endpoint = Self.endpoint(url: url) else {
-                    reader.complain(
-                        "url",
-                        "is not a URL of Consul's API; write http://host:port or https://host:port without a path")
+                guard let (endpoint, hasPath) = Self.endpoint(url: url) else {
+                    reader.complain("url", "is not a URL of Consul's API; write http://host:port or https://host:port")
                     return
                 }
+                // As in Patroni.
+                if hasPath { reader.warn("url", "the path has no effect; only the scheme, host and port are used") }
                 if let scheme, scheme != endpoint.isEncrypted {
                     reader.warn("scheme", "contradicts the url, which is used; remove one of the two")
                 }
@@ -60,17 +60,22 @@
                     )
                     continue
                 }
-                // As with Patroni, a separate port wins.
-                if let port { endpoint.port = port }
+                // As with Patroni, a separate port wins, and 0 stands for the default.
+                let standard = ConsulEndpoint.defaultPort
+                if port == 0, endpoint.port != standard {
+                    reader.warn(
+                        "port", "0 means \(standard), which replaces the port in '\(text)'; remove one of the two")
+                }
+                if let port { endpoint.port = port == 0 ? standard : port }
                 if !endpoints.contains(endpoint) { endpoints.append(endpoint) }
             }
             if texts.isEmpty { reader.complain(key, "contains no host; specify one, such as 127.0.0.1:8500") }
         }
 
-        /// Parses `http://host:port`, with an optional final slash; nil for anything else.
-        static func endpoint(url: String) -> ConsulEndpoint? {
+        /// Parses `http://host:port`, and reports whether more than slashes follow; nil for anything else.
+        static func endpoint(url: String) -> (endpoint: ConsulEndpoint, hasPath: Bool)? {
             let isEncrypted: Bool
-            var rest: Substring
+            let rest: Substring
             if url.lowercased().hasPrefix("http://") {
                 (isEncrypted, rest) = (false, url.dropFirst(7))
             } else if url.lowercased().hasPrefix("https://") {
@@ -78,8 +83,9 @@
             } else {
                 return nil
             }
-            if rest.hasSuffix("/") { rest = rest.dropLast() }
-            return endpoint(String(rest), isEncrypted: isEncrypted)
+            let authority = rest.prefix { !"/?#".contains($0) }
+            let hasPath = rest[authority.endIndex...].contains { $0 != "/" }
+            return endpoint(String(authority), isEncrypted: isEncrypted).map { ($0, hasPath) }
         }
 
         /// Parses `host`, `host:port`, `::1`, `[::1]`, `[::1]:8500`; nil for anything else.

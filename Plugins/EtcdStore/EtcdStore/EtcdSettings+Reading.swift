@@ -59,12 +59,15 @@
 
         private mutating func readURL(_ key: String, _ reader: ConfigurationReader, _ isSecure: Bool) {
             guard let text = reader.string(key) else { return }
-            guard let location = EndpointText(text), location.isWithoutPath,
-                let endpoint = Endpoint(location, secureByDefault: isSecure)
+            guard let location = EndpointText(text), let endpoint = Endpoint(location, secureByDefault: isSecure)
             else {
                 // Do not quote the text: it may contain a password.
                 reader.complain(key, "is not a server's address; write http://host:port or https://host:port")
                 return
+            }
+            // As in Patroni.
+            if !location.isWithoutPath {
+                reader.warn(key, "the path has no effect; only the scheme, host and port are used")
             }
             endpoints = [endpoint]
             username = location.user
