@@ -351,6 +351,27 @@
                 await creator.close()
                 await owner.close()
             }
+
+            @Test(arguments: ["", "CN=somebody"])
+            func `with x509 in auth_data, the identity is still the certificate's`(_ value: String) async throws {
+                let encrypted = try await EncryptedEnsemble.shared
+                let mark = SourceMark(source: "c.yml")
+                func text(_ text: String) -> ConfigurationNode { .init(.scalar(text: text, isPlain: false), at: mark) }
+                func map(_ pairs: KeyValuePairs<String, ConfigurationNode>) -> ConfigurationNode {
+                    .init(.map(pairs.map { .init(key: $0.key, keyMark: mark, value: $0.value) }), at: mark)
+                }
+                let section = map(["hosts": text("zk1"), "auth_data": map(["x509": text(value)])])
+                let configured = try #require(ZooKeeperSettings.read(section, path: "zookeeper").settings)
+                let root = "/tls\(nextNumber())/demo/"
+                let store = try openZooKeeper(encrypted: encrypted.ensemble.secureAddresses, root: root) {
+                    $0.encryption = encrypted.settings
+                    $0.credentials = configured.credentials
+                    $0.accessList = [AccessRule(scheme: "x509", identity: "CN=member", permissions: .all)]
+                }
+                #expect(await commit(store, .put("config", bytes("{}"), .permanent)).isCommitted)
+                #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "{}")
+                await store.close()
+            }
         }
     }
 

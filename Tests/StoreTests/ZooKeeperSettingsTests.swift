@@ -58,6 +58,22 @@
             #expect(sasl("sasl", map(["service": scalar("zk")]))?.service.pattern == "zk/_HOST")
         }
 
+        @Test func `x509 in auth_data is sent, and needs a certificate`() {
+            let entry = map(["x509": scalar("CN=a")])
+            let sent = [Credential(scheme: "x509", secret: Secret("CN=a"))]
+            let full = read([
+                "hosts": scalar("zk1"), "use_ssl": scalar("on"), "cert": scalar("a.crt"), "key": scalar("a.key"),
+                "auth_data": entry,
+            ])
+            #expect(full.settings?.credentials == sent)
+            #expect(full.complaints.isEmpty)
+            // A proxy on the way may present one.
+            let bare = read(["hosts": scalar("zk1"), "auth_data": entry])
+            #expect(bare.settings?.credentials == sent)
+            #expect(bare.complaints.count == 1)
+            #expect(bare.complaints.first?.description.contains("auth_data.x509: the servers reject this") == true)
+        }
+
         @Test func hostsAsListOrText() {
             let asList = read(["hosts": list("zk1:2181", "zk2")])
             #expect(asList.settings?.servers.map(\.description) == ["zk1:2181", "zk2:2181"])
@@ -98,9 +114,6 @@
                     "hosts": scalar("zk1"), "use_ssl": scalar("on"), "verify": scalar("off"),
                     "verify_hostname": scalar("on"),
                 ]).contains("zookeeper.verify_hostname: cannot be checked while verify is off"))
-            #expect(
-                complaint(["hosts": scalar("zk1"), "auth_data": map(["x509": scalar("CN=a")])])
-                    .contains("from the certificate"))
             #expect(
                 complaint(["hosts": scalar("zk1"), "auth_data": map(["sasl": scalar("s3cret")])])
                     .contains("zookeeper.auth_data.sasl: must have the form user:password"))

@@ -97,17 +97,17 @@
         private mutating func readCredentials(_ reader: ConfigurationReader) {
             for (scheme, secret) in reader.stringMap("auth_data") ?? [] {
                 let path = reader.path(of: "auth_data") + "." + scheme
-                func complain(_ message: String) {
-                    let mark = reader.node("auth_data")?[scheme]?.mark ?? reader.node.mark
-                    reader.complain(at: mark, path: path, message)
-                }
+                let mark = reader.node("auth_data")?[scheme]?.mark ?? reader.node.mark
                 switch scheme {
                 case "digest" where !secret.contains(":"):
-                    complain("must have the form user:password")
-                case "x509":
-                    complain(
-                        "needs no entry here: with use_ssl, the servers take the identity from the certificate that "
-                            + "cert specifies")
+                    reader.complain(at: mark, path: path, "must have the form user:password")
+                case "x509" where encryption?.certificateFile == nil:
+                    // The servers ignore the value and look at the connection. A proxy may add the certificate.
+                    reader.complain(
+                        .warning, at: mark, path: path,
+                        "the servers reject this on a connection without a client certificate; set use_ssl and cert, "
+                            + "or remove the entry")
+                    credentials.append(Credential(scheme: scheme, secret: Secret(secret)))
                 case "sasl":
                     // `SASLSettings` has read it.
                     break
