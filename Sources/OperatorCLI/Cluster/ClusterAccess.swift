@@ -8,6 +8,8 @@ struct ClusterAccess: Sendable {
     var configuration: ControlConfiguration
     var api: any ClusterAPI
     var store: StoreAnswers?
+    /// The name that the user gave, if any; it is an error if the cluster has another.
+    var name: String?
 
     /// How long a member may take to answer.
     static let patience = Duration.seconds(5)
@@ -21,7 +23,7 @@ struct ClusterAccess: Sendable {
         let configuration = try options.resolve(cluster: cluster)
         let api = try CommandEnvironment.current.makeAPI(configuration)
         let access = ClusterAccess(
-            configuration: configuration, api: api, store: configuration.store.map(StoreAnswers.init))
+            configuration: configuration, api: api, store: configuration.store.map(StoreAnswers.init), name: cluster)
         do {
             let result = try await body(access)
             await access.close()
@@ -56,9 +58,8 @@ struct ClusterAccess: Sendable {
     }
 
     /// Asks all known addresses at once; the first successful `GET /cluster` wins.
-    /// - Parameter cluster: the name that the user gave, if any; it is an error if this cluster has another.
     /// - Parameter mayBeOutdated: whether a member that cannot reach the store may answer with what it last knew.
-    func report(of cluster: String? = nil, mayBeOutdated: Bool = false) async throws -> ClusterReport {
+    func report(mayBeOutdated: Bool = false) async throws -> ClusterReport {
         let path = mayBeOutdated ? "/cluster?outdated=true" : "/cluster"
         typealias Heard = Result<ClusterReport, CommandFailure>
         let heard = await withTaskGroup(of: Heard.self) { group -> Heard in
@@ -106,7 +107,9 @@ struct ClusterAccess: Sendable {
                 "the member that answered belongs to cluster '\(scope)', but the configuration is for '\(wanted)'"
             )
         }
-        try report.check(cluster)
+        if let name, let scope = report.scope, scope != name {
+            throw CommandFailure("this is the cluster '\(scope)', not '\(name)'")
+        }
         return report
     }
 
@@ -124,8 +127,8 @@ struct ClusterAccess: Sendable {
     }
 
     /// The report with each member's own status.
-    func fullReport(of cluster: String? = nil, within: Duration = .seconds(2)) async throws -> ClusterReport {
-        try await api.withStatuses(report(of: cluster), within: within)
+    func fullReport(within: Duration = .seconds(2)) async throws -> ClusterReport {
+        try await api.withStatuses(report(), within: within)
     }
 
     /// What one member says about itself; nil if it does not respond.
@@ -135,8 +138,8 @@ struct ClusterAccess: Sendable {
     }
 
     /// All that the findings need. While the store is unreachable, it has what the members know.
-    func detailedReport(of cluster: String? = nil) async throws -> ClusterReport {
-        let known = try await report(of: cluster, mayBeOutdated: true)
+    func detailedReport() async throws -> ClusterReport {
+        let known = try await report(mayBeOutdated: true)
         async let dynamic = known.isOutdated || known.isFailsafeActive ? nil : readConfiguration(from: known.source)
         var report = await api.withStatuses(known, isDetailed: true)
         report.configuration = await dynamic

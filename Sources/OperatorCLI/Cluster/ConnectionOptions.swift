@@ -43,7 +43,19 @@ public struct ConnectionOptions: ParsableArguments, ClusterSelection {
     public func validate() throws { try refuseGroup() }
 }
 
-/// The same options without `-c` and `-d`, which mean something else to `query`.
+/// The same, followed by the name of a cluster, as patronictl's commands take it.
+struct ClusterOptions: ParsableArguments {
+    @OptionGroup var connection: ConnectionOptions
+
+    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
+    var name: String?
+
+    func withAccess(_ body: (ClusterAccess) async throws -> Void) async throws {
+        try await ClusterAccess.with(connection, cluster: name, body)
+    }
+}
+
+/// The connection options without `-c` and `-d`, which mean something else to `query`.
 struct LongConnectionOptions: ParsableArguments, ClusterSelection {
     @Option(
         name: [.customLong("config-file"), .customLong("config")],

@@ -11,10 +11,7 @@ public struct ShowConfigCommand: AsyncParsableCommand {
         abstract: "Show the dynamic configuration, which all members share.",
         discussion: "Settings in a member's own configuration file are not shown.")
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @Option(name: .shortAndLong, help: "Output format: yaml or json.")
     var format = OutputFormat.yaml
@@ -22,8 +19,8 @@ public struct ShowConfigCommand: AsyncParsableCommand {
     public init() {}
 
     public func run() async throws {
-        try await ClusterAccess.with(connection, cluster: cluster) { access in
-            let report = try await access.report(of: cluster)
+        try await cluster.withAccess { access in
+            let report = try await access.report()
             let document = JSONValue.object(try await access.dynamicConfiguration(report))
             CommandEnvironment.current.write(
                 format == .json ? document.serializedPretty() + "\n" : YAMLText.write(document))
@@ -60,10 +57,7 @@ public struct EditConfigCommand: AsyncParsableCommand {
               matriarch edit-config -c /etc/matriarch.yml --replace new.yml --force
             """)
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @Option(
         name: [.customShort("s"), .customLong("set")],
@@ -110,12 +104,12 @@ public struct EditConfigCommand: AsyncParsableCommand {
     }
 
     public func run() async throws {
-        try await ClusterAccess.with(connection, cluster: cluster) { try await run($0) }
+        try await cluster.withAccess { try await run($0) }
     }
 
     private func run(_ access: ClusterAccess) async throws {
         let environment = CommandEnvironment.current
-        let report = try await access.report(of: cluster)
+        let report = try await access.report()
         let before = try await access.dynamicConfiguration(report)
         let (after, isReplacement) = try checked(before, environment)
         let difference = LineDifference.unified(

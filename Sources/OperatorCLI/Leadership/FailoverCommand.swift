@@ -21,16 +21,13 @@ public struct FailoverCommand: AsyncParsableCommand {
     public init() {}
 
     public func run() async throws {
-        try await ClusterAccess.with(options.connection, cluster: options.cluster) { try await options.run($0) }
+        try await options.cluster.withAccess { try await options.run($0) }
     }
 }
 
 /// The options of `failover`, which `plan failover` takes too.
 struct FailoverOptions: ParsableArguments {
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @Option(help: "The member to promote.")
     var candidate: String?
@@ -50,7 +47,7 @@ struct FailoverOptions: ParsableArguments {
 
     func run(_ access: ClusterAccess) async throws {
         let environment = CommandEnvironment.current
-        let report = try await access.fullReport(of: cluster)
+        let report = try await access.fullReport()
         if !force { environment.write(MemberListing.table(report)) }
         let others = try candidates(in: report)
         guard let candidate = try self.candidate ?? (force ? nil : ask(others)) else {

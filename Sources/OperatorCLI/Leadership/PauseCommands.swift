@@ -14,18 +14,12 @@ public struct PauseCommand: AsyncParsableCommand {
             split brain yourself.
             """)
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
-
-    @Flag(help: "Wait until all members have confirmed.")
-    var wait = false
+    @OptionGroup var options: PauseOptions
 
     public init() {}
 
     public func run() async throws {
-        try await PauseSwitch.set(true, connection, cluster: cluster, wait: wait)
+        try await options.set(paused: true)
     }
 }
 
@@ -34,41 +28,37 @@ public struct ResumeCommand: AsyncParsableCommand {
     public static let configuration = CommandConfiguration(
         commandName: "resume", abstract: "Manage the cluster again after `pause`.")
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
-
-    @Flag(help: "Wait until all members have confirmed.")
-    var wait = false
+    @OptionGroup var options: PauseOptions
 
     public init() {}
 
     public func run() async throws {
-        try await PauseSwitch.set(false, connection, cluster: cluster, wait: wait)
+        try await options.set(paused: false)
     }
 }
 
-enum PauseSwitch {
-    static func set(_ paused: Bool, _ connection: ConnectionOptions, cluster: String?, wait: Bool) async throws {
-        try await ClusterAccess.with(connection, cluster: cluster) { access in
-            let environment = CommandEnvironment.current
-            let report = try await access.report(of: cluster)
+/// The options of `pause` and `resume`.
+struct PauseOptions: ParsableArguments {
+    @OptionGroup var cluster: ClusterOptions
+
+    @Flag(help: "Wait until all members have confirmed.")
+    var wait = false
+
+    func set(paused: Bool) async throws {
+        try await cluster.withAccess { access in
+            let report = try await access.report()
             if report.isPaused == paused {
                 throw CommandFailure("the cluster is \(paused ? "already paused" : "not paused")")
             }
             let answer = try await access.changeConfiguration(report, ["pause": paused ? true : .null])
-            let result = "Success: cluster management is \(paused ? "paused" : "resumed")"
-            guard wait else { return environment.writeLine(result) }
             let loopWait = answer.json?["loop_wait"]?.lenientInteger ?? 10
-            try await waitFor(paused, access, seconds: min(3600, max(1, loopWait)) + 1)
-            environment.writeLine(result)
+            if wait { try await Self.waitFor(paused, access, seconds: min(3600, max(1, loopWait)) + 1) }
+            CommandEnvironment.current.writeLine("Success: cluster management is \(paused ? "paused" : "resumed")")
         }
     }
 
     private static func waitFor(_ paused: Bool, _ access: ClusterAccess, seconds: Int64) async throws {
-        let environment = CommandEnvironment.current
-        environment.writeLine("Waiting until all members have confirmed")
+        CommandEnvironment.current.writeLine("Waiting until all members have confirmed")
         var late: [String] = []
         let isConfirmed = try await Follower.wait(for: .seconds(seconds), every: .milliseconds(250)) {
             guard let report = try? await access.fullReport() else { return false }

@@ -24,16 +24,13 @@ public struct SwitchoverCommand: AsyncParsableCommand {
     public init() {}
 
     public func run() async throws {
-        try await ClusterAccess.with(options.connection, cluster: options.cluster) { try await options.run($0) }
+        try await options.cluster.withAccess { try await options.run($0) }
     }
 }
 
 /// The options of `switchover`, which `plan switchover` takes too.
 struct SwitchoverOptions: ParsableArguments {
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @Option(
         name: [.customLong("leader"), .customLong("primary"), .customLong("master")],
@@ -60,7 +57,7 @@ struct SwitchoverOptions: ParsableArguments {
 
     func run(_ access: ClusterAccess) async throws {
         let environment = CommandEnvironment.current
-        let report = try await access.fullReport(of: cluster)
+        let report = try await access.fullReport()
         if !force { environment.write(MemberListing.table(report)) }
         guard let current = report.leader?.name else { throw Self.noLeader }
         let leader = try force ? (self.leader ?? current) : (self.leader ?? Prompt.text("Leader", default: current))

@@ -35,7 +35,7 @@ struct PlanSwitchoverCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml or tsv.") var format = OutputFormat.table
 
     func run() async throws {
-        try await LeadershipPlan.make(planned.connection, planned.cluster, format) { report in
+        try await LeadershipPlan.make(planned.cluster, format) { report in
             guard let leader = planned.leader ?? report.leader?.name else { throw SwitchoverOptions.noLeader }
             let at = try planned.scheduled.flatMap { try ScheduleTime.parse($0) }.flatMap { WallTime.parse($0)?.time }
             if let site = planned.site {
@@ -62,7 +62,7 @@ struct PlanFailoverCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml or tsv.") var format = OutputFormat.table
 
     func run() async throws {
-        try await LeadershipPlan.make(planned.connection, planned.cluster, format) { report in
+        try await LeadershipPlan.make(planned.cluster, format) { report in
             guard let candidate = planned.candidate else {
                 throw FailoverOptions.needsCandidate(try planned.candidates(in: report))
             }
@@ -77,12 +77,11 @@ struct PlanFailoverCommand: AsyncParsableCommand {
 private enum LeadershipPlan {
     /// - Parameter request: what the operator would ask the cluster for.
     static func make(
-        _ connection: ConnectionOptions, _ cluster: String?, _ format: OutputFormat,
-        _ request: (ClusterReport) throws -> OperatorRequest
+        _ cluster: ClusterOptions, _ format: OutputFormat, _ request: (ClusterReport) throws -> OperatorRequest
     ) async throws {
         try await PlanReport.answer {
-            try await ClusterAccess.with(connection, cluster: cluster) { access in
-                let report = try await access.fullReport(of: cluster)
+            try await cluster.withAccess { access in
+                let report = try await access.fullReport()
                 try print(try request(report), try await LivePicture(report, access), format)
             }
         }

@@ -13,7 +13,7 @@ extension WhatIfCommand {
             throw CommandFailure(
                 "the cluster is paused, so no agent would restart or replace a postmaster that has crashed")
         }
-        guard let path = try environment.configurationFile(connection.config),
+        guard let path = try environment.configurationFile(cluster.connection.config),
             case let facts = try await environment.examine(path, ClusterAccess.patience),
             scope == nil || facts.settings?.scope == scope, let recovery = facts.host?.crashRecovery
         else {

@@ -26,10 +26,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
               matriarch what-if -c /etc/matriarch.yml --crash
             """)
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @Option(help: ArgumentHelp("A member whose host is lost; repeat it for several.", valueName: "member"))
     var lose: [String] = []
@@ -73,8 +70,8 @@ public struct WhatIfCommand: AsyncParsableCommand {
             return try print(Set(lose), live)
         }
         try await PlanReport.answer {
-            try await ClusterAccess.with(connection, cluster: cluster) { access in
-                let report = try await access.fullReport(of: cluster)
+            try await cluster.withAccess { access in
+                let report = try await access.fullReport()
                 for name in lose + stall where report.member(name) == nil { throw report.unknown(name) }
                 let lost = try lose + loseZone.flatMap { try Self.members(of: $0, report) }
                 var live = try await LivePicture(report, access)

@@ -9,18 +9,15 @@ public struct DSNCommand: AsyncParsableCommand {
         abstract: "Print the host and port of a member's PostgreSQL, for a connection string.",
         discussion: #"Example: psql "$(matriarch dsn -c /etc/matriarch.yml) user=postgres""#)
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @OptionGroup var choice: OneMemberOptions
 
     public init() {}
 
     public func run() async throws {
-        try await ClusterAccess.with(connection, cluster: cluster) { access in
-            let report = try await access.report(of: cluster)
+        try await cluster.withAccess { access in
+            let report = try await access.report()
             let server = try choice.choose(report)
             CommandEnvironment.current.writeLine("host=\(server.host) port=\(server.port)")
         }

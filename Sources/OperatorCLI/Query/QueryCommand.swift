@@ -115,7 +115,7 @@ public struct QueryCommand: AsyncParsableCommand {
     }
 
     private func text(of sql: String, _ login: RoleLogin, _ database: String?) async throws -> String {
-        let report = try await ClusterAccess.with(connection, cluster: cluster) { try await $0.report(of: cluster) }
+        let report = try await ClusterAccess.with(connection, cluster: cluster) { try await $0.report() }
         let server = try choice.choose(report)
         // What is empty here, libpq completes from the environment.
         let target = ConnectionTarget(

@@ -17,9 +17,9 @@ struct Site {
     /// How long the leader may take. A shutdown checkpoint may be long.
     private static let longest = Duration.seconds(600)
 
-    init(_ access: ClusterAccess, cluster: String? = nil) async throws {
+    init(_ access: ClusterAccess) async throws {
         self.access = access
-        report = try await access.api.withStatuses(access.report(of: cluster), path: "/patroni?site=true")
+        report = try await access.api.withStatuses(access.report(), path: "/patroni?site=true")
         let name = "the cluster '\(report.scope ?? "?")'"
         guard let leader = report.leader else { throw CommandFailure("\(name) has no leader") }
         if report.isPaused { throw CommandFailure("\(name) is paused; use `matriarch resume` first") }

@@ -20,10 +20,7 @@ public struct DemoteClusterCommand: AsyncParsableCommand {
               matriarch demote-cluster -c /etc/matriarch.yml --restore-command 'cp /archive/%f %p' --force
             """)
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @OptionGroup var remote: RemoteOptions
 
@@ -36,8 +33,8 @@ public struct DemoteClusterCommand: AsyncParsableCommand {
     public init() {}
 
     public func run() async throws {
-        try await ClusterAccess.with(connection, cluster: cluster) { access in
-            let site = try await Site(access, cluster: cluster)
+        try await cluster.withAccess { access in
+            let site = try await Site(access)
             guard let section = remote.section(or: site.partner.section, servers: site.partner.servers) else {
                 throw ValidationError("specify the cluster to follow: --host, --port or --restore-command")
             }
@@ -73,10 +70,7 @@ public struct PromoteClusterCommand: AsyncParsableCommand {
               matriarch promote-cluster -c /etc/matriarch.yml --independent
             """)
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @Flag(help: "Promote the cluster even if the other one is known to have WAL that this one lacks.")
     var acceptLoss = false
@@ -98,8 +92,8 @@ public struct PromoteClusterCommand: AsyncParsableCommand {
 
     public func run() async throws {
         let environment = CommandEnvironment.current
-        try await ClusterAccess.with(connection, cluster: cluster) { access in
-            let site = try await Site(access, cluster: cluster)
+        try await cluster.withAccess { access in
+            let site = try await Site(access)
             guard site.isStandby else { throw CommandFailure("the cluster \(site.name) is not a standby cluster") }
             for line in site.received + [site.leader.status?.partner?.text].compactMap(\.self) {
                 environment.writeLine(line)

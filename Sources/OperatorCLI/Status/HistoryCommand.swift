@@ -14,10 +14,7 @@ public struct HistoryCommand: AsyncParsableCommand {
             members keep, and is empty if they have none of that time. `matriarch explain --at TIME` shows the details.
             """)
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml or tsv.")
     var format = OutputFormat.table
@@ -25,8 +22,8 @@ public struct HistoryCommand: AsyncParsableCommand {
     public init() {}
 
     public func run() async throws {
-        try await ClusterAccess.with(connection, cluster: cluster) { access in
-            let report = try await access.report(of: cluster)
+        try await cluster.withAccess { access in
+            let report = try await access.report()
             let answer = try await access.first("GET", of: report.leaderFirst, path: "/history")
             guard answer.status == 200, let history = TimelineHistory.read(Array(answer.body.utf8)).history else {
                 throw CommandFailure("cannot read the history: \(answer.message)")
@@ -50,13 +47,6 @@ public struct HistoryCommand: AsyncParsableCommand {
 }
 
 extension ClusterReport {
-    /// Fails if the cluster is not the one that the user named.
-    func check(_ name: String?) throws {
-        if let name, let scope, scope != name {
-            throw CommandFailure("this is the cluster '\(scope)', not '\(name)'")
-        }
-    }
-
     /// The members that the user named. As with patronictl, the cluster's name may come first.
     func selected(_ names: [String]) throws -> [Member] {
         var names = names

@@ -15,7 +15,7 @@ enum MemberListing {
         var text = ""
         for name in clusters.isEmpty ? [nil] : clusters.map(Optional.some) {
             text += try await ClusterAccess.with(connection, cluster: name) { access in
-                let report = try await access.detailedReport(of: name)
+                let report = try await access.detailedReport()
                 // A misspelled site is an error, not an empty table.
                 if let site { _ = try report.members(inSite: site) }
                 return Self.text(report, format, extended: extended, site: site, order: order)

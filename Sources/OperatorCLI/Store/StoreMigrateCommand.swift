@@ -26,10 +26,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
               matriarch store migrate -c /etc/matriarch/pg1.yml --to new.yml
             """)
 
-    @OptionGroup var connection: ConnectionOptions
-
-    @Argument(help: ArgumentHelp("The cluster's name (optional).", valueName: "cluster"))
-    var cluster: String?
+    @OptionGroup var cluster: ClusterOptions
 
     @Option(help: ArgumentHelp("The YAML file with the new store's section.", valueName: "file")) var to: String
 
@@ -56,7 +53,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        try await ClusterAccess.with(connection, cluster: cluster) { access in
+        try await cluster.withAccess { access in
             let progress = MigrationProgress(isJSON: format == .json)
             do {
                 try await run(access, progress)
@@ -72,7 +69,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         let environment = CommandEnvironment.current
         let deadline = SystemClock.now() + .seconds(timeout)
         let section = try environment.readStoreSection(to)
-        let report = try await access.fullReport(of: cluster)
+        let report = try await access.fullReport()
         guard let leader = report.leader, let leaderBase = leader.base else {
             throw CommandFailure("the cluster has no leader, and only the leader can migrate it")
         }
