@@ -103,6 +103,8 @@ public struct CommandFailure: Error, Hashable, Sendable, CustomStringConvertible
     /// 1: the command failed or was refused; 2: it was called with wrong arguments.
     public var status: Int32
 
+    static let noLeader = CommandFailure("the cluster has no leader; try again when it has one")
+
     public init(_ description: String, status: Int32 = 1) {
         self.description = description
         self.status = status

@@ -34,6 +34,9 @@ public struct APIAnswer: Hashable, Sendable {
     /// The body as JSON; nil if it is not JSON.
     public var json: JSONValue? { try? JSONValue.parse(body) }
 
+    /// The body of an answer with status 200; nil for any other.
+    package var document: JSONValue? { status == 200 ? json : nil }
+
     /// The text to show to the user: the body, or the HTTP status if it has no text.
     package var message: String {
         let text = body.split(separator: "\n", omittingEmptySubsequences: true).joined(separator: " ")
@@ -52,12 +55,11 @@ extension ClusterAPI {
     package func withStatuses(
         _ known: ClusterReport, within: Duration = .seconds(2), path: String = "/patroni", isDetailed: Bool = false
     ) async -> ClusterReport {
-        func ask(_ path: String) async -> [APIOutcome?] {
-            await each(known.members.map(\.base)) { await call("GET", base: $0, path: path, body: nil, within: within) }
-        }
-        async let activities = isDetailed ? ask("/decisions?limit=0") : []
+        let bases = known.members.map(\.base)
+        async let activities = isDetailed ? get("/decisions?limit=0", fromEach: bases, within: within) : []
+        let statuses = await get(isDetailed ? "/patroni?details=true" : path, fromEach: bases, within: within)
         var report = known
-        for (index, outcome) in await ask(isDetailed ? "/patroni?details=true" : path).enumerated() {
+        for (index, outcome) in statuses.enumerated() {
             let name = report.members[index].name
             report.members[index].status = outcome?.answer?.json?.object.map { MemberReport($0, name: name) }
             if case .unreachable(let why)? = outcome {
@@ -70,6 +72,14 @@ extension ClusterAPI {
             report.members[index].activity = MemberActivity(decisions: outcome?.answer?.json)
         }
         return report
+    }
+
+    package func get(_ path: String, from base: String, within: Duration) async -> APIOutcome {
+        await call("GET", base: base, path: path, body: nil, within: within)
+    }
+
+    package func get(_ path: String, fromEach bases: [String?], within: Duration) async -> [APIOutcome?] {
+        await each(bases) { await get(path, from: $0, within: within) }
     }
 
     /// Sends one request to each address, all at once; the answers are in the order of the addresses.

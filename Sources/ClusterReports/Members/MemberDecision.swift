@@ -26,9 +26,7 @@ package struct MemberDecision: Sendable, Comparable {
 
     /// Those in an answer, with the ones that the member has kept on disk; nil if it is no list of decisions.
     package static func all(of member: String, in answer: APIAnswer) -> [MemberDecision]? {
-        guard answer.status == 200, let json = answer.json, let rows = json.array ?? json["decisions"]?.array else {
-            return nil
-        }
+        guard let json = answer.document, let rows = json.array ?? json["decisions"]?.array else { return nil }
         var seen: Set<String> = []
         return ((json["kept"]?.array ?? []) + rows).compactMap { MemberDecision(member: member, $0) }
             .filter { seen.insert("\($0.at) \($0.sequence) \($0.rule)").inserted }
@@ -57,11 +55,9 @@ package struct MemberDecision: Sendable, Comparable {
 extension ClusterAPI {
     /// Each member's decisions, with those on its disk; nil for a member that does not return them.
     package func keptDecisions(of members: [ClusterReport.Member]) async -> [(String, [MemberDecision]?)] {
-        let answers = await each(members.map(\.base)) { base in
-            await call("GET", base: base, path: "/decisions?kept=true", body: nil, within: .seconds(2)).answer
-        }
-        return zip(members, answers).map { member, answer in
-            (member.name, (answer ?? nil).flatMap { MemberDecision.all(of: member.name, in: $0) })
+        let outcomes = await get("/decisions?kept=true", fromEach: members.map(\.base), within: .seconds(2))
+        return zip(members, outcomes).map { member, outcome in
+            (member.name, outcome?.answer.flatMap { MemberDecision.all(of: member.name, in: $0) })
         }
     }
 }

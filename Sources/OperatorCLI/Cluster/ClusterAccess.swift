@@ -65,13 +65,13 @@ struct ClusterAccess: Sendable {
         let heard = await withTaskGroup(of: Heard.self) { group -> Heard in
             for base in configuration.bases {
                 group.addTask {
-                    switch await api.call("GET", base: base, path: path, body: nil, within: Self.patience) {
+                    switch await api.get(path, from: base, within: Self.patience) {
                     case .unreachable(let why):
                         return .failure(CommandFailure("\(base): \(why)"))
                     case .answer(let answer) where answer.status == 502:
                         return .failure(CommandFailure("\(base): \(Self.lacksStore)"))
                     case .answer(let answer):
-                        guard answer.status == 200, var report = answer.json.flatMap(ClusterReport.init) else {
+                        guard var report = answer.document.flatMap(ClusterReport.init) else {
                             return .failure(CommandFailure("\(base): \(answer.message)"))
                         }
                         report.source = base
@@ -133,8 +133,7 @@ struct ClusterAccess: Sendable {
 
     /// What one member says about itself; nil if it does not respond.
     func status(at base: String) async -> MemberReport? {
-        let outcome = await api.call("GET", base: base, path: "/patroni", body: nil, within: Self.patience)
-        return outcome.answer?.json?.object.map { MemberReport($0) }
+        await api.get("/patroni", from: base, within: Self.patience).answer?.json?.object.map { MemberReport($0) }
     }
 
     /// All that the findings need. While the store is unreachable, it has what the members know.
@@ -146,21 +145,16 @@ struct ClusterAccess: Sendable {
         let others = report.members.filter { $0.status?.knowsLeader == true && $0.status?.details?.storeSilence == nil }
         guard report.isOutdated, !others.isEmpty else { return report }
         // Perhaps only the member that was asked is cut off.
-        let answers = await api.each(others.map(\.base)) {
-            await api.call("GET", base: $0, path: "/cluster", body: nil, within: .seconds(1)).answer?.json
+        let answers = await api.get("/cluster", fromEach: others.map(\.base), within: .seconds(1))
+        guard let fresh = answers.compactMap({ $0?.answer?.json.flatMap(ClusterReport.init) }).first else {
+            return report
         }
-        guard let fresh = answers.compactMap({ ($0 ?? nil).flatMap(ClusterReport.init) }).first else { return report }
         return await api.withStatuses(fresh, isDetailed: true)
     }
 
     private func readConfiguration(from base: String?) async -> JSONObject? {
-        let answer =
-            if let base {
-                await api.call("GET", base: base, path: "/config", body: nil, within: .seconds(2)).answer
-            } else {
-                await store?.answer("GET", "/config", nil).answer
-            }
-        return answer?.status == 200 ? answer?.json?.object : nil
+        guard let base else { return await store?.answer("GET", "/config", nil).answer?.document?.object }
+        return await api.get("/config", from: base, within: .seconds(2)).answer?.document?.object
     }
 
     /// Asks the addresses one after another until one answers, and then the store.
@@ -196,6 +190,20 @@ struct ClusterAccess: Sendable {
         throw CommandFailure(
             complaints.isEmpty
                 ? "the cluster has no members" : "no member responded: \(complaints.joined(separator: "; "))")
+    }
+
+    func dynamicConfiguration(_ report: ClusterReport) async throws -> JSONObject {
+        let answer = try await first("GET", of: report.leaderFirst, path: "/config")
+        if let object = answer.document?.object { return object }
+        throw CommandFailure("cannot read the configuration: \(answer.message)")
+    }
+
+    /// Withdraws what is at a path, and returns the member's message. Throws if it is refused.
+    @discardableResult
+    func delete(_ path: String, in report: ClusterReport) async throws -> String {
+        let answer = try await first("DELETE", of: report.leaderFirst, path: path)
+        guard answer.status == 200 else { throw CommandFailure(answer.message) }
+        return answer.message
     }
 
     /// Merges a change into the dynamic configuration. Throws if it is refused.

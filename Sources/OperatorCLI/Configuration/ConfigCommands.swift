@@ -28,16 +28,6 @@ public struct ShowConfigCommand: AsyncParsableCommand {
     }
 }
 
-extension ClusterAccess {
-    func dynamicConfiguration(_ report: ClusterReport) async throws -> JSONObject {
-        let answer = try await first("GET", of: report.leaderFirst, path: "/config")
-        guard answer.status == 200, let object = answer.json?.object else {
-            throw CommandFailure("cannot read the configuration: \(answer.message)")
-        }
-        return object
-    }
-}
-
 /// `matriarch edit-config`: changes the dynamic configuration.
 public struct EditConfigCommand: AsyncParsableCommand {
     public static let configuration = CommandConfiguration(

@@ -22,10 +22,8 @@ enum SiteLook {
         guard partner.exists, let own = view.configuration else { return nil }
         var facts = PartnerFacts(own: own)
         if let api = try? RESTClusterAPI(ControlConfiguration(node: settings.tree)) {
-            let answers = await api.each(partner.urls) {
-                await api.call("GET", base: $0, path: "/config", body: nil, within: .seconds(2)).answer
-            }
-            facts.theirs = answers.lazy.compactMap { $0??.status == 200 ? $0??.json?.object : nil }.first
+            let answers = await api.get("/config", fromEach: partner.urls, within: .seconds(2))
+            facts.theirs = answers.compactMap { $0?.answer?.document?.object }.first
             await api.close()
         }
         for server in partner.servers where facts.theirs != nil {

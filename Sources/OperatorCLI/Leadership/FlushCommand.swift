@@ -72,9 +72,7 @@ public struct FlushCommand: AsyncParsableCommand {
     private static func cancelSwitchover(_ access: ClusterAccess, _ report: ClusterReport) async throws {
         let environment = CommandEnvironment.current
         guard report.scheduledSwitchover != nil else { return environment.writeLine("No switchover is scheduled") }
-        let answer = try await access.first("DELETE", of: report.leaderFirst, path: "/switchover")
-        guard answer.status == 200 else { throw CommandFailure(answer.message) }
-        environment.writeLine("Success: \(answer.message)")
+        environment.writeLine("Success: \(try await access.delete("/switchover", in: report))")
     }
 
     private static func dismissWarning(about slot: String, _ access: ClusterAccess, _ report: ClusterReport)
@@ -83,17 +81,16 @@ public struct FlushCommand: AsyncParsableCommand {
         guard report.slotWarnings.contains(where: { $0.slot == slot }) else {
             throw CommandFailure("there is no warning about the slot \(slot); `matriarch list` shows the warnings")
         }
-        guard report.leader != nil else { throw CommandFailure("the cluster has no leader; try again when it has one") }
-        let answer = try await access.first("DELETE", of: report.leaderFirst, path: "/slot-warning?slot=\(slot)")
-        guard answer.status == 200 else { throw CommandFailure(answer.message) }
-        CommandEnvironment.current.writeLine("Success: \(answer.message)")
+        guard report.leader != nil else { throw CommandFailure.noLeader }
+        let message = try await access.delete("/slot-warning?slot=\(slot)", in: report)
+        CommandEnvironment.current.writeLine("Success: \(message)")
     }
 
     private func cancelRollingRestart(
         _ record: RollingRestartRecord, _ access: ClusterAccess, _ report: ClusterReport
     ) async throws {
         if record.isActive, !force { try Prompt.confirm("Cancel the rolling restart?") }
-        try await SwitchoverRestart.cancel(access, report)
+        try await access.delete("/rolling-restart", in: report)
         let outcome =
             switch record.state {
             case .waiting: "the scheduled rolling restart was cancelled"

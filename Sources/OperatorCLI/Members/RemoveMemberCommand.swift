@@ -28,9 +28,7 @@ public struct RemoveMemberCommand: AsyncParsableCommand {
 
     public func run() async throws {
         try await ClusterAccess.with(connection) { access in
-            guard let leader = try await access.report().leader else {
-                throw CommandFailure("the cluster has no leader; try again when it has one")
-            }
+            guard let leader = try await access.report().leader else { throw CommandFailure.noLeader }
             let answer = try await access.first(
                 "POST", of: [leader], path: "/remove-member", body: ["name": .string(member)], within: .seconds(35))
             if answer.status == 501 {

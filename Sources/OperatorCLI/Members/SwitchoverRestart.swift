@@ -40,7 +40,7 @@ struct SwitchoverRestart {
         for sentence in preview.sentences { environment.writeLine(sentence) }
         if preview.steps.isEmpty, at == nil, !preview.continuesStopped { return }
         if !options.force { try Prompt.confirm("Carry out this rolling restart \(at.map { "at \($0)" } ?? "now")?") }
-        if replaces { try await Self.cancel(access, report) }
+        if replaces { try await access.delete("/rolling-restart", in: report) }
         let answer = try await access.first(
             "POST", of: report.leaderFirst, path: "/rolling-restart", body: .object(preview.request.json))
         guard answer.status == 202, let record = answer.json.flatMap(RollingRestartRecord.init(json:)) else {
@@ -50,11 +50,6 @@ struct SwitchoverRestart {
         environment.writeLine(
             "The cluster continues if this command is interrupted; `matriarch flush restart` stops it.")
         try await follow(record)
-    }
-
-    static func cancel(_ access: ClusterAccess, _ report: ClusterReport) async throws {
-        let answer = try await access.first("DELETE", of: report.leaderFirst, path: "/rolling-restart")
-        guard answer.status == 200 else { throw CommandFailure(answer.message) }
     }
 
     // MARK: - Progress
@@ -109,15 +104,13 @@ struct SwitchoverRestart {
     /// - Parameter at: the scheduled time; nil means now.
     func preview(_ report: ClusterReport, at: String?) async throws -> Preview {
         let request = try request(report, at: at)
-        let members = report.members.map(\.key)
-        guard let leader = members.first(where: { $0.name == report.leader?.name }) else {
-            throw CommandFailure("the cluster has no leader; try again when it has one")
-        }
+        guard let leader = report.leader?.key else { throw CommandFailure.noLeader }
         let configuration = try await access.dynamicConfiguration(report)
         let last = report.rollingRestart
         let running = last?.state == .running ? last : nil
         let plan = RollingRestartPlan(
-            running ?? RollingRestartRecord(id: "", request, after: last, at: environment.now()), members: members,
+            running ?? RollingRestartRecord(id: "", request, after: last, at: environment.now()),
+            members: report.members.map(\.key),
             missing: report.missingMembers.map(\.name), leader: leader, configuration: configuration)
         var preview = Preview(
             request: request, steps: plan.steps, sentences: Self.sentences(plan), obstacle: plan.refusal,

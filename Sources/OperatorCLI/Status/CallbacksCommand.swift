@@ -27,9 +27,8 @@ public struct CallbacksCommand: AsyncParsableCommand {
         try await ClusterAccess.with(connection, words: member.map { [$0] } ?? []) { access in
             let report = try await access.report()
             let chosen = try report.selected(member.map { [$0] } ?? [])
-            let outcomes = await access.api.each(chosen.map(\.base)) { base in
-                await access.api.call("GET", base: base, path: "/callbacks", body: nil, within: ClusterAccess.patience)
-            }
+            let outcomes = await access.api.get(
+                "/callbacks", fromEach: chosen.map(\.base), within: ClusterAccess.patience)
             let environment = CommandEnvironment.current
             var rows: [[JSONValue]] = []
             for (member, outcome) in zip(chosen, outcomes) {

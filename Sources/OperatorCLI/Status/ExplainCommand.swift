@@ -124,9 +124,7 @@ public struct ExplainCommand: AsyncParsableCommand {
         // Members that run Patroni have no decisions to show; that is not an error.
         let chosen = try report.selected(member.map { [$0] } ?? [])
         let path = moment == nil ? "/decisions" : "/decisions?kept=true"
-        let outcomes = await access.api.each(chosen.map(\.base)) { base in
-            await access.api.call("GET", base: base, path: path, body: nil, within: ClusterAccess.patience)
-        }
+        let outcomes = await access.api.get(path, fromEach: chosen.map(\.base), within: ClusterAccess.patience)
         var decisions: [MemberDecision] = []
         var silent: [String] = []
         var forgetful = report.isOutdated ? ["the store is unreachable, so some members may not be known"] : []

@@ -78,10 +78,11 @@ struct StoreMigrateCommand: AsyncParsableCommand {
             try await watchOther(access, leaderBase, running, deadline, progress)
             return
         }
-        let members = try check(report)
+        try check(report)
+        let members = report.members
         try await checkFailsafe(access, leaderBase)
         progress.say("the cluster '\(report.scope ?? "?")' will move to the \(section.name) store in \(to)")
-        let id = Self.newID()
+        let id = "m" + String(UInt64.random(in: .min ... .max), radix: 36)
         var body: JSONObject = [
             "id": .string(id), "store": .string(section.name), "section": section.section, "dry_run": true,
         ]
@@ -103,15 +104,10 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         try await verify(access, report, id, section.name, deadline, progress)
     }
 
-    static func newID() -> String {
-        "m" + String(UInt64.random(in: .min ... .max), radix: 36)
-    }
-
     /// Checks that every member can migrate.
-    private func check(_ report: ClusterReport) throws -> [(name: String, base: String)] {
+    private func check(_ report: ClusterReport) throws {
         if report.isPaused { throw CommandFailure("the cluster is paused: resume it first") }
         if let why = ClusterOperation.migration.obstacle(among: report.operations) { throw CommandFailure(why) }
-        var members: [(name: String, base: String)] = []
         for member in report.members {
             guard let base = member.base, let status = member.status else {
                 throw CommandFailure("\(member.name) does not respond: a migration requires all members to be running")
@@ -124,17 +120,14 @@ struct StoreMigrateCommand: AsyncParsableCommand {
                     "\(member.name) uses HTTP without TLS (\(base)), and the section may contain passwords: "
                         + "configure TLS for the REST API, or add --allow-plain-http")
             }
-            members.append((member.name, base))
         }
-        return members
     }
 
     /// The leader checks this too. Checking it here reports it in a dry run, and before any member stores the section.
     private func checkFailsafe(_ access: ClusterAccess, _ base: String) async throws {
-        let answer = await access.api.call("GET", base: base, path: "/config", body: nil, within: .seconds(5)).answer
-        guard answer?.status == 200,
-            let name = ["failsafe_majority", "failsafe_mode"].first(where: { answer?.json?[$0]?.flag == true })
-        else { return }
+        let configuration = await access.api.get("/config", from: base, within: .seconds(5)).answer?.document
+        let modes = ["failsafe_majority", "failsafe_mode"]
+        guard let name = modes.first(where: { configuration?[$0]?.flag == true }) else { return }
         throw CommandFailure(
             "\(name) is on: turn it off for the migration (matriarch edit-config -s \(name)=false), and on again afterwards"
         )
@@ -149,10 +142,10 @@ struct StoreMigrateCommand: AsyncParsableCommand {
 
     /// Sends the section to every member; all of them must accept it.
     private func tell(
-        _ members: [(name: String, base: String)], _ body: JSONObject, _ access: ClusterAccess,
+        _ members: [ClusterReport.Member], _ body: JSONObject, _ access: ClusterAccess,
         _ progress: MigrationProgress, _ success: String
     ) async throws {
-        let answers = await access.api.each(members.map { $0.base }) { base in
+        let answers = await access.api.each(members.map(\.base)) { base in
             await access.api.call(
                 "PUT", base: base, path: "/store/migration", body: .object(body), within: .seconds(20))
         }
@@ -160,8 +153,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         for (member, answer) in zip(members, answers) {
             switch answer {
             case .answer(let answer)? where answer.status == 200: progress.say("\(member.name): \(success)")
-            case .answer(let answer)?:
-                complaints.append("\(member.name): \(answer.refusal)")
+            case .answer(let answer)?: complaints.append("\(member.name): \(answer.refusal)")
             case .unreachable(let why)?: complaints.append("\(member.name): \(why)")
             case nil: complaints.append("\(member.name): not asked")
             }
@@ -171,17 +163,16 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         }
     }
 
-    private func forget(_ members: [(name: String, base: String)], _ id: String, _ access: ClusterAccess) async {
+    private func forget(_ members: [ClusterReport.Member], _ id: String, _ access: ClusterAccess) async {
         // Best effort: a member ignores a prepared store until the cluster migrates to it.
-        _ = await access.api.each(members.map { $0.base }) { base in
+        _ = await access.api.each(members.map(\.base)) { base in
             await access.api.call(
                 "DELETE", base: base, path: "/store/migration", body: ["id": .string(id)], within: .seconds(5))
         }
     }
 
     static func status(_ access: ClusterAccess, _ base: String) async -> MigrationReport? {
-        let outcome = await access.api.call("GET", base: base, path: "/store/migration", body: nil, within: .seconds(3))
-        return MigrationReport(outcome.answer?.json)
+        MigrationReport(await access.api.get("/store/migration", from: base, within: .seconds(3)).answer?.json)
     }
 
     /// Asks the leader to migrate and shows its progress.

@@ -83,8 +83,7 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
 
         /// Nil unless the agent responds with status 200.
         func document(_ path: String) async -> JSONValue? {
-            let answer = await api.call("GET", base: base, path: path, body: nil, within: .seconds(6)).answer
-            return answer?.status == 200 ? answer?.json : nil
+            await api.get(path, from: base, within: .seconds(6)).answer?.document
         }
 
         func status(_ path: String) async -> MemberReport? { await document(path)?.object.map { MemberReport($0) } }
