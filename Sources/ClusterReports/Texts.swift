@@ -40,6 +40,9 @@ extension Duration {
 extension JSONValue {
     /// A string without its quotes, and any other value as JSON.
     package var plainText: String { string ?? serialized() }
+
+    /// A string, or null.
+    package static func optional(_ text: String?) -> JSONValue { text.map(JSONValue.string) ?? .null }
 }
 
 /// `1 error`, `2 errors`.

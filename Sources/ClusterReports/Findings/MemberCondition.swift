@@ -46,6 +46,9 @@ extension ClusterReport.Member {
     /// Whether its release detects stalls. It is the release that began to publish acknowledged positions.
     package var detectsStalls: Bool { key.knowsAcknowledged || health.stall != nil }
 
+    /// Where its PostgreSQL listens: `10.0.0.1:5432`.
+    package var address: String? { host.map { "\($0):\(port ?? 5432)" } }
+
     /// The settings for which a restart is pending: `max_connections: 100->200`.
     package var pendingRestartReasons: String {
         (key.pendingRestartReason?.members ?? []).map { name, value in

@@ -14,13 +14,11 @@ struct PresentState {
         return [
             "scope": .string(report.scope ?? ""), "served_by": .string(servedBy),
             "at_ms": .integer(time.microseconds / 1000), "revision": .string(revision.joined(separator: " ")),
-            "leader": text(report.leader?.name), "problems": texts(findings.filter { $0.severity > .ok }),
+            "leader": .optional(report.leader?.name), "problems": texts(findings.filter { $0.severity > .ok }),
             "notes": texts(findings.filter { $0.severity == .ok && $0.code != .zone }),
             "zones": texts(findings.filter { $0.code == .zone }), "members": .array(report.members.map(entry)),
         ]
     }
-
-    private func text(_ text: String?) -> JSONValue { text.map(JSONValue.string) ?? .null }
 
     /// The member that says that it sends WAL to this one.
     private func upstream(of member: ClusterReport.Member) -> ClusterReport.Member? {
@@ -41,14 +39,14 @@ struct PresentState {
         let details = member.status?.details?.json
         let state = report.stateInWords(of: member) + (member.condition == .notStreaming ? ", but not streaming" : "")
         return [
-            "name": .string(member.name), "host": text(member.host.map { "\($0):\(member.port ?? 5432)" }),
-            "api": text(member.base), "role": .string(member.role.title), "leads": .bool(member.isLeader),
+            "name": .string(member.name), "host": .optional(member.address),
+            "api": .optional(member.base), "role": .string(member.role.title), "leads": .bool(member.isLeader),
             "synchronous": .bool(member.isSynchronous), "quorum": .bool(member.role == .quorum),
             "state": .string(state), "healthy": .bool(member.condition.works && member.health.stall == nil),
             "timeline": member.key.timeline.map { .integer(Int64($0.number)) } ?? .null,
-            "lag_bytes": lag.map(JSONValue.integer) ?? .null, "fence": text(member.fence?.rawValue),
-            "zone": text(member.zone), "upstream": text(upstream(of: member)?.name),
-            "pending_restart": text(member.key.pendingRestart ? member.pendingRestartReasons : nil),
+            "lag_bytes": lag.map(JSONValue.integer) ?? .null, "fence": .optional(member.fence?.rawValue),
+            "zone": .optional(member.zone), "upstream": .optional(upstream(of: member)?.name),
+            "pending_restart": .optional(member.key.pendingRestart ? member.pendingRestartReasons : nil),
             "slots": .array(details?["slots"]?.array?.filter { $0["name"]?.string != nil } ?? []),
             "archive": details?["archive"]?.object.map(JSONValue.object) ?? .null,
         ]

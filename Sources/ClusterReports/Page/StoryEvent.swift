@@ -39,7 +39,7 @@ struct StoryEvent {
         }
         return [
             "at_ms": .integer(at.microseconds / 1000), "kind": .string(kind.rawValue), "title": .string(title),
-            "leader": leader.map(JSONValue.string) ?? .null, "is_warning": .bool(isWarning),
+            "leader": .optional(leader), "is_warning": .bool(isWarning),
             "phases": .array(phases.map { ["name": .string($0.name), "ms": .integer($0.length.milliseconds)] }),
             "sentences": .array(
                 sentences.map { ["text": .string($0.text), "decisions": .array($0.decisions.map(entry))] }),

@@ -73,11 +73,6 @@ public struct DoctorCommand: AsyncParsableCommand {
     private static func listing(_ findings: [DoctorFinding]) -> Listing {
         Listing(
             columns: ["grade", "area", "finding", "remedy"].map { Listing.Column(name: $0) },
-            rows: findings.map { finding in
-                [
-                    .string(finding.grade.word), .string(finding.area.rawValue), .string(finding.text),
-                    finding.remedy.map { .string($0) } ?? .null,
-                ]
-            })
+            rows: findings.map { [$0.grade.word, $0.area.rawValue, $0.text, $0.remedy].map(JSONValue.optional) })
     }
 }

@@ -121,8 +121,8 @@ private enum LeadershipPlan {
         report.steps = forecast.steps
         report.example = forecast.example
         report.document = [
-            "possible": .bool(isGood), "answer": (forecast.answer?.text).map(JSONValue.string) ?? .null,
-            "leader": picture.leader.map(JSONValue.string) ?? .null,
+            "possible": .bool(isGood), "answer": .optional(forecast.answer?.text),
+            "leader": .optional(picture.leader),
             "next_leaders": .array(isGood ? forecast.leaders.map(JSONValue.string) : []),
             "may_lose_commits": .bool(mayLose), "seconds_without_writes": hasGap ? .integer(seconds) : .null,
             "candidates": .array((successors?.fit ?? []).map(JSONValue.string)),

@@ -39,7 +39,7 @@ struct PlanRestartCommand: AsyncParsableCommand {
             preview.obstacle.map { ["The rolling restart would be refused: \($0)."] } ?? preview.sentences
         if format == .tsv { report.members = preview.steps.map { ($0.member, $0.text) } }
         report.document = [
-            "possible": .bool(preview.obstacle == nil), "leader": (cluster.leader?.name).map(JSONValue.string) ?? .null,
+            "possible": .bool(preview.obstacle == nil), "leader": .optional(cluster.leader?.name),
             "steps": .array(preview.steps.map { ["member": .string($0.member), "kind": .string($0.kind.rawValue)] }),
         ]
         try report.print(format, isGood: preview.obstacle == nil)
@@ -69,7 +69,7 @@ struct PlanRestartCommand: AsyncParsableCommand {
             report.members.append((member.name, text))
             rows.append([
                 "member": .string(member.name), "restarts": .bool(restarts),
-                "answer": (forecast.answer?.text).map(JSONValue.string) ?? .null, "pending": .bool(isPending),
+                "answer": .optional(forecast.answer?.text), "pending": .bool(isPending),
                 "pending_reasons": .string(reasons), "is_leader": .bool(isLeader),
             ])
         }
@@ -90,7 +90,7 @@ struct PlanRestartCommand: AsyncParsableCommand {
         }
         report.document = [
             "possible": .bool(isGood), "restarts": .array(rows),
-            "leader": live.picture.leader.map(JSONValue.string) ?? .null,
+            "leader": .optional(live.picture.leader),
             "next_leaders_if_it_fails": .array(heirs.map(JSONValue.string)),
         ]
         try report.print(format, isGood: isGood)

@@ -186,7 +186,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
         report.document = [
             "lost": .array(lost.sorted().map(JSONValue.string)), "store_lost": .bool(loseStore),
             "stalled": .array(stalled.sorted().map(JSONValue.string)),
-            "leader": picture.leader.map(JSONValue.string) ?? .null,
+            "leader": .optional(picture.leader),
             "next_leaders": .array(forecast.leaders.map(JSONValue.string)),
             "takes_writes": .bool(forecast.takesWrites && !isRemote),
             "follows_remote_cluster": .bool(forecast.takesWrites && isRemote),

@@ -38,7 +38,7 @@ public struct HistoryCommand: AsyncParsableCommand {
                 ],
                 rows: history.explained(by: decisions).map { row, cause in
                     [.integer(Int64(row.timeline.number)), .integer(Int64(clamping: row.switchLSN.bytes))]
-                        + [row.reason, row.timestamp, row.newLeader, cause].map { $0.map(JSONValue.string) ?? .null }
+                        + [row.reason, row.timestamp, row.newLeader, cause].map(JSONValue.optional)
                 })
             let environment = CommandEnvironment.current
             environment.write(listing.text(format, width: environment.width()))

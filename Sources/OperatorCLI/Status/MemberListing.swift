@@ -9,8 +9,7 @@ enum MemberListing {
     /// The tables of several clusters; without names that of the options' cluster.
     static func text(
         _ connection: ConnectionOptions, _ clusters: [String], _ format: OutputFormat, extended: Bool = false,
-        site: String? = nil,
-        order: (ClusterReport) -> ClusterReport = { $0 }
+        site: String? = nil, order: (ClusterReport) -> ClusterReport = { $0 }
     ) async throws -> String {
         var text = ""
         for name in clusters.isEmpty ? [nil] : clusters.map(Optional.some) {
@@ -28,11 +27,8 @@ enum MemberListing {
         _ report: ClusterReport, _ format: OutputFormat, extended: Bool = false, site: String? = nil,
         order: (ClusterReport) -> ClusterReport = { $0 }
     ) -> String {
-        let isTable = format.isTable
-        return listing(
-            order(report), extended: extended, site: site, isTable: isTable, isNested: !isTable && format != .tsv
-        )
-        .text(format, width: CommandEnvironment.current.width()) + (isTable ? lines(report) : "")
+        let listing = listing(order(report), format, extended: extended, site: site)
+        return listing.text(format, width: CommandEnvironment.current.width()) + (format.isTable ? lines(report) : "")
     }
 
     /// The findings, below the table.
@@ -42,15 +38,15 @@ enum MemberListing {
         }.joined()
     }
 
-    static func listing(
-        _ report: ClusterReport, extended: Bool, site: String? = nil, isTable: Bool, isNested: Bool = false
-    ) -> Listing {
-        let members = report.members
+    private static func listing(_ report: ClusterReport, _ format: OutputFormat, extended: Bool, site: String?)
+        -> Listing
+    {
+        let (members, isTable) = (report.members, format.isTable)
+        let isNested = !isTable && format != .tsv
         let hosts = members.compactMap(\.host)
         let showsPort = members.contains { ($0.port ?? 5432) != 5432 } || Set(hosts).count < hosts.count
-        func text(_ text: String?) -> JSONValue { text.map(JSONValue.string) ?? .null }
         func position(_ member: ClusterReport.Member, _ position: ClusterReport.Position) -> JSONValue {
-            member.isLeader ? .null : text(position.text.map { report.knowsPosition(of: member) ? $0 : "unknown" })
+            member.isLeader ? .null : .optional(position.text.map { report.knowsPosition(of: member) ? $0 : "unknown" })
         }
         func lag(_ member: ClusterReport.Member, _ position: ClusterReport.Position) -> JSONValue {
             !member.isLeader && report.knowsLag(of: member) ? megabytes(position.lag) : .null
@@ -58,13 +54,7 @@ enum MemberListing {
         var columns: [(Listing.Column, (ClusterReport.Member) -> JSONValue)] = [
             (.init(name: "Cluster", isTabular: false), { _ in .string(report.scope ?? "") }),
             (.init(name: "Member"), { .string($0.name) }),
-            (
-                .init(name: "Host", expendable: 1),
-                { member in
-                    guard let host = member.host else { return .null }
-                    return .string(showsPort ? "\(host):\(member.port ?? 5432)" : host)
-                }
-            ),
+            (.init(name: "Host", expendable: 1), { .optional(showsPort ? $0.address : $0.host) }),
             (.init(name: "Role"), { .string($0.role.title) }),
             (.init(name: "State"), { .string(isTable ? report.stateInWords(of: $0) : report.state(of: $0)) }),
             (.init(name: "TL", alignment: .right), { $0.key.timeline.map { .integer(Int64($0.number)) } ?? .null }),
@@ -72,67 +62,56 @@ enum MemberListing {
             (.init(name: "Receive Lag", title: "Lag", alignment: .right, expendable: 2), { lag($0, $0.received) }),
             (.init(name: "Replay LSN", alignment: .right, expendable: 3), { position($0, $0.replayed) }),
             (.init(name: "Replay Lag", title: "Lag", alignment: .right), { lag($0, $0.replayed) }),
-            (.init(name: "Fence"), { text($0.fence?.rawValue) }),
+            (.init(name: "Fence"), { .optional($0.fence?.rawValue) }),
         ]
+        func add(_ name: String, isTabular: Bool = true, _ cell: @escaping (ClusterReport.Member) -> JSONValue) {
+            columns.append((Listing.Column(name: name, isTabular: isTabular), cell))
+        }
         // For programs, which do not get the lines below the table.
         if members.contains(where: { $0.health.stall != nil }) {
-            columns.append((.init(name: "Stall", isTabular: false), { text($0.health.stall?.reason) }))
+            add("Stall", isTabular: false) { .optional($0.health.stall?.reason) }
         }
         if members.contains(where: { $0.health.ownCheck != nil }) {
-            let column = Listing.Column(name: "Health check", isTabular: false)
-            columns.append((column, { text($0.health.ownCheck.map { $0.isPassing ? "passing" : "failing" }) }))
+            add("Health check", isTabular: false) {
+                .optional($0.health.ownCheck.map { $0.isPassing ? "passing" : "failing" })
+            }
         }
         if isNested, case let findings = report.findings().filter({ $0.severity > .ok }), !findings.isEmpty {
-            // Those about the cluster and about missing members are in every row.
-            func own(_ member: ClusterReport.Member) -> JSONValue {
-                .array(
-                    findings.filter { $0.member.flatMap(report.member)?.name ?? member.name == member.name }.map(\.json)
-                )
+            add("Findings") { member in
+                // Those about the cluster and about missing members are in every row.
+                let own = findings.filter { $0.member.flatMap(report.member)?.name ?? member.name == member.name }
+                return .array(own.map(\.json))
             }
-            columns.append((.init(name: "Findings", isTabular: false), own))
         }
         if isNested, !report.slotWarnings.isEmpty {
-            let warnings = JSONValue.array(report.slotWarnings.map(\.json))
-            columns.append((.init(name: "Slot warnings", isTabular: false), { $0.isLeader ? warnings : .null }))
+            add("Slot warnings") { $0.isLeader ? .array(report.slotWarnings.map(\.json)) : .null }
         }
         if isNested, !report.missingMembers.isEmpty {
             // In every row, because the cluster may have no leader.
-            let missing = JSONValue.array(report.missingMembers.map(\.json))
-            columns.append((.init(name: "Missing members", isTabular: false), { _ in missing }))
+            add("Missing members") { _ in .array(report.missingMembers.map(\.json)) }
         }
         if isNested, let restore = report.restore {
-            columns.append(
-                (.init(name: "Restore", isTabular: false), { $0.name == restore.member ? restore.json : .null }))
+            add("Restore") { $0.name == restore.member ? restore.json : .null }
         }
         if isNested, members.contains(where: { !$0.key.outdatedPrograms.isEmpty }) {
-            let column = Listing.Column(name: "Outdated programs", isTabular: false)
-            columns.append((column, { .array($0.key.outdatedPrograms.map { .string($0.rawValue) }) }))
+            add("Outdated programs") { .array($0.key.outdatedPrograms.map { .string($0.rawValue) }) }
         }
         if isNested, let record = report.rollingRestart, record.state != .done {
-            columns.append((.init(name: "Rolling restart", isTabular: false), { _ in record.storedValue() }))
+            add("Rolling restart") { _ in record.storedValue() }
         }
         if extended || members.contains(where: \.key.pendingRestart) {
-            columns.append(
-                (.init(name: "Pending restart"), { $0.key.pendingRestart ? "*" : .null }))
-            columns.append(
-                (
-                    .init(name: "Pending restart reason"),
-                    { member in
-                        let reasons = member.pendingRestartReasons
-                        return isTable && reasons.count > 50 ? "[hidden - too long]" : .string(reasons)
-                    }
-                ))
+            add("Pending restart") { $0.key.pendingRestart ? "*" : .null }
+            add("Pending restart reason") { member in
+                let reasons = member.pendingRestartReasons
+                return isTable && reasons.count > 50 ? "[hidden - too long]" : .string(reasons)
+            }
         }
         if extended || members.contains(where: { $0.key.scheduledRestart != nil }) {
-            columns.append(
-                (
-                    .init(name: "Scheduled restart"),
-                    { member in
-                        guard let restart = member.key.scheduledRestart else { return .null }
-                        let version = restart["postgres_version"].map { " if version < \($0.plainText)" } ?? ""
-                        return .string((restart["schedule"]?.plainText ?? "") + version)
-                    }
-                ))
+            add("Scheduled restart") { member in
+                guard let restart = member.key.scheduledRestart else { return .null }
+                let version = restart["postgres_version"].map { " if version < \($0.plainText)" } ?? ""
+                return .string((restart["schedule"]?.plainText ?? "") + version)
+            }
         }
         func tags(of member: ClusterReport.Member) -> JSONObject {
             var tags = member.tags
@@ -141,22 +120,16 @@ enum MemberListing {
             return tags
         }
         if extended || members.contains(where: { !tags(of: $0).isEmpty }) {
-            columns.append(
-                (
-                    .init(name: "Tags"),
-                    { member in
-                        let tags = tags(of: member)
-                        if tags.isEmpty { return .null }
-                        if !isTable { return .object(tags) }
-                        return .string(tags.members.map { "\($0.key): \($0.value.plainText)" }.joined(separator: ", "))
-                    }
-                ))
+            add("Tags") { member in
+                let tags = tags(of: member)
+                if tags.isEmpty { return .null }
+                if !isTable { return .object(tags) }
+                return .string(tags.members.map { "\($0.key): \($0.value.plainText)" }.joined(separator: ", "))
+            }
         }
-        if extended { columns.append((.init(name: "API"), { text($0.base) })) }
+        if extended { add("API") { .optional($0.base) } }
         // Last, so that scripts find the other columns where they were before members had sites.
-        if members.contains(where: { $0.zone != nil }) {
-            columns.append((.init(name: "Site"), { text($0.zone) }))
-        }
+        if members.contains(where: { $0.zone != nil }) { add("Site") { .optional($0.zone) } }
         let identifier = report.systemIdentifier ?? (report.leader == nil ? "no leader" : "unknown")
         return Listing(
             heading: "Cluster: \(report.scope ?? "?") (\(identifier))", columns: columns.map(\.0),

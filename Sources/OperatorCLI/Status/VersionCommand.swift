@@ -38,9 +38,7 @@ public struct VersionCommand: AsyncParsableCommand {
             if !format.isTable {
                 let listing = Listing(
                     columns: ["member", "agent", "postgresql"].map { Listing.Column(name: $0) },
-                    rows: rows.map { row in
-                        [.string(row.name)] + [row.agent, row.server].map { $0.map(JSONValue.string) ?? .null }
-                    })
+                    rows: rows.map { [.string($0.name), .optional($0.agent), .optional($0.server)] })
                 return environment.write(listing.text(format, width: nil))
             }
             for row in rows {

@@ -1,5 +1,6 @@
 public import ArgumentParser
 import ClusterModel
+import ClusterReports
 
 /// A command's output format. `table` and `pretty` are the same, and so are `yaml` and `yml`.
 public enum OutputFormat: String, CaseIterable, ExpressibleByArgument, Sendable {
@@ -62,11 +63,5 @@ struct Listing: Sendable {
             })
     }
 
-    private static func cell(_ value: JSONValue) -> String {
-        switch value {
-        case .null: ""
-        case .string(let text): text
-        default: value.serialized()
-        }
-    }
+    private static func cell(_ value: JSONValue) -> String { value.isNull ? "" : value.plainText }
 }
