@@ -42,17 +42,12 @@ enum StallLook {
             facts.recentFailovers = failovers.count(limit: facts.limit, at: CommandEnvironment.current.now())
         }
         if view.members.isEmpty { return facts }
-        let report: ClusterReport
-        do {
-            report = try answers.get()
-        } catch {
-            facts.outlook = .unknown("the members cannot be queried: \(error)")
-            return facts
+        switch answers {
+        case .failure(let error): facts.outlook = .unknown("the members cannot be queried: \(error)")
+        case .success(let report):
+            facts.members = report.members.map { StallFacts.Member(name: $0.name, health: $0.health) }
+            facts.outlook = outlook(report, configuration: view.configuration ?? JSONObject(), history: view.history)
         }
-        facts.members = report.members.map {
-            StallFacts.Member(name: $0.name, health: $0.health)
-        }
-        facts.outlook = outlook(report, configuration: view.configuration ?? JSONObject(), history: view.history)
         return facts
     }
 

@@ -50,7 +50,8 @@ struct FailoverOptions: ParsableArguments {
         let report = try await access.fullReport()
         if !force { environment.write(MemberListing.table(report)) }
         let others = try candidates(in: report)
-        guard let candidate = try self.candidate ?? (force ? nil : ask(others)) else {
+        guard let candidate = try self.candidate ?? (force ? nil : Prompt.candidate(among: others, default: "none"))
+        else {
             throw Self.needsCandidate(others)
         }
         try report.check(candidate: candidate)
@@ -79,10 +80,5 @@ struct FailoverOptions: ParsableArguments {
     static func needsCandidate(_ others: [String]) -> CommandFailure {
         CommandFailure(
             "failover needs a candidate: give --candidate with one of \(others.joined(separator: ", "))", status: 2)
-    }
-
-    private func ask(_ others: [String]) throws -> String? {
-        let answer = try Prompt.text("Candidate (\(others.joined(separator: ", ")))", default: "none")
-        return answer == "none" && !others.contains("none") ? nil : answer
     }
 }

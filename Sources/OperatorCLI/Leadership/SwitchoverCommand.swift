@@ -69,10 +69,7 @@ struct SwitchoverOptions: ParsableArguments {
         guard !others.isEmpty else { throw CommandFailure("there is no other member to switch over to") }
         if let site { try report.check(switchoverTo: site) }
         var candidate = self.candidate
-        if candidate == nil, site == nil, !force {
-            let answer = try Prompt.text("Candidate (\(others.joined(separator: ", ")))", default: "any")
-            candidate = answer == "any" && !others.contains("any") ? nil : answer
-        }
+        if candidate == nil, site == nil, !force { candidate = try Prompt.candidate(among: others, default: "any") }
         if let candidate { try report.check(candidate: candidate) }
         let at = try ScheduleTime.choose(scheduled, force: force, for: "switchover", in: report)
         if !force {

@@ -44,14 +44,12 @@ struct NamespaceListing {
                 status: 2)
         }
         (place.isNamespace, place.mustExist) = (true, true)
-        let opened = try CommandEnvironment.current.openStore(place)
-        let stored: [StoredCluster]?
-        do throws(StoreError) {
-            stored = try await opened.store.readClusters(Self.keys, within: Self.timeout)
-            await opened.store.close()
-        } catch {
-            await opened.store.close()
-            throw CommandFailure("cannot list the clusters in \(opened.root): \(error)")
+        let (opened, stored) = try await StoreOptions.with(place) { opened in
+            do throws(StoreError) {
+                return (opened, try await opened.store.readClusters(Self.keys, within: Self.timeout))
+            } catch {
+                throw CommandFailure("cannot list the clusters in \(opened.root): \(error)")
+            }
         }
         guard let stored else {
             throw CommandFailure(

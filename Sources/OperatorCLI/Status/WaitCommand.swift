@@ -57,11 +57,9 @@ public struct WaitCommand: AsyncParsableCommand {
             var report = try await access.fullReport()
             func problems() -> [String] {
                 report.findings().filter { finding in
-                    guard let name = finding.member, !members.isEmpty else {
-                        return Self.awaited.contains(finding.code)
-                    }
-                    return Self.awaited.contains(finding.code)
-                        && (members.contains(name) || name == report.leader?.name)
+                    guard Self.awaited.contains(finding.code) else { return false }
+                    guard let name = finding.member, !members.isEmpty else { return true }
+                    return members.contains(name) || name == report.leader?.name
                 }.map { $0.brief ?? $0.text }
             }
             let known = report.members.map(\.name) + report.missingMembers.map(\.name)

@@ -17,6 +17,12 @@ enum Prompt {
         return answer.trimmed.isEmpty ? fallback : answer.trimmed
     }
 
+    /// Asks for one of these members. Returns nil for the default answer, unless a member has that name.
+    static func candidate(among names: [String], default word: String) throws -> String? {
+        let answer = try text("Candidate (\(names.joined(separator: ", ")))", default: word)
+        return answer == word && !names.contains(word) ? nil : answer
+    }
+
     private static func nobody() -> CommandFailure {
         CommandFailure(
             "cannot ask for confirmation because standard input is closed: give all options and add --force", status: 2)
