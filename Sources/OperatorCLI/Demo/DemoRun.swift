@@ -109,19 +109,18 @@ final class DemoRun {
 
     /// Waits for a condition, and shows after two seconds that it does.
     func wait(_ what: String, within limit: Duration, _ condition: () async throws -> Bool) async throws {
-        let began = SystemClock.now()
+        var follower = Follower(for: limit, every: .milliseconds(100))
         var next = Duration.seconds(2)
         while try await !condition() {
             if DemoSignals.haveCome { throw Interrupted() }
-            let passed = SystemClock.now() - began
-            if passed >= limit {
-                throw CommandFailure("timed out after \(limit.components.seconds) s waiting until \(what)")
-            }
-            if passed >= next {
+            let passed = follower.elapsed
+            if passed >= next, passed < limit {
                 terminal.say("  ... waiting until \(what): \(passed.components.seconds) s")
                 next = passed + .seconds(passed < .seconds(10) ? 2 : 5)
             }
-            try await Task.sleep(for: .milliseconds(100))
+            guard try await follower.pause() else {
+                throw CommandFailure("timed out after \(limit.components.seconds) s waiting until \(what)")
+            }
         }
     }
 
