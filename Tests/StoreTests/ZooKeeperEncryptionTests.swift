@@ -368,6 +368,8 @@
                     $0.credentials = configured.credentials
                     $0.accessList = [AccessRule(scheme: "x509", identity: "CN=member", permissions: .all)]
                 }
+                // The first handshakes of servers that have just started are slow.
+                _ = try await session(store, within: .seconds(60))
                 #expect(await commit(store, .put("config", bytes("{}"), .permanent)).isCommitted)
                 #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "{}")
                 await store.close()
