@@ -69,13 +69,19 @@ import Testing
         put(8192, 224, 4)
         put(16 << 20, 228, 4)
         put(1, 252, 4)
-        let offset = version == 1800 ? 292 : 288
+        let offset = [1800: 292, 1905: 308][version] ?? 288
         if version == 1800 { put(1, 256, 1) }
+        if version == 1905 {
+            for (place, count) in [(248, 4), (224, 4), (64, 8)] {
+                bytes.insert(contentsOf: repeatElement(0, count: count), at: place)
+            }
+            bytes.removeLast(16)
+        }
         put(UInt64(CRC32C.checksum(bytes[0..<offset])), offset, 4)
         return bytes
     }
 
-    @Test(arguments: [1300, 1700, 1800] as [UInt32]) func readsEachKnownFormat(_ version: UInt32) throws {
+    @Test(arguments: [1300, 1700, 1800, 1905] as [UInt32]) func readsEachKnownFormat(_ version: UInt32) throws {
         let states: [ControlData.State] = [
             .startingUp, .shutDown, .shutDownInRecovery, .shuttingDown, .inCrashRecovery, .inArchiveRecovery,
             .inProduction, .unrecognized,
@@ -92,6 +98,9 @@ import Testing
 
     @Test func refusesWhatItDoesNotKnowOrCannotTrust() {
         #expect(throws: PostgresError.self) { try ControlFile.decode([]) }
+        #expect(throws: PostgresError.self) {
+            try ControlFile.decode(Array(Self.synthetic(version: 1905, state: 1).prefix(300)))
+        }
         #expect(throws: PostgresError.self) { try ControlFile.decode(Self.synthetic(version: 1201, state: 1)) }
         #expect(throws: PostgresError.self) { try ControlFile.decode(Self.synthetic(version: 1900, state: 1)) }
         for index in stride(from: 0, to: 292, by: 7) where !(8..<12).contains(index) {
@@ -103,7 +112,7 @@ import Testing
 
     private static let report = """
         pg_control version number:            1902
-        Database system identifier:           7711399138202431973
+        Database system identifier:           7000000000000000001
         Database cluster state:               in archive recovery
         Latest checkpoint location:           A/1511A88
         Latest checkpoint's TimeLineID:       3
@@ -127,6 +136,9 @@ import Testing
         #expect(data.settings == ["max_connections": 100, "max_prepared_transactions": 7])
         #expect(geometry.controlVersion == 1902 && geometry.walSegmentSize == 64 << 20)
         #expect(ControlFile.parseReport(["nothing: here"]) == nil)
+        for label in ["Minimum recovery", "Min recovery"] {
+            #expect(ControlFile.parseReport(lines.filter { !$0.hasPrefix(label) }) == nil)
+        }
         let odd = lines.map { $0.replacing("67108864", with: "0") }
         #expect(ControlFile.parseReport(odd) == nil)
     }
@@ -138,7 +150,7 @@ import Testing
         let root = try TestServer.makeRoot()
         defer { try? FileManager.default.removeItem(atPath: root) }
         try FileManager.default.createDirectory(atPath: root + "/global", withIntermediateDirectories: true)
-        try Files.replace(root + "/global/pg_control", with: Self.synthetic(version: 1902, state: 1), mode: 0o600)
+        try Files.replace(root + "/global/pg_control", with: Self.synthetic(version: 1902, state: 5), mode: 0o600)
         let text = "#!/bin/sh\necho \"$*\" >> \(root)/runs\n\(script)\n"
         try Files.replace(root + "/pg_controldata", with: Array(text.utf8), mode: 0o755)
         ControlFile.use(program: root + "/pg_controldata")
@@ -154,13 +166,15 @@ import Testing
         try await withNewerFormat(script) { root, runs in
             for _ in 0..<3 {
                 let (data, geometry) = try #require(try await ControlFile.load(dataDirectory: root))
-                #expect(data.systemIdentifier == "7711399138202431973" && data.state == .inArchiveRecovery)
+                #expect(data.systemIdentifier == "7000000000000000001" && data.state == .inArchiveRecovery)
                 #expect(geometry.walSegmentSize == 64 << 20)
             }
             #expect(runs() == 1, "the file has not changed")
             #expect(try ControlFile.readAsData(dataDirectory: root)?.timeline == Timeline(3))
+            // The guard would take this standby for a primary.
             try Files.replace(root + "/global/pg_control", with: Self.synthetic(version: 1902, state: 6), mode: 0o600)
-            _ = try await ControlFile.load(dataDirectory: root)
+            let error = await #expect(throws: PostgresError.self) { try await ControlFile.load(dataDirectory: root) }
+            #expect(error?.message.contains("the guard cannot read it") == true)
             #expect(runs() == 2)
             // It cannot be asked for a file with another name.
             try Files.move(root + "/global/pg_control", to: root + "/global/pg_control.old")

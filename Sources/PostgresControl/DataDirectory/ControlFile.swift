@@ -14,8 +14,8 @@ public enum ControlFile {
 
     public typealias Content = (data: ControlData, geometry: Geometry)
 
-    /// The formats of PostgreSQL 13 to 18.
-    private static let formats: Set<UInt32> = [1300, 1700, 1800]
+    /// The formats of PostgreSQL 13 to 19.
+    private static let formats: Set<UInt32> = [1300, 1700, 1800, 1905]
     static let longest = 8192
 
     /// Has this `pg_controldata` read files of a format that this release does not know, such as those of a newer PostgreSQL.
@@ -79,45 +79,54 @@ public enum ControlFile {
         try await blocking { () throws(PostgresError) in try read(dataDirectory: dataDirectory) }
     }
 
-    /// Decodes the file of PostgreSQL 13 to 18 on a 64-bit little-endian host.
+    /// Decodes the file of PostgreSQL 13 to 19 on a 64-bit little-endian host.
     static func decode(_ bytes: [UInt8]) throws(PostgresError) -> Content {
         guard bytes.count >= 296 else { throw PostgresError(.malformed, "only \(bytes.count) bytes long") }
         let fields = Fields(bytes: bytes)
         let version = fields.unsigned32(8)
         let checksumOffset: Int
+        // How far the fields have moved: from the minimum recovery point on, from the WAL's block size on, and the data checksums.
+        var moved = (recovery: 0, wal: 0, checksums: 0)
         switch version {
         // 13 to 16; 17 has moved `wal_level` into a gap of the checkpoint's copy.
         case 1300, 1700: checksumOffset = 288
         // 18: the signedness of char, one byte before the nonce.
         case 1800: checksumOffset = 292
+        case 1905: (checksumOffset, moved) = (308, (8, 12, 16))
         default: throw PostgresError(.malformed, "unknown format \(version) of the control file")
+        }
+        guard bytes.count >= checksumOffset + 4 else {
+            throw PostgresError(.malformed, "only \(bytes.count) bytes long")
         }
         let computed = CRC32C.checksum(bytes[0..<checksumOffset])
         guard computed == fields.unsigned32(checksumOffset) else {
             throw PostgresError(.malformed, "the control file's checksum is wrong: it is damaged or incomplete")
         }
-        let states: [ControlData.State] = [
-            .startingUp, .shutDown, .shutDownInRecovery, .shuttingDown, .inCrashRecovery, .inArchiveRecovery,
-            .inProduction,
-        ]
-        let state = Int(fields.unsigned32(16))
         let data = ControlData(
             systemIdentifier: String(fields.unsigned64(0)),
-            state: states.indices.contains(state) ? states[state] : .unrecognized,
+            state: fields.state,
             timeline: Timeline(fields.unsigned32(48)), checkpoint: LSN(fields.unsigned64(32)),
-            minimumRecoveryEnd: LSN(fields.unsigned64(136)), minimumRecoveryTimeline: Timeline(fields.unsigned32(144)),
-            hasChecksums: fields.unsigned32(252) != 0, walLogHints: bytes[176] != 0,
+            minimumRecoveryEnd: LSN(fields.unsigned64(136 + moved.recovery)),
+            minimumRecoveryTimeline: Timeline(fields.unsigned32(144 + moved.recovery)),
+            hasChecksums: fields.unsigned32(252 + moved.checksums) != 0, walLogHints: bytes[176 + moved.recovery] != 0,
             settings: [
-                "max_connections": Int64(fields.unsigned32(180)),
-                "max_worker_processes": Int64(fields.unsigned32(184)),
-                "max_wal_senders": Int64(fields.unsigned32(188)),
-                "max_prepared_transactions": Int64(fields.unsigned32(192)),
-                "max_locks_per_transaction": Int64(fields.unsigned32(196)),
+                "max_connections": Int64(fields.unsigned32(180 + moved.recovery)),
+                "max_worker_processes": Int64(fields.unsigned32(184 + moved.recovery)),
+                "max_wal_senders": Int64(fields.unsigned32(188 + moved.recovery)),
+                "max_prepared_transactions": Int64(fields.unsigned32(192 + moved.recovery)),
+                "max_locks_per_transaction": Int64(fields.unsigned32(196 + moved.recovery)),
             ])
         let geometry = Geometry(
-            controlVersion: version, catalogVersion: fields.unsigned32(12), walBlockSize: fields.unsigned32(224),
-            walSegmentSize: fields.unsigned32(228))
+            controlVersion: version, catalogVersion: fields.unsigned32(12),
+            walBlockSize: fields.unsigned32(224 + moved.wal),
+            walSegmentSize: fields.unsigned32(228 + moved.wal))
         return (data, geometry)
+    }
+
+    /// Whether a file of an unknown format has its identifier and its state where the archive and the guard read them.
+    static func begins(_ bytes: [UInt8], with data: ControlData) -> Bool {
+        let fields = Fields(bytes: bytes)
+        return String(fields.unsigned64(0)) == data.systemIdentifier && fields.state == data.state
     }
 
     /// Parses the output of `pg_controldata` in the C locale.
@@ -131,6 +140,8 @@ public enum ControlFile {
             let state = values["Database cluster state"],
             let timeline = values["Latest checkpoint's TimeLineID"].flatMap({ UInt32($0) }),
             let checkpoint = values["Latest checkpoint location"].flatMap({ LSN(text: $0) }),
+            let recoveryEnd = values["Minimum recovery ending location"].flatMap({ LSN(text: $0) }),
+            let recoveryTimeline = values["Min recovery ending loc's timeline"].flatMap({ UInt32($0) }),
             let segment = values["Bytes per WAL segment"].flatMap({ UInt32($0) }), segment >= 1 << 20,
             let block = values["WAL block size"].flatMap({ UInt32($0) }), block >= 1024
         else { return nil }
@@ -144,9 +155,7 @@ public enum ControlFile {
         let data = ControlData(
             systemIdentifier: system, state: ControlData.State(rawValue: state) ?? .unrecognized,
             timeline: Timeline(timeline), checkpoint: checkpoint,
-            minimumRecoveryEnd: values["Minimum recovery ending location"].flatMap { LSN(text: $0) } ?? .zero,
-            minimumRecoveryTimeline: Timeline(
-                values["Min recovery ending loc's timeline"].flatMap { UInt32($0) } ?? 0),
+            minimumRecoveryEnd: recoveryEnd, minimumRecoveryTimeline: Timeline(recoveryTimeline),
             hasChecksums: values["Data page checksum version"].flatMap { Int($0) }.map { $0 != 0 } ?? false,
             walLogHints: values["wal_log_hints setting"] == "on", settings: settings)
         func number(_ label: String) -> UInt32 { values[label].flatMap { UInt32($0) } ?? 0 }
@@ -158,6 +167,14 @@ public enum ControlFile {
 
     private struct Fields {
         var bytes: [UInt8]
+
+        var state: ControlData.State {
+            let states: [ControlData.State] = [
+                .startingUp, .shutDown, .shutDownInRecovery, .shuttingDown, .inCrashRecovery, .inArchiveRecovery,
+                .inProduction,
+            ]
+            return states.dropFirst(Int(unsigned32(16))).first ?? .unrecognized
+        }
 
         func unsigned32(_ offset: Int) -> UInt32 {
             (0..<4).reduce(0) { $0 | UInt32(bytes[offset + $1]) << (8 * UInt32($1)) }

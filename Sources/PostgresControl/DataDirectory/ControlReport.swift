@@ -38,6 +38,9 @@ enum ControlReport {
         }
         // It may be about a newer file than the one that was read.
         if try Files.read(path, limit: ControlFile.longest) == bytes {
+            guard ControlFile.begins(bytes, with: content.data) else {
+                throw PostgresError(.refused, "the guard cannot read it: install a newer release of Matriarch")
+            }
             last.withLock { $0 = Answer(path: dataDirectory, bytes: bytes, content: content) }
         }
         return content

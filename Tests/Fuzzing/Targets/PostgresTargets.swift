@@ -11,7 +11,8 @@ extension FuzzTarget {
         guard bytes.count >= 296 else { return }
         var whole = bytes
         let version = bytes[8...9].reversed().reduce(0) { $0 << 8 | Int($1) }
-        let offset = version == 1800 ? 292 : 288
+        let offset = [1800: 292, 1905: 308][version] ?? 288
+        guard bytes.count >= offset + 4 else { return }
         let checksum = CRC32C.checksum(whole[0..<offset])
         for index in 0..<4 { whole[offset + index] = UInt8(truncatingIfNeeded: checksum >> (8 * UInt32(index))) }
         guard let (data, geometry) = try? ControlFile.decode(whole) else { return }
