@@ -78,6 +78,7 @@ struct ReceiverTests {
             _ = try await session.simpleQuery(
                 "SELECT pg_terminate_backend(pid) FROM pg_stat_replication", within: .seconds(5))
             await session.close()
+            try await b.sampled { $0.receiver == nil }
             let until = SystemClock.now() + .seconds(30)
             while try await !monitor.endHangingReceiver(within: .seconds(5)) {
                 try #require(SystemClock.now() < until, "\(b.log.suffix(2000))")

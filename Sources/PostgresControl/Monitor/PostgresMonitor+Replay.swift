@@ -24,7 +24,8 @@ extension PostgresMonitor {
                 JOIN pg_locks h USING (locktype, database, relation) WHERE l.pid = s.pid AND NOT l.granted AND h.granted
                 AND h.pid <> s.pid) END AS holders,
               CASE WHEN s.wait_event_type = 'Lock' THEN 'lock'
-                WHEN s.wait_event IN ('BufferPin', 'RecoveryConflictSnapshot', 'RecoveryConflictTablespace') THEN 'conflict'
+                WHEN s.wait_event IN ('BufferPin', 'BufferCleanup', 'RecoveryConflictSnapshot', 'RecoveryConflictTablespace')
+                  THEN 'conflict'
                 WHEN s.wait_event = 'ReplicationSlotsyncShutdown' THEN 'slot_worker'
                 WHEN s.wait_event = 'RecoveryApplyDelay' THEN 'delay' END AS cause
             FROM pg_stat_activity s WHERE s.backend_type = 'startup' OFFSET 0) w

@@ -261,8 +261,13 @@ public actor PostgresMonitor {
           WHERE s.subenabled ORDER BY lower(s.subsynccommit) NOT IN ('off', 'local', 'false', 'no', '0'), s.oid LIMIT 100) u
         """
 
-    /// Works with PostgreSQL 13 to 18. Uses functions only in the role where they exist, and runs the most expensive
+    /// The WAL receiver once it has a connection. Only PostgreSQL 19 and later show it before that.
+    static let connectedReceiver = "(SELECT * FROM pg_stat_wal_receiver WHERE status <> 'connecting' OR conninfo <> '')"
+
+    /// Works with PostgreSQL 13 to 19. Uses functions only in the role where they exist, and runs the most expensive
     /// part only after a reload of the configuration.
+    ///
+    /// A primary maintains the slot `pg_conflict_detection` itself, for subscriptions with `retain_dead_tuples`.
     static let statement = """
         WITH here AS (SELECT pg_is_in_recovery() AS recovering)
         SELECT recovering,
@@ -280,7 +285,7 @@ public actor PostgresMonitor {
             AS recovery_timeline,
           CASE WHEN recovering THEN (SELECT json_build_object('status', r.status, 'timeline', r.received_tli, 'host',
             r.sender_host, 'port', r.sender_port, 'slot', r.slot_name, 'end', r.latest_end_lsn, 'written',
-            r.written_lsn, 'flushed', r.flushed_lsn) FROM pg_stat_wal_receiver r) END AS receiver,
+            r.written_lsn, 'flushed', r.flushed_lsn) FROM \(connectedReceiver) r) END AS receiver,
           (SELECT json_agg(json_build_object('application', s.application_name, 'user', s.usename, 'address',
             host(s.client_addr), 'state', s.state, 'sync', s.sync_state, 'priority', s.sync_priority, 'sent', s.sent_lsn,
             'flushed', coalesce(s.flush_lsn, l.confirmed_flush_lsn), 'replayed', s.replay_lsn, 'pid', s.pid, 'slot',
@@ -290,12 +295,13 @@ public actor PostgresMonitor {
           (SELECT json_agg(json_build_object('name', l.slot_name, 'type', l.slot_type, 'active', l.active, 'restart',
             l.restart_lsn, 'xmin', l.xmin, 'wal', l.wal_status, 'database', l.database, 'plugin', l.plugin, 'confirmed',
             l.confirmed_flush_lsn, 'catalog_xmin', l.catalog_xmin, 'failover', to_jsonb(l)->'failover', 'synced',
-            to_jsonb(l)->'synced')) FROM pg_replication_slots l WHERE NOT l.temporary) AS slots,
+            to_jsonb(l)->'synced')) FROM pg_replication_slots l
+            WHERE NOT l.temporary AND (recovering OR l.slot_name <> 'pg_conflict_detection')) AS slots,
           pg_size_bytes(current_setting('max_slot_wal_keep_size')) AS slot_limit,
           current_setting('archive_mode') AS archive_mode,
           CASE WHEN recovering THEN current_setting('restore_command', true) END AS restore_command,
           CASE WHEN recovering THEN current_setting('primary_conninfo', true) END AS conninfo,
-          CASE WHEN recovering AND NOT EXISTS (SELECT 1 FROM pg_stat_wal_receiver) THEN (SELECT a.wait_event IN ('RecoveryWalStream',
+          CASE WHEN recovering AND NOT EXISTS (SELECT 1 FROM \(connectedReceiver) r) THEN (SELECT a.wait_event IN ('RecoveryWalStream',
             'RecoveryRetrieveRetryInterval') FROM pg_stat_activity a WHERE a.backend_type = 'startup') END AS all_read,
           current_setting('synchronous_standby_names') AS synchronous_names,
           current_setting('\(StandbySlotsValue.name)', true) AS standby_slots,

@@ -67,6 +67,6 @@ extension PostgresMonitor {
     private static let hangingReceiver = """
         SELECT a.pid FROM pg_stat_activity a WHERE a.backend_type = 'walreceiver'
           AND a.backend_start < clock_timestamp() - $1::float8 * interval '1 second'
-          AND NOT EXISTS (SELECT 1 FROM pg_stat_wal_receiver r WHERE r.pid = a.pid)
+          AND NOT EXISTS (SELECT 1 FROM \(connectedReceiver) r WHERE r.pid = a.pid)
         """
 }
