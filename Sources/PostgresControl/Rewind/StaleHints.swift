@@ -20,6 +20,9 @@ package enum StaleHints {
         let wasPromoted = wal.history.steps.contains { $0.switchpoint >= wal.fork }
         // A primary writes its pages at each checkpoint, and logs the first hint bit after it.
         guard wasPromoted || [.inArchiveRecovery, .shutDownInRecovery].contains(control.state) else { return nil }
+        if await blocking({ WALFormat.isUnknown(in: directory + "/pg_wal") }) {
+            return "\(WALFormat.complaint), so pg_rewind cannot be checked for wrong hint bits"
+        }
         do {
             return try await WALSearch.withOwnWAL(layout, wal.history, through: wal.end, run: run) {
                 try await obstacle(in: $0, fork: wal.fork, wasPromoted: wasPromoted)

@@ -1,6 +1,7 @@
 public import ClusterModel
 public import PluginInterfaces
 import Synchronization
+import SystemServices
 
 extension CommittedTransactions {
     /// Reads with `pg_waldump` what committed after a fork.
@@ -17,6 +18,8 @@ extension CommittedTransactions {
         within time: Duration,
         run: @Sendable (PluginCommand, @escaping @Sendable (String) -> Void) async -> CommandEnd
     ) async throws(PostgresError) -> CommittedTransactions {
+        // Records with other names would look like WAL without transactions.
+        if await blocking({ WALFormat.isUnknown(in: wal) }) { throw PostgresError(.refused, WALFormat.complaint) }
         let found = Mutex(CommittedTransactions(after: fork, limit: limit))
         let until = SystemClock.now() + time
         for part in DivergedWAL.parts(of: history, from: fork) {

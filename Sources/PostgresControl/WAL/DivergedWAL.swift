@@ -50,6 +50,7 @@ public struct DivergedWAL: Hashable, Sendable {
     /// PostgreSQL would read the old timeline's instead, from `pg_wal` or from the archive, and replay all of it.
     package static func discardUnreplayed(dataDirectory: String, leader: TimelineAncestry) throws(PostgresError) -> LSN?
     {
+        if WALFormat.isUnknown(in: dataDirectory + "/pg_wal") { throw PostgresError(.refused, WALFormat.complaint) }
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory),
             let found = try find(dataDirectory: dataDirectory, leader: leader),
             max(control.minimumRecoveryEnd, control.checkpoint) <= found.fork,
@@ -77,6 +78,8 @@ public struct DivergedWAL: Hashable, Sendable {
 
     /// Whether a page was written for this place. PostgreSQL reuses old segments under new names, with their content.
     private static func hasPage(_ path: String, at offset: UInt64, of start: LSN) -> Bool {
+        // In an unknown format, every page may have been.
+        if WALFormat.isUnknown(file: path) { return true }
         // The page's address is behind its magic number, flags and timeline.
         guard let bytes = Files.read(path, at: Int64(offset) + 8, count: 8) else { return false }
         let address = bytes.enumerated().reduce(UInt64(0)) { $0 | UInt64($1.element) << (8 * UInt64($1.offset)) }

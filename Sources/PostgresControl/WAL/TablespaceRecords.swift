@@ -45,14 +45,12 @@ package enum TablespaceRecords {
     private static let longestRecord = 1100
     /// `RM_TBLSPC_ID`. `XLOG_TBLSPC_CREATE` is its record of type 0.
     private static let manager: UInt8 = 5
-    /// `XLOG_PAGE_MAGIC` of PostgreSQL 13 to 18.
-    private static let formats: Set<UInt64> = [0xD106, 0xD10D, 0xD110, 0xD113, 0xD116, 0xD118]
 
     /// The records that end in a segment's file. Blocks.
     ///
     /// - Parameter notes: a directory for the beginning of a record that continues in the next segment.
     package static func find(inFile path: String, hiding: Bool, notes: String) throws(PostgresError) -> [Creation] {
-        guard var bytes = try Files.read(path, limit: 1 << 30), let start = start(of: bytes) else { return [] }
+        guard var bytes = try Files.read(path, limit: 1 << 30), let start = try start(of: bytes) else { return [] }
         func note(_ position: UInt64) -> String { "\(notes)/record-before-\(position)" }
         var open = try Files.read(note(start)).flatMap { note -> OpenRecord? in
             guard note.count >= 12 else { return nil }
@@ -70,19 +68,20 @@ package enum TablespaceRecords {
     }
 
     /// The position of a segment; nil if the bytes are not one, as those of a history file.
-    private static func start(of bytes: [UInt8]) -> UInt64? {
-        guard WALSegment.isSize(UInt64(bytes.count)), number(bytes, 32, 4) == bytes.count else { return nil }
-        return number(bytes, 8, 8)
+    private static func start(of bytes: [UInt8]) throws(PostgresError) -> UInt64? {
+        guard WALSegment.isSize(UInt64(bytes.count)) else { return nil }
+        if WALFormat.isUnknown(bytes) { throw PostgresError(.malformed, WALFormat.complaint) }
+        return number(bytes, 32, 4) == bytes.count ? number(bytes, 8, 8) : nil
     }
 
     /// - Parameter open: the record that continues from the previous segment; afterwards, the one that continues in the next.
     static func find(in bytes: inout [UInt8], hiding: Bool, open: inout OpenRecord?) throws(PostgresError) -> [Creation]
     {
         var creations: [Creation] = []
-        guard let start = start(of: bytes) else { return [] }
+        guard let start = try start(of: bytes) else { return [] }
         let pageSize = Int(number(bytes, 36, 4))
-        guard formats.contains(number(bytes, 0, 2)), pageSize >= 1024, bytes.count % pageSize == 0 else {
-            throw PostgresError(.malformed, "the WAL segment at \(LSN(start)) is damaged, or has an unknown format")
+        guard number(bytes, 0, 2) != 0, pageSize >= 1024, bytes.count % pageSize == 0 else {
+            throw PostgresError(.malformed, "the WAL segment at \(LSN(start)) is damaged")
         }
         for page in stride(from: 0, to: bytes.count, by: pageSize) {
             // The rest of a segment is empty after a switch, or left from an earlier use of the file.

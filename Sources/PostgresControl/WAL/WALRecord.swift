@@ -3,14 +3,16 @@ public import ClusterModel
 /// Finds the end of a WAL record, which shows whether a former primary wrote its last record before or after a
 /// switchpoint.
 public enum WALRecord {
-    /// The end of the record at a position, from the data directory's own WAL; nil if that segment does not exist.
+    /// The end of the record at a position, from the data directory's own WAL; nil if that segment cannot be read.
     public static func end(
         of position: LSN, timeline: Timeline, dataDirectory: String, geometry: ControlFile.Geometry
     ) -> LSN? {
         let segment = UInt64(geometry.walSegmentSize)
         guard segment >= 1 << 20, geometry.walBlockSize >= 1024 else { return nil }
         let path = "\(dataDirectory)/pg_wal/\(WALSegment(position, timeline, size: segment).name)"
-        guard let bytes = Files.read(path, at: Int64(position.bytes % segment), count: 4) else { return nil }
+        guard !WALFormat.isUnknown(file: path),
+            let bytes = Files.read(path, at: Int64(position.bytes % segment), count: 4)
+        else { return nil }
         let length = bytes.enumerated().reduce(UInt64(0)) { $0 | UInt64($1.element) << (8 * UInt64($1.offset)) }
         // A record has a header of 24 bytes. One longer than a segment cannot be a shutdown checkpoint.
         guard length >= 24, length < segment else { return nil }
@@ -23,9 +25,10 @@ public enum WALRecord {
         to position: LSN, timeline: Timeline, dataDirectory: String, geometry: ControlFile.Geometry
     ) -> LSN? {
         let segment = WALSegment(position, timeline, size: UInt64(geometry.walSegmentSize))
+        let path = "\(dataDirectory)/pg_wal/\(segment.name)"
         // The first page of a segment has a header of 40 bytes.
-        guard position.bytes - segment.start.bytes == 40,
-            let bytes = Files.read("\(dataDirectory)/pg_wal/\(segment.name)", at: 40, count: 16)
+        guard position.bytes - segment.start.bytes == 40, !WALFormat.isUnknown(file: path),
+            let bytes = Files.read(path, at: 40, count: 16)
         else { return nil }
         let before = LSN(bytes.dropFirst(8).reversed().reduce(0) { $0 << 8 | UInt64($1) })
         return before < segment.start && segment.start.bytes - before.bytes <= segment.size ? before : nil
