@@ -157,21 +157,23 @@ public enum ConfigurationLoader {
 
     /// Combines the dynamic and the local configuration, with a warning for each value that had to be adjusted.
     ///
-    /// `allPeersOurs` is false while a member does not run Matriarch.
+    /// `allPeersOurs` is false while a member does not run Matriarch. `majorVersion` is PostgreSQL's, if it is known.
     public static func effective(
-        local: Settings, dynamic: DynamicSettings, allPeersOurs: Bool
+        local: Settings, dynamic: DynamicSettings, allPeersOurs: Bool, majorVersion: Int? = nil
     ) -> (configuration: EffectiveConfiguration, complaints: [ConfigurationComplaint]) {
         var (timing, complaints) = dynamic.timing(allPeersOurs: allPeersOurs)
         let postgresql = merged(
             local: local.tree["postgresql"], dynamic: dynamic.postgresqlNode, settings: local.postgresql)
         let (controlled, warnings) = ControlledParameters.make(
-            scope: local.scope, postgresql: local.postgresql, dynamic: dynamic.postgresqlNode)
+            scope: local.scope, postgresql: local.postgresql, dynamic: dynamic.postgresqlNode,
+            majorVersion: majorVersion)
         complaints += warnings
         complaints += UnsupportedSetting.findings(in: dynamic)
         return (
             EffectiveConfiguration(
                 local: local, dynamic: dynamic, timing: timing, postgresql: postgresql, controlled: controlled,
-                standbyCluster: dynamic.standbyCluster.flatMap { $0.isActive ? $0 : nil }), complaints
+                standbyCluster: dynamic.standbyCluster.flatMap { $0.isActive ? $0 : nil }, majorVersion: majorVersion),
+            complaints
         )
     }
 

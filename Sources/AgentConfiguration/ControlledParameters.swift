@@ -30,7 +30,7 @@ public struct ControlledParameters: Sendable, Equatable {
         ("max_connections", "100", .integer(25...most)),
         ("max_wal_senders", "10", .integer(3...most)),
         ("max_prepared_transactions", "0", .integer(0...most)),
-        ("max_locks_per_transaction", "64", .integer(32...2_147_483_647)),
+        (locks, "64", .integer(32...2_147_483_647)),
         ("track_commit_timestamp", "off", .boolean),
         ("max_replication_slots", "10", .integer(4...most)),
         ("max_worker_processes", "8", .integer(2...most)),
@@ -38,7 +38,14 @@ public struct ControlledParameters: Sendable, Equatable {
     ]
 
     /// The value of a parameter that the dynamic configuration does not set.
-    package static func standard(of name: String) -> String? { table.first { $0.name == name }?.default }
+    package static func standard(of name: String, majorVersion: Int?) -> String? {
+        if name == locks, majorVersion ?? 0 >= locksDoubledIn { return "128" }
+        return table.first { $0.name == name }?.default
+    }
+
+    package static let locks = "max_locks_per_transaction"
+    /// From this version on, the same number of locks needs twice the value.
+    package static let locksDoubledIn = 19
     private static let derived = ["listen_addresses", "port", "cluster_name"]
     private static let walKeepNames = ["wal_keep_size", "wal_keep_segments"]
     private static let defaultWALKeepSize = 128
@@ -56,7 +63,7 @@ public struct ControlledParameters: Sendable, Equatable {
 
     /// The values from the dynamic configuration's `postgresql.parameters`, with a warning for each invalid one.
     static func make(
-        scope: String, postgresql: PostgresSettings, dynamic: ConfigurationNode?
+        scope: String, postgresql: PostgresSettings, dynamic: ConfigurationNode?, majorVersion: Int? = nil
     ) -> (ControlledParameters, [ConfigurationComplaint]) {
         var complaints: [ConfigurationComplaint] = []
         let pairs = dynamic?["parameters"]?.pairs.filter { !$0.value.isNull } ?? []
@@ -73,7 +80,8 @@ public struct ControlledParameters: Sendable, Equatable {
         list["listen_addresses"] = postgresql.listenAddresses.joined(separator: ",")
         list["port"] = String(postgresql.port)
         list["cluster_name"] = scope
-        for (name, fallback, accepted) in table {
+        for (name, usual, accepted) in table {
+            let fallback = standard(of: name, majorVersion: majorVersion) ?? usual
             list[name] = fallback
             guard let pair = given(name) else { continue }
             let text = PostgresValue.text(of: pair.value) ?? ""

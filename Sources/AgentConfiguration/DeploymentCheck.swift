@@ -39,7 +39,15 @@ public enum DeploymentCheck {
     }
 
     /// The oldest and newest major versions of PostgreSQL that the agent supports.
-    public static let supportedVersions = 13...18
+    public static let supportedVersions = 13...19
+
+    /// The warning about a version that is newer than those; nil for any other.
+    package static func warning(aboutVersion major: Int) -> String? {
+        guard major > supportedVersions.upperBound else { return nil }
+        return "PostgreSQL \(major) is newer than this release, which supports \(supportedVersions.lowerBound) to "
+            + "\(supportedVersions.upperBound). The agent manages it, but refuses what needs an unknown WAL format, such as a "
+            + "restore in place: install a newer release of Matriarch"
+    }
 
     /// All problems found. Use `ignoringPorts` on a host where the agent is already running.
     public static func run(
@@ -84,7 +92,9 @@ public enum DeploymentCheck {
             switch probes.majorVersion(server) {
             case .success(let major):
                 version = major
-                if !supportedVersions.contains(major) {
+                if let warning = warning(aboutVersion: major) {
+                    complain(binaries, warning, .warning)
+                } else if !supportedVersions.contains(major) {
                     complain(
                         binaries,
                         "\(server) is PostgreSQL \(major); this release supports "

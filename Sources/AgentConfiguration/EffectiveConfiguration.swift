@@ -11,4 +11,6 @@ public struct EffectiveConfiguration: Sendable, Equatable {
     /// The parameters that only the dynamic configuration may set, with their values.
     public var controlled: ControlledParameters
     public var standbyCluster: StandbyClusterSettings?
+    /// Of the installed PostgreSQL; nil if it is not known.
+    public var majorVersion: Int?
 }

@@ -341,7 +341,9 @@ public actor Agent {
             let run: ParameterCheck.Run = { command, onLine in
                 await ChildProcess.run(command, onLine: { _, line in onLine?(line) }, logger: logger)
             }
-            catalog = try await SettingsCatalog.load(layout: inForce.layout, run: run)
+            let catalog = try await SettingsCatalog.load(layout: inForce.layout, run: run)
+            self.catalog = catalog
+            apply(majorVersion: catalog.majorVersion)
             judge = ParameterJudge(ParameterCheck(program: inForce.layout.program("postgres"), run: run))
             await examineParameters()
         } catch {

@@ -95,6 +95,12 @@ import Testing
             isReadable: { _ in true }, dataDirectory: { _ in .empty })
         #expect(DeploymentCheck.run(settings, probes: good).isEmpty)
 
+        for (version, severities) in [(19, []), (20, [ConfigurationComplaint.Severity.warning])] {
+            var newer = good
+            newer.majorVersion = { _ in .success(version) }
+            #expect(DeploymentCheck.run(settings, probes: newer).map(\.severity) == severities)
+        }
+
         var bad = good
         bad.bindingFailure = { "port \($0.port) is taken" }
         bad.isExecutable = { $0 != "/pg/bin/pg_rewind" }
@@ -116,7 +122,7 @@ import Testing
         bad.dataDirectory = { _ in .foreign }
         let complaints = DeploymentCheck.run(settings, ignoringPorts: true, probes: bad).map(\.description)
         #expect(!complaints.contains { $0.contains("cannot listen") })
-        #expect(complaints.contains { $0.hasSuffix("is PostgreSQL 12; this release supports 13 to 18") })
+        #expect(complaints.contains { $0.hasSuffix("is PostgreSQL 12; this release supports 13 to 19") })
         #expect(complaints.contains { $0.hasSuffix("data_dir: is neither empty nor a PostgreSQL data directory") })
     }
 

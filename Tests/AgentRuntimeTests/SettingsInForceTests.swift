@@ -9,7 +9,7 @@ import Testing
 
 /// What PostgreSQL's part of the agent gets from the configuration.
 struct SettingsInForceTests {
-    private func inForce(_ lines: String, dynamic: String = "{}") throws -> SettingsInForce {
+    private func inForce(_ lines: String, dynamic: String = "{}", version: Int? = nil) throws -> SettingsInForce {
         let text = """
             scope: demo
             name: pg1
@@ -30,7 +30,9 @@ struct SettingsInForceTests {
         let setup = AgentSetup(
             settings: settings, registry: PluginRegistry(), configurationPath: nil, environment: [:])
         return SettingsInForce(
-            setup, ConfigurationLoader.effective(local: settings, dynamic: cluster, allPeersOurs: true).configuration)
+            setup,
+            ConfigurationLoader.effective(local: settings, dynamic: cluster, allPeersOurs: true, majorVersion: version)
+                .configuration)
     }
 
     @Test func `every connection and every script gets krbsrvname`() throws {
@@ -45,6 +47,15 @@ struct SettingsInForceTests {
             #expect(inForce.childEnvironment["PGKRBSRVNAME"] == "pg")
         }
         #expect(try inForce("").childEnvironment["PGKRBSRVNAME"] == nil)
+    }
+
+    @Test(arguments: [18, 19]) func `some defaults depend on PostgreSQL's version`(version: Int) throws {
+        let usual = try inForce("", dynamic: #"{"synchronous_mode":true}"#, version: version)
+        #expect(usual.layout.parameter("max_locks_per_transaction") == (version < 19 ? "64" : "128"))
+        #expect(usual.machine.slots.standbySlots == (version < 19 ? .off : .managed))
+        let own = try inForce(
+            "", dynamic: #"{"postgresql":{"parameters":{"max_locks_per_transaction":64}}}"#, version: version)
+        #expect(own.layout.parameter("max_locks_per_transaction") == "64" && own.machine.slots.standbySlots == .off)
     }
 
     @Test func `the machine knows whether there is a health check`() throws {

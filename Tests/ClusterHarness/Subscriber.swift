@@ -83,7 +83,9 @@ package final class Subscriber {
         // pg_rewind copies all WAL segments, and each promotion adds one.
         plan.initdbLines = ["    - wal-segsize: '1'"]
         plan.parameters = ["min_wal_size": "4MB"]
-        plan.dynamicLines = ["      parameters:", "        wal_level: logical", "        wal_keep_size: 16MB"]
+        plan.dynamicLines = ["      parameters:", "        wal_keep_size: 16MB"]
+        // Later versions turn on logical decoding when a slot needs it.
+        if PostgresServer.majorVersion < 19 { plan.dynamicLines.append("        wal_level: logical") }
         if let manages { plan.dynamicLines.append("    manage_synchronized_standby_slots: \(manages)") }
         if slots.contains(.permanent) {
             plan.dynamicLines += [

@@ -77,6 +77,16 @@ struct SiteDoctorTests {
         }
     }
 
+    @Test func `the default number of locks is that of the version`() {
+        var store = StoreFacts(section: "etcd3")
+        let standby: JSONObject = [
+            "standby_cluster": ["host": "east1"], "postgresql": ["parameters": ["max_locks_per_transaction": 64]],
+        ]
+        store.partner = PartnerFacts(own: standby, theirs: [:])
+        #expect(!DoctorRules.partner(store, version: 18).contains { $0.text.contains("max_locks") })
+        #expect(DoctorRules.partner(store, version: 19).contains { $0.text.contains("and 128 at the primary site") })
+    }
+
     @Test func `both sites report what keeps the standby site from taking over`() {
         let primary: JSONObject = ["slots": ["dr": .null], "postgresql": ["parameters": ["max_connections": 300]]]
         var standby = primary

@@ -19,6 +19,14 @@ struct UpgradeEffectsTests {
         #expect(effects.obstacles(from: 16) == [])
     }
 
+    @Test func `from 19 on, doctor advises to double a site's own number of locks`() {
+        func advice(_ version: Int, _ locks: Int32?) -> [String?] {
+            DoctorRules.programs(HostFacts(serverVersion: version, ownLocks: locks)).dropFirst().map(\.remedy)
+        }
+        #expect(advice(18, 100) == [] && advice(19, nil) == [] && advice(19, 200) == [nil])
+        #expect(advice(19, 100).map { $0?.contains("-p max_locks_per_transaction=200") } == [true])
+    }
+
     @Test func `from 17 on they are kept, and some slots prevent the upgrade`() {
         #expect(!effects.losses(from: 17).joined().contains("feed"))
         #expect(effects.obstacles(from: 17).map { $0.split(separator: " ")[3] } == ["idle", "gone"])

@@ -15,7 +15,9 @@ import Testing
         .enabled(if: new != nil, "MATRIARCH_PG_BIN_NEW does not name the programs of a newer PostgreSQL"))
     func upgradeAndUndo() async throws {
         let new = try #require(Self.new)
-        try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
+        var plan = ClusterPlan(.embedded)
+        plan.dynamicLines = ["      parameters: {max_locks_per_transaction: 70}"]
+        try await TestCluster.with(plan) { cluster in
             // On a timeline above 1, to which the new data does not belong.
             let first = try cluster.leader()
             try check(try cluster.matriarch(["switchover", "--force"]).status == 0, "switchover")
@@ -38,6 +40,12 @@ import Testing
                 stale.status == 1 && stale.output.contains("not the cluster's newest"), "a replica: \(stale.output)")
             try run(cluster, leader, replicas, new, "--copy")
             try check(try version(cluster, leader) > old, "the version is still \(old)")
+            let halvesLocks = try version(cluster, leader) >= 19 && old < 19
+            #expect(rehearsal.output.contains("max_locks_per_transaction=140") == halvesLocks)
+            #expect(
+                try cluster.members.map { try cluster.query($0, "show max_locks_per_transaction") } == [
+                    "70", "70", "70",
+                ])
 
             // Nobody has written yet.
             try stopAll(cluster, leader)

@@ -19,6 +19,8 @@ import Testing
         try await TestCluster.with(plan) { cluster in
             let subscriber = try Subscriber(cluster)
             defer { subscriber.stop() }
+            let locks = try cluster.query(try cluster.leader(), "show max_locks_per_transaction")
+            #expect(locks == (PostgresServer.majorVersion < 19 ? "64" : "128"))
             _ = try subscriber.changeLeader(try Self.waitUntilProtected(subscriber), by: .switchover)
 
             var leader = try Self.waitUntilProtected(subscriber)

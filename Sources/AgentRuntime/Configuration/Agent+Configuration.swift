@@ -50,7 +50,7 @@ extension Agent {
 
     func apply(local: Settings, dynamic: DynamicSettings, isMixed: Bool) {
         let (effective, complaints) = ConfigurationLoader.effective(
-            local: local, dynamic: dynamic, allPeersOurs: !isMixed)
+            local: local, dynamic: dynamic, allPeersOurs: !isMixed, majorVersion: catalog?.majorVersion)
         for complaint in complaints { logger.warning("\(complaint)") }
         var setup = self.setup
         setup.settings = local
@@ -86,6 +86,18 @@ extension Agent {
         if inForce.layout != before.layout || effective.standbyCluster != before.effective.standbyCluster {
             yield(.reloadWanted)
         }
+    }
+
+    /// Takes the settings that depend on PostgreSQL's version, before anything has used them.
+    func apply(majorVersion: Int) {
+        if let warning = DeploymentCheck.warning(aboutVersion: majorVersion) { logger.warning("\(warning)") }
+        var setup = self.setup
+        setup.settings = local
+        let before = inForce
+        let (effective, _) = ConfigurationLoader.effective(
+            local: local, dynamic: before.effective.dynamic, allPeersOurs: !lastMixed, majorVersion: majorVersion)
+        inForce = SettingsInForce(setup, effective)
+        if inForce.machine != before.machine { yield(.settings(inForce.machine)) }
     }
 
     /// Has the installed PostgreSQL judge the configured parameters, and tells which are left out or adjusted.

@@ -140,7 +140,9 @@ struct SettingsInForce: Sendable {
 
     /// The dynamic configuration's choice, unless PostgreSQL's parameters rule it out.
     private var standbySlotsMode: SlotSettings.StandbySlotsMode {
-        guard layout.controlledParameters.contains(ServerSetting("wal_level", "logical")) else { return .off }
+        // From version 19 on, a client can create a logical slot at any time. The value has no effect until one does.
+        let isLogical = layout.controlledParameters.contains(ServerSetting("wal_level", "logical"))
+        guard isLogical || effective.majorVersion ?? 0 >= 19 else { return .off }
         let parameters = layout.parameters + (layout.asPrimary?.parameters ?? [])
         let isSet = parameters.contains { $0.name.lowercased() == StandbySlotsValue.name }
         return isSet && effective.dynamic.managesStandbySlots != true ? .setBySite : machine.slots.standbySlots

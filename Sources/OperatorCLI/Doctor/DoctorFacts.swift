@@ -51,6 +51,8 @@ struct HostFacts: Hashable, Sendable {
     /// The `postgres` program and its major version.
     var server = "postgres"
     var serverVersion: Int?
+    /// `max_locks_per_transaction`, if the dynamic configuration sets it.
+    var ownLocks: Int32?
     var places: [String: Place] = [:]
     /// The configuration files that contain passwords or tokens.
     var configurationFiles: [String] = []

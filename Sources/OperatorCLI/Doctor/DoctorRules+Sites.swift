@@ -5,7 +5,7 @@ import PluginInterfaces
 
 extension DoctorRules {
     /// Whether the standby site could take over, and the primary site could then follow it.
-    static func partner(_ store: StoreFacts) -> [DoctorFinding] {
+    static func partner(_ store: StoreFacts, version: Int? = nil) -> [DoctorFinding] {
         guard let facts = store.partner else { return [] }
         var found = facts.refusedLogins.map {
             DoctorFinding(
@@ -40,7 +40,9 @@ extension DoctorRules {
             )
         }
         for name in RollingRestartPlan.inheritedParameters {
-            guard let high = parameter(name, in: primary), let low = parameter(name, in: standby), low < high else {
+            guard let high = parameter(name, in: primary, version), let low = parameter(name, in: standby, version),
+                low < high
+            else {
                 continue
             }
             found.append(
@@ -52,9 +54,9 @@ extension DoctorRules {
         return found
     }
 
-    private static func parameter(_ name: String, in configuration: JSONObject) -> Int64? {
+    private static func parameter(_ name: String, in configuration: JSONObject, _ version: Int?) -> Int64? {
         configuration["postgresql"]?["parameters"]?[name]?.lenientInteger
-            ?? ControlledParameters.standard(of: name).flatMap { Int64($0) }
+            ?? ControlledParameters.standard(of: name, majorVersion: version).flatMap { Int64($0) }
     }
 
     /// A zone whose loss would leave the store without a majority. A server is in a zone if it has the address of a member there,

@@ -23,7 +23,7 @@ enum DoctorRules {
             if let store = facts.store {
                 found += self.store(store) + lease(store) + shortestLease(store) + takeover(store, facts.host)
                 found += majority(store) + failover(store) + stalls(store) + zones(store) + store.cluster
-                found += storeZones(store.zones) + partner(store)
+                found += storeZones(store.zones) + partner(store, version: facts.host?.serverVersion)
                 if store.error == nil, let host = facts.host, let recovery = host.crashRecovery {
                     found.append(recovery.finding(store, hasWeakerCommits: !host.weakerCommits.isEmpty))
                 }
@@ -54,6 +54,13 @@ enum DoctorRules {
         }
         if let version = host.serverVersion, DeploymentCheck.supportedVersions.contains(version) {
             found.append(DoctorFinding(.programs, .fine, "\(host.server) is PostgreSQL \(version)"))
+        }
+        if let locks = host.ownLocks, host.serverVersion ?? 0 >= ControlledParameters.locksDoubledIn {
+            // A value that reaches the new default may have been doubled already.
+            found.append(
+                DoctorFinding(
+                    .programs, locks < 128 ? .warning : .fine, UpgradeEffects.halvedLocks(locks),
+                    remedy: locks < 128 ? UpgradeEffects.doublingLocks(locks) : nil))
         }
         return found
     }

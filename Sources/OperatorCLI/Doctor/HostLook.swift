@@ -99,6 +99,7 @@ enum HostLook {
         facts.deployment = DeploymentCheck.run(settings, ignoringPorts: true, probes: probes)
         facts.server = settings.postgresql.executable(.postgres)
         if case .success(let version) = probes.majorVersion(facts.server) { facts.serverVersion = version }
+        facts.ownLocks = ownLocks(settings)
 
         facts.configurationFiles = holdsSecrets(settings.tree) ? path.map(files) ?? [] : []
         let api = settings.restAPI
@@ -196,6 +197,11 @@ enum HostLook {
     private static func dynamic(_ settings: Settings) -> JSONValue? {
         text(settings.postgresql.dataDirectory + "/patroni.dynamic.json").flatMap { try? JSONValue.parse($0) }?[
             "postgresql"]
+    }
+
+    /// `max_locks_per_transaction`, if the dynamic configuration sets it. Blocks.
+    static func ownLocks(_ settings: Settings) -> Int32? {
+        dynamic(settings)?["parameters"]?[ControlledParameters.locks]?.lenientInteger.flatMap { Int32(exactly: $0) }
     }
 
     /// Whether the configuration, local or dynamic, names another file in place of pg_hba.conf.

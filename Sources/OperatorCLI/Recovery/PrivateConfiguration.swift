@@ -31,7 +31,7 @@ struct PrivateConfiguration: Sendable {
     /// A hot standby cannot be kept from starting their background workers, so it loads them only if the WAL requires that.
     var loadsLibraries: Bool
     /// `max_connections` and the other settings that must not be lower than on the server that wrote the WAL.
-    private var limits: [String: Int64] = [:]
+    private(set) var limits: [String: Int64] = [:]
     private var inherited: [String: String] = [:]
     /// They take precedence over all others.
     var overrides: [String: String] = [:]

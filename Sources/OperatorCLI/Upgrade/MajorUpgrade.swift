@@ -1,3 +1,4 @@
+import AgentConfiguration
 import ArgumentParser
 import ClusterModel
 import Glibc
@@ -35,6 +36,10 @@ struct MajorUpgrade: Sendable {
     var isRehearsal: Bool
 
     var newData: String { work + "/new" }
+    /// Whether the new version has room for half as many locks with the same settings.
+    var halvesLocks: Bool {
+        old.version < ControlledParameters.locksDoubledIn && new.version >= ControlledParameters.locksDoubledIn
+    }
     private var layout: PostgresLayout { host.layout }
 
     /// Makes the new cluster. The result is pg_upgrade's script for extensions, if there is any.
@@ -97,6 +102,11 @@ struct MajorUpgrade: Sendable {
         }
         // Older versions have this limit in max_replication_slots.
         if new.version >= 18 { forNew.overrides["max_active_replication_origins"] = "1000" }
+        if halvesLocks {
+            forNew.overrides[ControlledParameters.locks] = common.limits[ControlledParameters.locks].map {
+                String(2 * $0)
+            }
+        }
         for name in ["old", "new"] { try Files.makeDirectory("\(directory)/\(name)", mode: 0o700) }
         return try await body(
             (

@@ -124,7 +124,7 @@ struct UpgradeRunCommand: AsyncParsableCommand {
         try await host.requireSpace(options.transfer, isRehearsal: false)
         let facts = try await upgrade.describe()
         let effects = UpgradeEffects(facts["effects"])
-        effects.show(from: old.version)
+        effects.show(upgrade)
         if !force {
             try Prompt.confirm(
                 "Upgrade the cluster '\(host.settings.scope)' from PostgreSQL \(old.version) to \(new.version)?")
@@ -177,7 +177,7 @@ struct UpgradeRunCommand: AsyncParsableCommand {
             """)
         if let extensions { terminal.writeLine("5. run in psql:\n\(extensions)") }
         // The output of pg_upgrade has pushed it off the screen.
-        effects.show(from: old.version)
+        effects.show(upgrade)
         terminal.writeLine(
             """
 

@@ -1,3 +1,4 @@
+import AgentConfiguration
 import ClusterModel
 import PostgresControl
 
@@ -75,7 +76,20 @@ struct UpgradeEffects: Sendable {
         ]
     }
 
-    func show(from version: Int) {
-        CommandEnvironment.current.show("What is lost in the upgrade:", losses(from: version))
+    static func halvedLocks(_ value: Int32) -> String {
+        "\(ControlledParameters.locks) is \(value), which allows as many locks as \(value / 2) did before PostgreSQL "
+            + "\(ControlledParameters.locksDoubledIn)"
+    }
+
+    static func doublingLocks(_ value: Int32) -> String {
+        "run `matriarch edit-config -p \(ControlledParameters.locks)=\(2 * Int64(value))`, then restart the members"
+    }
+
+    func show(_ upgrade: MajorUpgrade) {
+        var lines = losses(from: upgrade.old.version)
+        if upgrade.halvesLocks, let locks = HostLook.ownLocks(upgrade.host.settings) {
+            lines.append("In the new version, \(Self.halvedLocks(locks)). To keep them, \(Self.doublingLocks(locks)).")
+        }
+        CommandEnvironment.current.show("What is lost in the upgrade:", lines)
     }
 }
