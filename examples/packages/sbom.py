@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Prints an SPDX 2.3 list of everything that is linked into Matriarch's programs.
 
-    sbom.py DIRECTORY
+    sbom.py DIRECTORY SUPPLIER
 
 DIRECTORY is where `swift build` has put the programs, such as .build/packages/release. The list is derived from the
 linker's input, SwiftPM's record of the checked-out versions, the programs' symbols and the system's package database,
-so run this on the host and with the toolchain that built them.
+so run this on the host and with the toolchain that built them. SUPPLIER is who provides the programs, as
+`Name (address)`.
 """
 
 import dataclasses
@@ -17,6 +18,7 @@ import shutil
 import subprocess
 import sys
 import time
+import urllib.parse
 import uuid
 from collections.abc import Iterator
 
@@ -42,16 +44,24 @@ class Upstream:
     version_pattern: str
     # The file with the licence, in the copy's directory.
     licence_file: str
+    supplier: str
+    # The vendor and product of its CPE name.
+    product: str
 
 
 UPSTREAMS = (
     Upstream(
-        "BoringSSL", "https://boringssl.googlesource.com/boringssl", r"BoringSSL .* at revision (\w+)", "*_base.h"),
+        "BoringSSL", "https://boringssl.googlesource.com/boringssl", r"BoringSSL .* at revision (\w+)", "*_base.h",
+        "Google", "google:boringssl"),
     Upstream(
         "llhttp", "https://github.com/nodejs/llhttp",
-        r"LLHTTP_VERSION_MAJOR (\d+)\s.*_MINOR (\d+)\s.*_PATCH (\d+)", "LICENSE"),
-    Upstream("zlib", "https://zlib.net", r'ZLIB_VERSION "([^"]+)"', "*zlib.h"),
+        r"LLHTTP_VERSION_MAJOR (\d+)\s.*_MINOR (\d+)\s.*_PATCH (\d+)", "LICENSE", "Node.js", "llhttp:llhttp"),
+    Upstream("zlib", "https://zlib.net", r'ZLIB_VERSION "([^"]+)"', "*zlib.h", "zlib", "zlib:zlib"),
 )
+
+# The licences of the system's static libraries. The packages' file `copyright` has their texts.
+ARCHIVE_LICENCES = {
+    "libzookeeper_mt.a": "Apache-2.0 AND BSD-3-Clause", "libsodium.a": "ISC AND BSD-2-Clause AND CC0-1.0"}
 
 
 @dataclasses.dataclass
@@ -64,17 +74,24 @@ class Component:
     relation: str = "STATIC_LINK"
     licence: str = UNKNOWN
     location: str = UNKNOWN
-    # The package URL, by which vulnerability scanners identify it.
+    supplier: str = UNKNOWN
+    # Vulnerability scanners identify it by its package URL, or by the vendor and product of its CPE name.
     purl: str = ""
+    product: str = ""
     notice: str = ""
     parent: str = "matriarch"
 
     def spdx(self) -> dict[str, object]:
-        reference = {"referenceCategory": "PACKAGE-MANAGER", "referenceType": "purl", "referenceLocator": self.purl}
+        cpe = self.product and f"cpe:2.3:a:{self.product}:{self.version.partition('-')[0]}:*:*:*:*:*:*:*"
+        references = [
+            {"referenceCategory": category, "referenceType": kind, "referenceLocator": locator}
+            for category, kind, locator in (("PACKAGE-MANAGER", "purl", self.purl), ("SECURITY", "cpe23Type", cpe))
+            if locator]
         fields: dict[str, object] = {
             "SPDXID": identifier(self.name), "name": self.name, "versionInfo": self.version,
             "downloadLocation": self.location, "licenseDeclared": self.licence, "comment": self.comment,
-            "externalRefs": [reference] if self.purl else [], "attributionTexts": [self.notice] if self.notice else []}
+            "supplier": self.supplier, "externalRefs": references,
+            "attributionTexts": [self.notice] if self.notice else []}
         return {key: value for key, value in fields.items() if value} | {"filesAnalyzed": False}
 
 
@@ -126,7 +143,7 @@ def swift_packages(build: pathlib.Path) -> Iterator[Component]:
         yield Component(
             name, version, "A Swift package.", licence=licence_in(text_of(checkout.glob("LICENSE*")), name),
             location=f"git+{url}@{state['revision']}", purl=f"pkg:swift/{url.split('://')[-1]}@{version}",
-            notice=text_of(checkout.glob("NOTICE*")))
+            supplier=f"Organization: {url.split('/')[-2]}", notice=text_of(checkout.glob("NOTICE*")))
         for module in c_modules:
             yield from vendored_library(module, name)
 
@@ -142,14 +159,14 @@ def vendored_library(module: pathlib.Path, package: str) -> Iterator[Component]:
             licence = licence_in(text_of(module.rglob(upstream.licence_file)), upstream.name)
             yield Component(
                 upstream.name, ".".join(version.groups()), comment, "CONTAINS", licence, upstream.location,
-                parent=package)
+                f"Organization: {upstream.supplier}", product=upstream.product, parent=package)
             return
     print(f"warning: {module} has code of a project that is not recognized; add it to sbom.py", file=sys.stderr)
     yield Component(module.name, "", comment, "CONTAINS", parent=package)
 
 
-def swift_runtime(build: pathlib.Path) -> Iterator[Component]:
-    """The toolchain's static libraries that define a symbol of the programs."""
+def static_libraries(build: pathlib.Path) -> Iterator[Component]:
+    """The static libraries of the toolchain and of the system that define a symbol of the programs."""
     target = json.loads(output("swiftc", "-print-target-info", "-static-stdlib"))
     resources = pathlib.Path(target["paths"]["runtimeResourcePath"])
     version = re.findall(r"Swift version (\S+)", target["compilerVersion"])[0]
@@ -157,29 +174,50 @@ def swift_runtime(build: pathlib.Path) -> Iterator[Component]:
     symbols = set(output("nm", "--defined-only", "--just-symbols", *(build / name for name in PROGRAMS)).split())
     if not symbols:
         sys.exit(f"error: the programs in {build} have no symbols; specify those that have not been stripped")
-    for archive in sorted(resources.glob("linux/*.a")):
+
+    def is_linked(archive: pathlib.Path) -> bool:
         # Weak symbols are left out, because several libraries define the same ones.
         defined = re.findall(r"(?m)^\w+ [TDR] (\S+)$", output("nm", "--defined-only", "--extern-only", archive))
-        if symbols.intersection(defined):
+        return not symbols.isdisjoint(defined)
+
+    for name in ARCHIVE_LICENCES:
+        archive = pathlib.Path(output(resources.parent.parent / "bin/clang", f"-print-file-name={name}").strip())
+        if archive.exists() and is_linked(archive):
+            yield system_library(archive, "A static library of the system.", "STATIC_LINK")
+    for archive in sorted(resources.glob("linux/*.a")):
+        if is_linked(archive):
             # ICU comes with the toolchain, but has a licence of its own.
             yield Component(
                 archive.name, version, "Part of the Swift runtime.", location="https://www.swift.org/install/",
-                licence=UNKNOWN if "ICU" in archive.name else licence)
+                licence=UNKNOWN if "ICU" in archive.name else licence, supplier="Organization: Swift.org",
+                product="apple:swift")
 
 
-def system_package(library: pathlib.Path) -> tuple[str, str, str]:
-    """The name, version and package URL of the system's package that has installed the file; empty if there is none."""
-    system = re.findall(r'(?m)^ID="?(\w+)', pathlib.Path("/etc/os-release").read_text())[0]
-    if shutil.which("dpkg-query"):
-        # The database has either /lib or /usr/lib, which are the same directory.
-        for path in (str(library), str(library).removeprefix("/usr")):
-            if owner := output("dpkg-query", "--search", path, may_fail=True).split(": ")[0]:
-                name, version = output("dpkg-query", "--show", "-f", "${Package} ${Version}", owner).split()
-                return name, version, f"pkg:deb/{system}/{name}@{version}"
-    elif owner := output("rpm", "-qf", "--queryformat", "%{NAME} %{VERSION}-%{RELEASE}", library, may_fail=True):
-        name, version = owner.split()
-        return name, version, f"pkg:rpm/{system}/{name}@{version}"
-    return "", "", ""
+def system_package(library: pathlib.Path) -> list[str]:
+    """The type, name, version, architecture and source of the package that has installed the file, if there is one."""
+    if not shutil.which("dpkg-query"):
+        fields = "rpm %{NAME} %{VERSION}-%{RELEASE} %{ARCH} %{SOURCERPM}"
+        return output("rpm", "-qf", "--queryformat", fields, library, may_fail=True).split()
+    # The database has either /lib or /usr/lib, which are the same directory.
+    for path in (str(library), str(library).removeprefix("/usr")):
+        if owner := output("dpkg-query", "--search", path, may_fail=True).split(": ")[0]:
+            fields = "deb ${Package} ${Version} ${Architecture} ${source:Package}"
+            return output("dpkg-query", "--show", "-f", fields, owner).split()
+    return []
+
+
+def system_library(path: pathlib.Path, comment: str, relation: str) -> Component:
+    """Distributions publish their advisories by release and source package, so the package URL names both."""
+    if not (package := system_package(path.resolve())):
+        return Component(path.name, "", f"{comment} On the build host, no package of the system provided it.", relation)
+    kind, name, version, architecture, source = package
+    system = dict(re.findall(r'(?m)^(\w+)="?([^"\n]*)', pathlib.Path("/etc/os-release").read_text()))
+    distro = f"{system['ID']}-{system.get('VERSION_ID', 'unstable')}"
+    qualifiers = urllib.parse.urlencode({"arch": architecture, "distro": distro, "upstream": source})
+    return Component(
+        path.name, version, f"{comment} On the build host, the package {name} had this version.", relation,
+        ARCHIVE_LICENCES.get(path.name, UNKNOWN), supplier=f"Organization: {system['NAME']}",
+        purl=f"pkg:{kind}/{system['ID']}/{urllib.parse.quote(f'{name}@{version}', safe='@:')}?{qualifiers}")
 
 
 def shared_libraries(build: pathlib.Path) -> Iterator[Component]:
@@ -189,20 +227,17 @@ def shared_libraries(build: pathlib.Path) -> Iterator[Component]:
         found = {pathlib.Path(path).name: path for path in re.findall(r"(/\S+) \(0x", output("ldd", build / program))}
         for needed in re.findall(r"NEEDED +(\S+)", output("objdump", "--private-headers", build / program)):
             paths[needed] = found[needed]
-    for needed, path in sorted(paths.items()):
-        package, version, purl = system_package(pathlib.Path(path).resolve())
-        origin = f"the package {package} had this version" if package else "no package of the system provided it"
-        yield Component(
-            needed, version, f"A shared library that is not included. On the build host, {origin}.", "DYNAMIC_LINK",
-            purl=purl)
+    for path in sorted(paths.values(), key=lambda path: pathlib.Path(path).name):
+        yield system_library(pathlib.Path(path), "A shared library that is not included.", "DYNAMIC_LINK")
 
 
-def document(build: pathlib.Path) -> dict[str, object]:
+def document(build: pathlib.Path, supplier: str) -> dict[str, object]:
     version = output(build / "matriarch", "version").split()[1]
     licence = licence_in(text_of(pathlib.Path(__file__).resolve().parents[2].glob("LICENSE")), "Matriarch")
     product = Component(
-        "matriarch", version, f"The programs {' and '.join(PROGRAMS)}.", "DESCRIBES", licence, parent="DOCUMENT")
-    components = [product, *swift_packages(build), *swift_runtime(build), *shared_libraries(build)]
+        "matriarch", version, f"The programs {' and '.join(PROGRAMS)}.", "DESCRIBES", licence,
+        supplier=f"Person: {supplier}", purl=f"pkg:generic/matriarch@{version}", parent="DOCUMENT")
+    components = [product, *swift_packages(build), *static_libraries(build), *shared_libraries(build)]
     digest = hashlib.sha256((build / "matriarch").read_bytes()).hexdigest()
     return {
         "spdxVersion": "SPDX-2.3", "dataLicense": "CC0-1.0", "SPDXID": identifier("DOCUMENT"),
@@ -210,7 +245,7 @@ def document(build: pathlib.Path) -> dict[str, object]:
         "documentNamespace": f"https://spdx.org/spdxdocs/matriarch-{version}-{uuid.uuid5(uuid.NAMESPACE_OID, digest)}",
         "creationInfo": {
             "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
-            "creators": [f"Tool: matriarch-sbom-{version}"]},
+            "creators": [f"Person: {supplier}", f"Tool: matriarch-sbom-{version}"]},
         "packages": [component.spdx() for component in components],
         "relationships": [
             {"spdxElementId": identifier(component.parent), "relationshipType": component.relation,
@@ -218,11 +253,11 @@ def document(build: pathlib.Path) -> dict[str, object]:
 
 
 def main() -> None:
-    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
+    if len(sys.argv) != 3 or sys.argv[1].startswith("-"):
         print(__doc__)
         return
     try:
-        print(json.dumps(document(pathlib.Path(sys.argv[1]).resolve()), indent=2))
+        print(json.dumps(document(pathlib.Path(sys.argv[1]).resolve(), sys.argv[2]), indent=2))
     except FileNotFoundError as error:
         sys.exit(f"error: {error.filename} is missing; see --help")
 
