@@ -3,12 +3,13 @@
 #
 #   examples/packages/build.sh DIRECTORY [options of swift build]
 #
-# The packages go into DIRECTORY. They need no Swift, but the release of Linux that they were built on, or a newer one.
+# The packages go into DIRECTORY. They need no Swift. Built on Debian 12, they need only what RHEL 9 has too (portable.sh).
 # It also writes an SPDX list of what is linked in (sbom.py), checksums and, with a key, signed repositories (release.sh).
 # The first build takes about 17 minutes of processor time. With `--traits Etcd` the program has only that store.
 #
 # Environment: MATRIARCH_BIN a directory with programs that are built already. DEBFULLNAME and DEBEMAIL the maintainer
 # of the .deb and the .rpm; by default the author of the repository's last commit. MATRIARCH_SIGNING_KEY a key of gpg.
+# MATRIARCH_PORTABLE=0 packages for the build host's release of Linux only, which use its libsodium and ZooKeeper client.
 # Status: 0 made, 1 a step failed, 2 something is missing (the message says what).
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -43,13 +44,35 @@ if command -v dpkg-deb >/dev/null; then ensure_installed 'dpkg-dev|command -v dp
 # A directory of its own: a static runtime changes every object file.
 scratch=$ROOT/.build/packages
 ensure_swift
+work=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-packages.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+portable=${MATRIARCH_PORTABLE:-1}
+# The libraries that RHEL 9 lacks, with their Debian packages. sbom.py lists them too.
+declare -A STATIC=([libzookeeper_mt.a]=libzookeeper-mt-dev [libsodium.a]=libsodium-dev)
+if [[ -z ${MATRIARCH_BIN:-} || $portable != 0 ]]; then ensure_installed "${NEEDS_TO_BUILD[@]}"; fi
 programs=${MATRIARCH_BIN:-}
 if [[ -z $programs ]]; then
-    ensure_installed "${NEEDS_TO_BUILD[@]}"
     build=(build_release --static-swift-stdlib --scratch-path "$scratch" "$@")
+    if [[ $portable != 0 ]]; then
+        clang=$(dirname "$(readlink -f "$(command -v swift)")")/clang
+        mkdir -p "$work/static" "$scratch"
+        for library in "${!STATIC[@]}"; do ln -s "$("$clang" -print-file-name="$library")" "$work/static/"; done
+        "$clang" -O2 -fPIC -fno-builtin -c "$HERE/hypot.c" -o "$scratch/hypot.o"
+        build+=(-Xlinker --wrap=hypot -Xlinker --wrap=hypotf -Xlinker "$scratch/hypot.o")
+        # The linker must find the archives before the shared libraries, and no option of SwiftPM puts a directory first.
+        export CCC_OVERRIDE_OPTIONS="# ^-L$work/static ^-Qunused-arguments"
+    fi
+    # SwiftPM does not notice that an archive has changed.
+    rm -f "$scratch/release/matriarch"
     heartbeat 'building the guard' "${build[@]}" --product matriarch-guard
     heartbeat 'building the agent' "${build[@]}" --product matriarch
+    unset CCC_OVERRIDE_OPTIONS
     programs=$scratch/release
+fi
+if [[ $portable != 0 ]] && ! bash "$HERE/portable.sh" "$programs"/matriarch{,-guard}; then
+    echo 'error: the packages would not run on every supported system. Build them with this script on Debian 12,' \
+        'or set MATRIARCH_PORTABLE=0 to build them for this release of Linux only' >&2
+    exit 1
 fi
 checkouts=$scratch/checkouts
 [[ -d $checkouts ]] || checkouts=$ROOT/.build/checkouts
@@ -58,8 +81,6 @@ generator=("${SWIFT_BUILD[@]}" --package-path "$checkouts/swift-argument-parser"
 heartbeat 'building generate-manual' "${generator[@]}" --product generate-manual
 manual=$("${generator[@]}" --show-bin-path)/generate-manual
 
-work=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-packages.XXXXXX")
-trap 'rm -rf "$work"' EXIT
 version=$("$programs/matriarch" version | awk '{print $2; exit}')
 changed=$(git -C "$ROOT" log -1 --format=%cs 2>/dev/null || date +%F)
 
@@ -107,10 +128,14 @@ cp "$ROOT/CHANGELOG.md" "$doc/"
     for licence in "$checkouts"/*/{LICENSE,NOTICE,Sources/*/LICENSE}*; do
         [[ ! -f $licence ]] || printf '\n\n======== %s\n\n%s\n' "${licence#"$checkouts/"}" "$(cat "$licence")"
     done
+    [[ $portable == 0 ]] || for library in "${!STATIC[@]}"; do
+        printf '\n\n======== %s\n\n' "$library"
+        cat "/usr/share/doc/${STATIC[$library]}/copyright"
+    done
 } >"$doc/copyright"
 if [[ -d $programs/matriarch.product ]]; then
     ensure_installed 'python3|command -v python3'
-    python3 "$HERE/sbom.py" "$programs" >"$doc/matriarch.spdx.json"
+    python3 "$HERE/sbom.py" "$programs" "$full_name ($email)" >"$doc/matriarch.spdx.json"
     install -m 644 "$doc/matriarch.spdx.json" "$target/matriarch-$version-linux-$(uname -m).spdx.json"
 else
     echo "warning: no SPDX list is written, because $programs is not the directory in which the programs were built" >&2
