@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Tests a release: its checksums, its SPDX list, its signed repositories with apt and dnf, and the container image.
+# Then systems.sh runs its programs on other systems.
 #
 #   sudo Tests/run.sh extras packages [DIRECTORY]
 #
@@ -61,12 +62,15 @@ check_checksums() {
 check_spdx() {
     local name list=("$release"/*.spdx.json)
     succeeds python3 -m venv "$work/python"
-    succeeds "$work/python/bin/pip" install spdx-tools==0.8.5
+    succeeds "$work/python/bin/pip" install spdx-tools==0.8.5 ntia-conformance-checker==6.0.0
     succeeds "$work/python/bin/pyspdxtools" --infile "${list[0]}"
-    for name in swift-nio BoringSSL llhttp libswiftCore.a libpq.so.5; do
+    succeeds "$work/python/bin/ntia-checker" "${list[0]}"
+    succeeds python3 -c 'import json, sys
+sys.exit([one["name"] for one in json.load(sys.stdin)["packages"] if not one.get("externalRefs")] or 0)' <"${list[0]}"
+    for name in swift-nio BoringSSL llhttp libswiftCore.a libzookeeper_mt.a libsodium.a libpq.so.5; do
         grep -A 1 -F "\"name\": \"$name\"" "${list[0]}" | grep -q versionInfo || fail "the SPDX list has no version of $name"
     done
-    passed 'the SPDX list is valid, and has Swift packages, their C libraries, the runtime and shared libraries'
+    passed 'the SPDX list is valid, has the minimum elements of the NTIA, and identifies each kind of component'
 }
 
 # apt_download DIRECTORY KEY: on a system that knows only this repository.
@@ -218,3 +222,4 @@ check_spdx
 check_apt
 check_dnf
 check_image
+bash "$ROOT/Tests/Extras/systems.sh" "$release"

@@ -10,6 +10,7 @@
 #   page      the page in Chromium, through a failover and a switchover; MATRIARCH_RECORD=1 puts its pictures into docs
 #   hosts     the manual's first cluster on hosts with a real systemd. It runs only when named, and alone; see its --help
 #   packages  a release's checksums, SPDX list, signed repositories and container image. Also only when named, and alone
+#   systems   the packaged programs on glibc 2.34, on Debian 13 and with Kerberos. `packages` ends with it; see its --help
 #
 # Each runs in namespaces of its own: it has the manual's ports and names, and no process stays behind.
 # Environment: MATRIARCH_BIN a directory with programs that are built already; MATRIARCH_KEEP=1 keeps files and logs.
@@ -18,7 +19,7 @@ ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 # shellcheck source=../setup.sh
 source "$ROOT/Tests/setup.sh"
 if [[ ${1:-} == hosts ]]; then exec bash "$ROOT/Tests/Reference/run.sh" "${@:2}"; fi
-if [[ ${1:-} == packages ]]; then exec bash "$ROOT/Tests/Extras/packages.sh" "${@:2}"; fi
+if [[ ${1:-} == @(packages|systems) ]]; then exec bash "$ROOT/Tests/Extras/$1.sh" "${@:2}"; fi
 if [[ ${1:-} == -* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
     exit 0
