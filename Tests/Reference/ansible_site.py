@@ -63,7 +63,7 @@ def boot():
     APPLICATION.write("/etc/apt/apt.conf.d/yes", 'APT::Get::Assume-Yes "true";\n')
     APPLICATION.run("""useradd --system --create-home postgres
         chown postgres: /mnt/share/ledger
-        apt-get install postgresql-client-15""", seconds=600)
+        apt-get install postgresql-client""", seconds=600)
 
 
 def install_collection():

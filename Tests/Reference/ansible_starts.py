@@ -73,9 +73,10 @@ def require_shared_memory_after_logout():
     """To logind, the end of lingering is the same as the end of a user's last session."""
     host = cluster.leader()
     files = set(host.run("ls /dev/shm/PostgreSQL.*").split())
-    host.run("loginctl enable-linger postgres")
+    # The logind of Debian 13 requires a caller in one of the host's control groups.
+    host.run("systemd-run --wait --pipe loginctl enable-linger postgres")
     wait("logind has postgres", lambda: "lingering" in host.output("loginctl show-user postgres"))
-    host.run("loginctl disable-linger postgres")
+    host.run("systemd-run --wait --pipe loginctl disable-linger postgres")
     wait("logind forgets postgres", lambda: "postgres" not in host.run("loginctl list-users"))
     require(files <= set(host.output("ls /dev/shm/PostgreSQL.*").split()), "logind has removed the shared memory")
 
@@ -110,9 +111,15 @@ def start_patroni(host):
     file["postgresql"]["basebackup"] = {"checkpoint": "fast"}
     host.run("""mkdir -p /etc/postgresql-common/createcluster.d
         echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.d/none.conf
-        apt-get -y install postgresql-15""", seconds=900)
+        apt-get -y install postgresql""", seconds=900)
+    file["postgresql"]["bin_dir"] = host.run("echo /usr/lib/postgresql/*/bin").strip()
     host.write(PATRONI_FILE, yaml.safe_dump(file), "postgres", "600")
-    host.write("/etc/systemd/system/patroni.service", re.sub(r"/etc/\S+\.yml", PATRONI_FILE, UNIT))
+    unit = re.sub(r"/etc/\S+\.yml", PATRONI_FILE, UNIT)
+    if os.environ.get("MATRIARCH_SUITE") == "trixie":
+        # Patroni's environment is made for this machine's Python, so the compiled modules must be the host's.
+        modules = host.run("echo /opt/patroni/lib/*/site-packages").strip()
+        unit = unit.replace("[Service]", f"[Service]\nEnvironment=PYTHONPATH=/usr/lib/python3/dist-packages:{modules}")
+    host.write("/etc/systemd/system/patroni.service", unit)
     host.run("systemctl daemon-reload\nsystemctl enable --now patroni")
 
 

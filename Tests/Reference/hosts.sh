@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Debian 12 hosts with a real systemd as process 1, on this machine. Needs root, debootstrap, iproute2 and overlayfs.
+# Debian hosts with a real systemd as process 1, on this machine. Needs root, debootstrap, iproute2 and overlayfs.
 #
 #   hosts.sh WORK build PACKAGE...   make the root file system WORK/root, or add packages to it while no host is up
 #   hosts.sh WORK mirror PACKAGE...  download these packages, so that the hosts can install them instead of Debian's mirror
@@ -16,6 +16,7 @@
 #
 # WORK/share is /mnt/share on every host. Each line SOURCE:TARGET of WORK/binds is a further, read-only mount.
 # The hosts reach only each other, so they can install only what `build` or `mirror` has the dependencies of.
+# A new root file system has the release that MATRIARCH_SUITE names: bookworm (the default) or trixie.
 set -euo pipefail
 SELF=$(realpath "${BASH_SOURCE[0]}")
 usage() {
@@ -40,8 +41,8 @@ build() {
         mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' \
             'Codename: bookworm' | sed -n 1p)
         rm -rf --one-file-system "$WORK/root"
-        debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,systemd-container,iproute2 bookworm \
-            "$WORK/root" "${mirror:?apt knows no mirror of Debian 12: run apt-get update}"
+        debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,systemd-container,iproute2 \
+            "${MATRIARCH_SUITE:-bookworm}" "$WORK/root" "${mirror:?apt knows no mirror of Debian 12: run apt-get update}"
     fi
     apt-config dump | grep -i '^Acquire::.*proxy' >"$WORK/root/etc/apt/apt.conf.d/proxy" || true
     # No package may start its service on this machine.
@@ -176,9 +177,14 @@ boot() {
     if [[ -e $WORK/binds ]]; then mapfile -t binds <"$WORK/binds"; fi
     # systemd-nspawn is that of the root file system, so this machine needs no systemd. Its status is 133 for a reboot.
     libraries=$(echo "$WORK"/root/usr/lib/*-linux-gnu)
+    # The systemd of Debian 13 refuses the old hierarchy of control groups.
+    if ! grep -q bookworm "$WORK/root/etc/os-release" && mountpoint -q /sys/fs/cgroup/unified; then
+        mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup
+    fi
     while ((status == 133)); do
         status=0
-        LD_LIBRARY_PATH=$libraries/systemd:$libraries "$WORK/root/usr/bin/systemd-nspawn" --boot --keep-unit \
+        "$(echo "$libraries"/ld-linux-*.so.?)" --library-path "$libraries/systemd:$libraries" \
+            "$WORK/root/usr/bin/systemd-nspawn" --boot --keep-unit \
             --directory="$host/fs" --machine="h$number" --register=no --network-namespace-path="/run/netns/$NAME-$number" \
             --bind="$WORK/share:/mnt/share" "${binds[@]/#/--bind-ro=}" --capability=CAP_IPC_LOCK \
             --resolv-conf=off --link-journal=no --console=read-only || status=$?

@@ -12,7 +12,8 @@
 #   sudo Tests/run.sh extras hosts --upgrade-agent PACKAGE      new agents for a cluster of the previous release
 #
 # Environment: MATRIARCH_PACKAGE a .deb that is built already; MATRIARCH_HOSTS the directory for the hosts' disks and
-# logs (.build/hosts); MATRIARCH_PG_SLOTS an installation of PostgreSQL 17.9 or 18.3 for the benchmark's row `slot`.
+# logs (.build/hosts); MATRIARCH_PG_SLOTS an installation of PostgreSQL 17.9 or 18.3 for the benchmark's row `slot`;
+# MATRIARCH_SUITE=trixie gives the hosts of --ansible Debian 13.
 # Status: 0 passed, 1 failed, 2 the set-up failed.
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -44,6 +45,14 @@ exec 9>"$work/lock"
 flock -n 9 || fail_setup "another run uses $work" 'Wait for it, or name another directory in MATRIARCH_HOSTS.'
 arguments=("$@")
 has() { [[ " ${arguments[*]} " == *" $1"[\ =]* ]]; }
+case ${MATRIARCH_SUITE:-bookworm} in
+bookworm) ansible_hosts=$work/ansible ;;
+trixie)
+    has --ansible || fail_setup 'the manual steps are those for Debian 12' 'Add --ansible, or unset MATRIARCH_SUITE.'
+    ansible_hosts=$work/ansible-trixie
+    ;;
+*) fail_setup "no such suite: $MATRIARCH_SUITE" 'MATRIARCH_SUITE is bookworm or trixie.' ;;
+esac
 
 package=${MATRIARCH_PACKAGE:-}
 if [[ -z $package ]]; then
@@ -138,7 +147,7 @@ fi
 if ! has --manual && ! has --restore && ! has --upgrade-agent && ! has --patch-day && ! has --soak &&
     ! has --diagnose && ! has --benchmark; then
     ensure_installed 'dpkg-dev|command -v dpkg-scanpackages' 'gpg|command -v gpg' 'gpg-agent|command -v gpg-agent'
-    use "$work/ansible"
+    use "$ansible_hosts"
     if [[ $(cat "$place/packages.txt" 2>/dev/null) != "${EMPTY_HOST[*]}; ${MIRROR[*]}" ]]; then
         rm -rf --one-file-system "${place:?}/root"
         make_root build "${EMPTY_HOST[@]}"

@@ -7,7 +7,7 @@ matriarch_repository: ""
 matriarch_repository_key: "{{ inventory_dir }}/matriarch.asc"
 matriarch_version: ""
 matriarch_package_file: ""
-matriarch_postgresql_version: 15
+matriarch_postgresql_version: "{{ 17 if ansible_facts.distribution_major_version | default('') == '13' else 15 }}"
 matriarch_postgres_uid: 5432
 matriarch_extra_packages: []
 

@@ -23,7 +23,7 @@ argument_specs:
         description: A .deb file on the control node, in place of a repository.
       matriarch_postgresql_version:
         type: int
-        description: The major version of PostgreSQL. It cannot be changed later.
+        description: The major version of PostgreSQL, by default that of the host's Debian. It cannot be changed later.
       matriarch_postgres_uid:
         type: int
         description: The uid and gid of the user postgres, on members that do not have that user yet.
