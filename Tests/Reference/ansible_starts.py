@@ -160,8 +160,8 @@ def replace_patroni():
 
 
 def require_working_cluster():
-    """Debian 12 has a release of etcd that `doctor` rightly warns about."""
-    found = {finding for finding in cluster.warnings() if "3.4.23" not in finding}
+    """Debian 12 and 13 have releases of etcd that `doctor` rightly warns about."""
+    found = {finding for finding in cluster.warnings() if not re.search(r"3\.4\.23|3\.5\.16", finding)}
     require(not found, f"doctor reports {found}")
     cluster.create_table()
     with cluster.writing(switchovers=0) as client:
