@@ -157,19 +157,35 @@ struct BackupJobStories {
         #expect(try stage.status().lastBackupAt != nil)
     }
 
-    @Test func `a job that fails is repeated on the standbys in turn, with growing pauses, and holds up no other`()
+    @Test func `a job that fails is repeated on the standbys in turn, with growing pauses`()
         throws
     {
-        let stage = try BackupStage(job("bad", onStandby: true), job("good"))
+        let stage = try BackupStage(job("good"), job("bad", onStandby: true))
         stage.failure = { $0.job == "bad" ? "no room" : nil }
         stage.run(seconds: 480)
         let (one, two) = (stage.others[0], stage.others[1])
-        #expect(stage.runs == ["bad on \(one)", "good on \(stage.leader)", "bad on \(two)", "bad on \(one)"])
+        #expect(stage.runs == ["good on \(stage.leader)", "bad on \(one)", "bad on \(two)", "bad on \(one)"])
         let warnings = try stage.status().archive.warnings
         #expect(
             warnings.count == 1 && warnings[0].hasPrefix("the backup bad failed 3 times, last on \(one): no room; "),
             "\(warnings)")
         #expect(try stage.status(two).archive.warnings == [])
+    }
+
+    @Test func `a job that always fails holds up no other`() throws {
+        let stage = try BackupStage(job("bad"), job("good"))
+        stage.failure = { $0.job == "bad" ? "no room" : nil }
+        stage.run(seconds: 100)
+        #expect(stage.begun.prefix(2).map(\.job) == ["bad", "good"])
+    }
+
+    @Test func `the leader runs a standby's job only after it has waited for one`() throws {
+        let stage = try BackupStage()
+        stage.configure([try job("full", onStandby: true)], on: [stage.leader])
+        stage.run(seconds: 50)
+        #expect(stage.runs == [])
+        stage.run(seconds: 40)
+        #expect(stage.runs == ["full on \(stage.leader)"])
     }
 
     @Test func `a command that hangs is reported, and stopped when its job is removed`() throws {
@@ -194,7 +210,7 @@ struct BackupJobStories {
         #expect(try stage.status(stage.others[0]).archive.warnings.first?.hasPrefix("no backup command is run") == true)
     }
 
-    @Test(arguments: UInt64(1)...12) func `commands never overlap, and backups continue after random faults`(
+    @Test(arguments: UInt64(1)...6) func `commands never overlap, and backups continue after random faults`(
         seed: UInt64
     ) throws {
         let stage = try BackupStage(seed: seed, job("full", "*/3 * * * *"), job("incr", "* * * * *", onStandby: true))

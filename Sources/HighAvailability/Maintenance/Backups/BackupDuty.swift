@@ -13,6 +13,7 @@ package struct BackupDuty: Hashable, Sendable {
     private(set) var heardAt = Instant.distantPast
     /// Since when there are jobs, and a leader that does not run them.
     private(set) var unattendedSince: Instant?
+    private var withoutStandbySince: Instant?
     private var watched: BackupRun?
     private var confirmedAt = Instant.distantPast
     private var phase = Phase.idle
@@ -39,6 +40,9 @@ package struct BackupDuty: Hashable, Sendable {
 
     var isRunning: Bool { phase != .idle }
 
+    /// Whether a job should wait for a standby. One may be about to stream after a failover, or to learn of a new job.
+    func awaitsStandby(at now: Instant) -> Bool { withoutStandbySince.map { now - $0 < .seconds(60) } ?? false }
+
     mutating func observe(_ world: World) {
         if minute != world.wall.seconds / 60 || jobs != world.backupJobs {
             (minute, jobs) = (world.wall.seconds / 60, world.backupJobs)
@@ -47,6 +51,8 @@ package struct BackupDuty: Hashable, Sendable {
         let run = world.view?.runningBackup
         if let run, !run.isSame(as: watched) || world.view?.report(of: run) != nil { heardAt = world.now }
         watched = run
+        let lacksStandby = world.term != nil && !jobs.isEmpty && world.view?.backupStandbys.isEmpty == true
+        withoutStandbySince = lacksStandby ? withoutStandbySince ?? world.now : nil
         let isUnattended = !jobs.isEmpty && world.view?.leaderMember?.runsBackupJobs == false
         unattendedSince = isUnattended ? unattendedSince ?? world.now : nil
     }

@@ -34,12 +34,16 @@ enum BackupRules {
             (view.lastRun(job)?.begunAt.seconds ?? 0, job.isRehearsal ? 1 : 0)
         }
         let ready = world.dueBackupJobs.filter { job in
-            view.lastRun(job).flatMap(retryTime).map { world.wall >= $0 || $0 - world.wall > longestPause } ?? true
+            if job.prefersStandby, world.backupDuty.awaitsStandby(at: world.now) { return false }
+            return view.lastRun(job).flatMap(retryTime).map { world.wall >= $0 || $0 - world.wall > longestPause }
+                ?? true
         }
         guard let job = ready.min(by: { order($0) < order($1) }) else { return step }
         let last = view.lastRun(job)
         step.runs.removeAll { $0.job == job.name }
-        let member = standby(for: job, attempt: last?.failures ?? 0, view) ?? world.me
+        // The standbys take turns after failures.
+        let able = job.prefersStandby ? view.backupStandbys : []
+        let member = able.isEmpty ? world.me : able[(last?.failures ?? 0) % able.count].name
         step.runs.append(BackupRun(job, on: member, at: world.wall, after: last))
         return step
     }
@@ -50,12 +54,6 @@ enum BackupRules {
     private static func retryTime(_ run: BackupRun) -> WallTime? {
         guard run.failures > 0, let end = run.endedAt else { return nil }
         return end + min(longestPause, .seconds(30 << min(run.failures, 6)))
-    }
-
-    /// The standbys take turns after failures. One with `nofailover` is not chosen, because it may be delayed.
-    private static func standby(for job: BackupJob, attempt: Int, _ view: ClusterView) -> String? {
-        let able = view.backupSources.filter { $0.runsBackupJobs && $0.role == .replica && !$0.tags.isNoFailover }
-        return job.prefersStandby && !able.isEmpty ? able[attempt % able.count].name : nil
     }
 
     /// What an operator should know, by the name of the job. The leader reports it, unless it does not know backup jobs.
@@ -107,6 +105,11 @@ extension ClusterView {
     /// What the chosen member says about a run.
     func report(of run: BackupRun) -> BackupRun? {
         member(run.member)?.backup.flatMap { run.isSame(as: $0) ? $0 : nil }
+    }
+
+    /// The standbys that can run a job. One with `nofailover` does not count, because it may be delayed.
+    var backupStandbys: [Member] {
+        backupSources.filter { $0.runsBackupJobs && $0.role == .replica && !$0.tags.isNoFailover }
     }
 
     /// The members from which a backup can be made, the best first.
