@@ -80,7 +80,8 @@ class BackedUp(Cluster):
         settings["global"].update({
             "repo1-s3-endpoint": "localhost", "repo1-storage-port": str(self.ports[7]), "repo1-s3-key": "audit",
             "repo1-s3-key-secret": self.secret, "repo1-cipher-pass": self.secret, "io-timeout": "5", "cmd-ssh": f"{self.work}/ssh",
-            "repo1-storage-ca-file": f"{self.work}/certs/public.crt", "log-level-file": "off", "lock-path": f"{host.disk}/lock"})
+            "repo1-storage-ca-file": f"{self.work}/certs/public.crt", "log-level-file": "off",
+            "lock-path": f"{host.disk}/lock", "spool-path": f"{host.disk}/spool"})
         for number, other in enumerate([host, *(other for other in self.hosts if other is not host)], 1):
             own = {"path": other.disk / "data", "port": other.port, "socket-path": other.disk, "user": "postgres"}
             own |= {"host-config": f"{other.file}.conf"} if other is not host else {}

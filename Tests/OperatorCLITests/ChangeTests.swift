@@ -12,6 +12,15 @@ import Testing
         #expect(fake.changes == [])
     }
 
+    @Test func `a schedule may begin with a star`() async {
+        let fake = FakeCluster.three()
+        fake.answer("GET /config", #"{"ttl":30}"#)
+        #expect(
+            await fake.run("edit-config", "-s", "backup.schedule=*/5 * * * *", "--dry-run", url) == 0,
+            "\(fake.complaints)")
+        #expect(fake.output.contains("*/5 * * * *"))
+    }
+
     @Test func switchoverAsksThenTellsTheLeader() async {
         let fake = FakeCluster.three()
         fake.answer("POST http://10.0.0.1:8008/switchover", #"Successfully switched over to "pg2""#)

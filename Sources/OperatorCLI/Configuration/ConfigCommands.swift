@@ -175,7 +175,10 @@ public struct EditConfigCommand: AsyncParsableCommand {
                 let path =
                     prefix.isEmpty
                     ? name.split(separator: ".").map(String.init) : ["postgresql", "parameters", name]
-                let value = try environment.readYAML(String(text[text.index(after: equals)...]), "\(option) \(name)")
+                let written = String(text[text.index(after: equals)...])
+                // YAML would take a schedule such as `*/5 * * * *` for an alias.
+                let value =
+                    written.hasPrefix("*") ? .string(written) : try environment.readYAML(written, "\(option) \(name)")
                 if value.isNull {
                     after = Self.removing(path[...], from: after)
                     continue
