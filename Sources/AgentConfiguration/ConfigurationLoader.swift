@@ -23,7 +23,9 @@ public enum ConfigurationLoader {
     package static func load(
         path: String?, environment: [String: String], knownStores: [String], secrets: SecretLookup = { _ in [:] }
     ) -> Loaded {
-        checked(merge(path: path, environment: environment, knownStores: knownStores).reading(secrets), knownStores)
+        var merged = merge(path: path, environment: environment, knownStores: knownStores).reading(secrets)
+        merged.tree = merged.tree.map { InstalledPostgres.completing($0, path: environment["PATH"]) }
+        return checked(merged, knownStores)
     }
 
     /// Loads an agent's configuration from a text, merged with the environment variables.

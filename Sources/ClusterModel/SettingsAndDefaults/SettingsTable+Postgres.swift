@@ -131,7 +131,8 @@ extension SettingsTable {
             "The directory of postgresql.conf; by default the data directory."),
         SettingRow(
             "postgresql.bin_dir", .text, effect: .agentRestart,
-            "The directory of PostgreSQL's programs; by default PATH is searched."),
+            "The directory of PostgreSQL's programs; by default PATH is searched, and then the directory of Debian's or PGDG's packages for the data's version."
+        ),
         SettingRow(
             "postgresql.bin_name.*", .text, effect: .agentRestart,
             "Another name for a program: pg_ctl, initdb, pg_controldata, pg_basebackup, postgres or pg_rewind."

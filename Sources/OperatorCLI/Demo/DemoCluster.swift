@@ -1,3 +1,4 @@
+import AgentConfiguration
 import Glibc
 import HighAvailability
 import LocalCluster
@@ -63,13 +64,7 @@ final class DemoCluster: Sendable {
     }
 
     private static func newestPrograms() throws -> String {
-        var found = glob_t()
-        defer { globfree(&found) }
-        glob("/usr/lib/postgresql/*/bin/postgres", 0, nil, &found)
-        glob("/usr/pgsql-*/bin/postgres", GLOB_APPEND, nil, &found)
-        let paths = (0..<Int(found.gl_pathc)).compactMap { found.gl_pathv[$0].map { String(cString: $0) } }
-        func version(_ path: String) -> Int { Int(path.filter(\.isNumber)) ?? 0 }
-        let newest = paths.max { version($0) < version($1) } ?? programPath("postgres")
+        let newest = InstalledPostgres.all().last.map { $0.directory + "/postgres" } ?? programPath("postgres")
         guard access(newest, X_OK) == 0 else {
             throw CommandFailure(
                 "PostgreSQL's server programs are not installed (Debian: apt-get install postgresql-15); if they are, "
