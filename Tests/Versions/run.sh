@@ -72,25 +72,7 @@ fetch_13() {
 }
 
 # Unpacks PostgreSQL 19 with all its libraries, including a newer glibc and its loader: fetch_19 TREE.
-fetch_19() {
-    local tree=$1 own=$1/usr/lib/postgresql/19 place=$1/fetched file options libraries version
-    fetch_packages bookworm "$place" patchelf || return
-    sed -i 's/ bookworm / unstable /p; s/ unstable / experimental /' "$place/sources.list"
-    options=(-q -o Dir::Etc::sourcelist="$place/sources.list" -o Dir::Etc::sourceparts=/dev/null
-        -o Dir::State::lists="$place/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$place" -o APT::Sandbox::User=root)
-    apt-get "${options[@]}" update || return
-    # Not `apt-get install`, which fails whenever an unrelated package of unstable is in a transition.
-    mapfile -t libraries < <(apt-cache "${options[@]}" depends --recurse --important postgresql-19 |
-        grep -E '^(lib|zlib)' | grep -v -E 'perl|llvm|libpq5|:')
-    version=$(apt-cache "${options[@]}" show --no-all-versions postgresql-19 | sed -n 's/^Version: //p')
-    (cd "$place" && apt-get "${options[@]}" download {postgresql-19,postgresql-client-19,libpq5}"=$version" "${libraries[@]}") ||
-        return
-    for file in "$place"/*.deb; do dpkg-deb -x "$file" "$tree" || return; done
-    for file in "$own"/bin/*; do
-        "$tree/usr/bin/patchelf" --set-interpreter "$tree"/usr/lib/*-linux-gnu*/ld-linux*.so.* \
-            --force-rpath --set-rpath "$(echo "$tree"/usr/lib/*-linux-gnu*)" "$file" || return
-    done
-}
+fetch_19() { unpack_foreign "$1" usr/lib/postgresql/19/bin 'unstable experimental' postgresql-19 postgresql-client-19; }
 
 # Unpacks another version from a wheel, whose own Python code is not used: fetch_wheel TREE VERSION PIP.
 fetch_wheel() {
