@@ -19,7 +19,7 @@ extension SettingsTable {
             "The node above all keys; the same as a path after the last host."),
         SettingRow(
             "zookeeper.auth_data", .mapping,
-            "Credentials by scheme (digest or sasl), each as user:password. Previous digest credentials also remain in use until the agent is restarted."
+            "Credentials by scheme: digest or sasl, each as user:password, or x509, whose value the servers ignore. Previous digest credentials also remain in use until the agent is restarted."
         ),
         SettingRow(
             "zookeeper.acl", .word(["world", "creator"]), default: "world", effect: .agentRestart, ours: true,
@@ -83,8 +83,9 @@ extension SettingsTable {
         ),
         SettingRow("etcd3.host", .text, "One server, as host or host:port."),
         SettingRow("etcd3.port", .number, default: 2379, least: 1, most: 65_535, "The port, if host has none."),
-        SettingRow("etcd3.url", .text, "The URL of one server."),
-        SettingRow("etcd3.proxy", .text, "The URL of a proxy. The agent then uses no other server."),
+        SettingRow("etcd3.url", .text, "The URL of one server. A path has no effect."),
+        SettingRow(
+            "etcd3.proxy", .text, "The URL of a proxy. The agent then uses no other server. A path has no effect."),
         SettingRow(
             "etcd3.srv", .text, formerly: ["etcd3.discovery_srv", "etcd3.srv_domain"],
             "A domain whose SRV records list the servers."),
@@ -108,10 +109,10 @@ extension SettingsTable {
         SettingRow(
             "consul.hosts", .list, ours: true,
             "Instead of host: several agents or servers. If one does not respond, the next is tried."),
-        SettingRow("consul.url", .text, "Instead of host: the URL of Consul's agent."),
+        SettingRow("consul.url", .text, "Instead of host: the URL of Consul's agent. A path has no effect."),
         SettingRow(
-            "consul.port", .number, default: 8500, least: 1, most: 65_535,
-            "The port. If it is set, it replaces the ports in host and hosts."),
+            "consul.port", .number, default: 8500, least: 0, most: 65_535,
+            "The port. If it is set, it replaces the ports in host and hosts. 0 means 8500."),
         SettingRow("consul.scheme", .word(["http", "https"]), default: "http", "The scheme of host and hosts."),
         SettingRow("consul.token", .secret, "The token for Consul's access control."),
         SettingRow("consul.cacert", .text, authorities),
