@@ -135,7 +135,7 @@ class Cluster:
 
     def configure(self, host, delay="0"):
         plan, wal = self.plan, {"waldir": str(host.disk / "wal")}
-        version = int(machine.run([self.postgres / "pg_ctl", "--version"])[1].split()[2].split(".")[0])
+        version = int(machine.run([self.postgres / "pg_ctl", "--version"])[1].split()[2][:2])
         unusual = [{"wal-segsize": "64"}, wal, *(["no-data-checksums"] if version >= 18 else [])]
         parameters = {"unix_socket_directories": str(host.disk), "shared_buffers": "16MB",
                       "dynamic_shared_memory_type": "sysv", "wal_init_zero": "off", "wal_recycle": "off"}

@@ -65,7 +65,7 @@ class Pair:
         self.start("two")
 
     def version(self):
-        return int(self.program("pg_ctl", "--version").split()[2].split(".")[0])
+        return int(self.program("pg_ctl", "--version").split()[2][:2])
 
     def audit(self, *members):
         return self.call(machine.PYTHON, "audit.py", "--pg-bin", PROGRAMS, "--backups", "backups", "--dir", self.work,
