@@ -102,7 +102,8 @@ struct MajorUpgrade: Sendable {
         }
         // Older versions have this limit in max_replication_slots.
         if new.version >= 18 { forNew.overrides["max_active_replication_origins"] = "1000" }
-        if halvesLocks {
+        // Not a site's own value: the members would start with the higher one from the control file.
+        if halvesLocks, HostLook.ownLocks(host.settings) == nil {
             forNew.overrides[ControlledParameters.locks] = common.limits[ControlledParameters.locks].map {
                 String(2 * $0)
             }
