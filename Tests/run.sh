@@ -287,6 +287,8 @@ fi
 # Only PostgreSQL 17 and later have failover slots.
 if [[ $("$pg_bin/postgres" --version 2>/dev/null) =~ \)\ 1[0-6] ]]; then
     left_out="($left_out|SubscriberTests|LogicalSlotTests/ownFailoverSlot)"
+else
+    left_out="($left_out|LogicalSlotTests/idleClient)"
 fi
 
 passed=0 failed=0 skipped=0 broken=0

@@ -68,6 +68,8 @@ import Testing
     func ownFailoverSlot() async throws {
         var plan = Self.plan
         plan.dynamicLines.removeLast(2)
+        // Otherwise only the standby that connects first can be a switchover's candidate.
+        plan.synchronousMode = "quorum"
         try await TestCluster.with(plan) { cluster in
             let output = "\(cluster.directory)/changes"
             let first = try cluster.leader()

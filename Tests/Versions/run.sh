@@ -18,7 +18,7 @@ source "$ROOT/Tests/setup.sh"
 KNOWN=(13 14 15 16 17 18 19)
 # Real servers with the agent's own statements and programs, then clusters: bootstrap, switchover, crash, pg_rewind,
 # slots, synchronous replication, settings that a standby must raise.
-TESTS='WALArchiveTests/(pointInTime|incremental)|(Postmaster|Replication|Receiver|RecoveryCommand|Slot|RaisedSetting|ParameterCheck|PostgresControlTests.Version)Tests/|(InitDB|BaseBackup)Tests/real'
+TESTS='WALArchiveTests/(pointInTime|incremental)|(Postmaster|Replication|Receiver|RecoveryCommand|Slot|RaisedSetting|ParameterCheck|Version)Tests/|(InitDB|BaseBackup)Tests/real'
 TESTS+='|(bootstrap|switchover|killEverything|killPostmaster)\(store|failovers\(mode|following\('
 TESTS+='|SubscriberTests/'
 
