@@ -32,6 +32,27 @@ struct BootstrapStories {
         #expect(cluster.store.history?.value.rows.isEmpty == true)
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
+
+    @Test func `a member that loses the race during its bootstrap does not take its data for another cluster's`() throws
+    {
+        let (winner, leader, _) = try calmCluster(1)
+        let cluster = SimulatedCluster(1, seed: 2)
+        // The job starts and stops PostgreSQL before it ends.
+        cluster.fault = { [unowned cluster] member, effect in
+            guard case .startJob(_, .bootstrap) = effect else { return nil }
+            cluster.store.writeByHand(.putInitialize("123"))
+            cluster.signalAll()
+            if let control = winner[leader].postgres.control {
+                cluster.deliver(member, .server(.down(.initialized(control), exit: nil)), after: .milliseconds(200))
+            }
+            return nil
+        }
+        cluster.startAll()
+        cluster.run(for: .seconds(20))
+        #expect(
+            cluster.said("pg1", "bootstrap.lost") && !cluster.said("pg1", "identity.otherCluster"), "\(cluster.story())"
+        )
+    }
 }
 
 struct IdleStories {

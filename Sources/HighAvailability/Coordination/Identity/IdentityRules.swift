@@ -43,9 +43,9 @@ enum IdentityRules {
                 "identity.otherClusterInPause",
                 "the data belongs to another cluster; the agent does nothing about it during the pause", facts)
         }
-        if world.bootstrap.made != nil {
-            // We created this data in a bootstrap race that another member won. The cluster's data is copied, and ours
-            // is kept aside.
+        if world.bootstrap.made != nil || world.job?.job == .bootstrap {
+            // We created this data, or are creating it, in a bootstrap race that another member won. The cluster's data is
+            // copied, and ours is kept aside.
             return nil
         }
         let text =
