@@ -263,6 +263,15 @@ import Testing
             _ = try Self.succeed(try backup("rehearse", "--stop"))
             try check(access(leader.dataDirectory + ".rehearsal", F_OK) != 0, "the rehearsal has left its data")
 
+            // The statement starts a second rehearsal while the first is in progress.
+            let command = "\(cluster.environment.programs)/matriarch backup rehearse -c \(leader.configuration)"
+            let nested = try Self.succeed(
+                try backup(
+                    "rehearse", "--sql", "create table said (line text)", "--sql",
+                    "copy said from program '\(command) 2>&1; true'",
+                    "--sql", "table said"))
+            try check(nested.contains("another rehearsal is in progress"), nested)
+
             // The trial of a restore pauses while the transaction holds its lock on the table.
             defer {
                 _ = try? cluster.matriarchWithoutURL(["restore", "cancel", "-c", leader.configuration, "--force"])

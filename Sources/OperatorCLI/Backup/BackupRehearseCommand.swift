@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClusterModel
+import Glibc
 import PluginInterfaces
 import PostgresControl
 
@@ -69,7 +70,11 @@ struct BackupRehearseCommand: AsyncParsableCommand {
         let source = try RecoverySource(host.file, method: recovery.method)
         let target = try recovery.target()
         if let target { terminal.writeLine("recovering to \(target.words)") }
-        if Files.exists(work + Self.mark) { try await Self.remove(server) }
+        if Files.exists(work + Self.mark) {
+            let lock = try Self.lock(work)
+            defer { close(lock) }
+            try await Self.remove(server)
+        }
         guard (try Files.list(work) ?? []).isEmpty else {
             throw CommandFailure("\(work) is not empty: specify another directory with --in")
         }
@@ -81,9 +86,12 @@ struct BackupRehearseCommand: AsyncParsableCommand {
                 timeline = await BackupSite.clusterTimeline(host.file, control, below: newest)
             }
             let plan = try await source.plan(target, timeline: timeline, backup: name)
+            try Files.makeParents(of: work)
+            if !Files.exists(work) { try Files.makeDirectory(work, mode: 0o700) }
+            let lock = try Self.lock(work)
+            defer { close(lock) }
+            guard !Files.exists(work + Self.mark) else { throw Self.busy(work) }
             do {
-                try Files.makeParents(of: work)
-                if !Files.exists(work) { try Files.makeDirectory(work, mode: 0o700) }
                 try Files.replace(work + Self.mark, with: [], mode: 0o600)
                 try await rehearse(plan, source, server)
             } catch {
@@ -92,6 +100,21 @@ struct BackupRehearseCommand: AsyncParsableCommand {
             }
             if !keepsRunning { try await Self.remove(server) }
         }
+    }
+
+    /// Keeps other rehearsals out of the directory, such as a scheduled one, until the result is closed.
+    private static func lock(_ work: String) throws -> Int32 {
+        let descriptor = open(work, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw CommandFailure("cannot open \(work): \(String(cString: strerror(errno)))") }
+        // A file system without locks does not prevent a rehearsal.
+        if flock(descriptor, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK { return descriptor }
+        close(descriptor)
+        throw busy(work)
+    }
+
+    private static func busy(_ work: String) -> CommandFailure {
+        CommandFailure(
+            "another rehearsal is in progress in \(work): wait for it, or specify another directory with --in")
     }
 
     /// Not in the caller's task, which may be cancelled.
