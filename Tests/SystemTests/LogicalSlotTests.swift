@@ -181,7 +181,7 @@ import Testing
         }
         // That restart hands the synchronous role to the other standby, and `sync` names neither of them in between.
         try waitUntil("a standby is synchronous", within: 60) {
-            try cluster.list().contains { $0["role"]?.string == "sync_standby" }
+            try cluster.list().contains { ["sync_standby", "quorum_standby"].contains($0["role"]?.string) }
         }
     }
 
