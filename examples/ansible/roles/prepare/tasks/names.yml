@@ -1,6 +1,6 @@
 ---
 # Nothing is installed on a new host, so the known names are in files/. parameters.txt has the first column of
-# `postgres --describe-config` of PostgreSQL 15, 17 and 18.
+# `postgres --describe-config` of PostgreSQL 15, 17, 18 and 19.
 - name: Refuse an empty value, which could mean no parameters or a mistake
   ansible.builtin.fail:
     msg: matriarch_parameters has no value. To remove all parameters, set it to {}.
