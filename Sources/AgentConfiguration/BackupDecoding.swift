@@ -80,7 +80,10 @@ struct BackupDecoding {
 
     private func schedule(_ reader: ConfigurationReader) -> BackupSchedule? {
         guard let node = reader.node("schedule") else { return nil }
-        if let schedule = node.text.flatMap({ BackupSchedule($0) }) { return schedule }
+        // One such as 30 February is never due.
+        if let schedule = node.text.flatMap({ BackupSchedule($0) }), schedule.lastDue(at: WallTime(seconds: 0)) != nil {
+            return schedule
+        }
         reader.complain(
             severity, at: node.mark, path: reader.path(of: "schedule"),
             "\(node.text.map { "'\($0)'" } ?? "this") is not a schedule such as '0 3 * * *' (minute, hour, day, month, day of "

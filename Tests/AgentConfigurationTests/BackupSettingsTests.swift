@@ -28,6 +28,7 @@ struct BackupSettingsTests {
     @Test(arguments: [
         (#""a":{"schedule":"daily","command":"x"}"#, "'daily' is not a schedule"),
         (#""a":{"schedule":{"b":1},"command":"x"}"#, "this is not a schedule"),
+        (#""a":{"schedule":"0 3 30 2 *","command":"x"}"#, "is not a schedule"),
         (#""a":{"command":"x"}"#, "schedule is missing"),
         (#""a":{"schedule":"* * * * *","comand":"x"}"#, "expected command, or rehearsal: true"),
         (#""a":{"schedule":"* * * * *","command":["x"],"rehearsal":true}"#, "it is not run"),

@@ -117,7 +117,7 @@ struct BackupJobStories {
 
     @Test func `a backup that was lost with its host is reported, and made by another member`() throws {
         let stage = try BackupStage(job("full"))
-        stage.run(seconds: 20)
+        stage.run(seconds: 25)
         stage.cluster.killHost(stage.cluster[stage.leader])
         stage.run(seconds: 160)
         let warning = try #require(try stage.status().archive.warnings.first)
@@ -188,6 +188,29 @@ struct BackupJobStories {
         #expect(stage.runs == ["full on \(stage.leader)"])
     }
 
+    @Test func `a corrected job is repeated at once`() throws {
+        let stage = try BackupStage(job("full"))
+        stage.failure = { _ in "no room" }
+        stage.run(seconds: 400)
+        #expect(stage.begun.count == 3 && stage.running.isEmpty)
+        stage.configure([try job("full", "0 4 * * *")])
+        stage.run(seconds: 15)
+        #expect(stage.begun.count == 4)
+    }
+
+    @Test func `a restarted agent lets the command of the previous one end`() throws {
+        let stage = try BackupStage(job("full"))
+        stage.takes = .seconds(3600)
+        stage.run(seconds: 30)
+        let (cluster, restartedAt) = (stage.cluster, stage.cluster.now)
+        cluster.killAgent(cluster[stage.leader])
+        stage.run(seconds: 1)
+        cluster.start(cluster[stage.leader], resume: true)
+        stage.run(seconds: 30)
+        try #require(stage.begun.count == 2)
+        #expect(stage.begun[1].begunAt - restartedAt > .seconds(6))
+    }
+
     @Test func `a command that hangs is reported, and stopped when its job is removed`() throws {
         let stage = try BackupStage(job("full", "*/2 * * * *"))
         stage.takes = .seconds(3600)
@@ -196,7 +219,7 @@ struct BackupJobStories {
             try stage.status().archive.warnings.first?.hasPrefix(
                 "the backup full is overdue, because the backup full has been") == true)
         stage.configure([])
-        stage.run(seconds: 120)
+        stage.run(seconds: 40)
         #expect(stage.running.isEmpty)
         #expect(stage.cluster[stage.leader].machine?.world.view?.status?.backups == [])
     }

@@ -31,7 +31,10 @@ import Testing
             try cluster.set([
                 "backup": [
                     "schedule": "0 0 1 1 *", "command": .string(command), "run_on": "standby", "timeout": "3s",
-                    "jobs": ["slow": ["schedule": "0 0 1 1 *", "command": "sh -c 'echo no room >&2; sleep 600'"]],
+                    "jobs": [
+                        "piped": ["schedule": "0 0 1 1 *", "command": "echo dump | gzip"],
+                        "slow": ["schedule": "0 0 1 1 *", "command": "sh -c 'echo no room >&2; sleep 600'"],
+                    ],
                 ]
             ])
             try waitUntil("list reports the failure", within: 120) {
@@ -44,7 +47,7 @@ import Testing
                 runs == "\(standby.name) \(standby.dataDirectory) \(standby.dataDirectory)\n",
                 "the runs: \(runs ?? "none")")
             let report = try cluster.matriarch(["doctor"]).output
-            try check(report.contains("the backup default last succeeded"), report)
+            try check(report.contains("the backup default last succeeded") && report.contains("needs a shell"), report)
         }
     }
 

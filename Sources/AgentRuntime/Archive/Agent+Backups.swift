@@ -21,6 +21,15 @@ extension Agent {
         backupJob = Task {
             do throws(ShellWordsError) {
                 let (program, words) = try ShellWords.command(job.command)
+                // `echo x | gzip` would succeed without a backup, and the word `PASSWORD=x` would be reported as a program.
+                if program.contains("=")
+                    || words.contains(where: {
+                        ["|", "||", "&&", "&", "<"].contains($0) || $0.drop(while: \.isNumber).hasPrefix(">")
+                    })
+                {
+                    return yield(
+                        .backupJobEnded(failure: "its command needs a shell: put it into a script, or use sh -c '...'"))
+                }
                 yield(.backupJobEnded(failure: await runBackup(program, words, within: job.timeout)))
             } catch {
                 yield(.backupJobEnded(failure: "its command cannot be split into words: \(error)"))
@@ -48,8 +57,10 @@ extension Agent {
         let end = await ChildProcess.run(
             command, environment: inForce.childEnvironment, grace: .seconds(20),
             leash: local.guardProcess.executable ?? GuardClient.defaultExecutable,
-            onLine: { stream, line in
-                (stream == .standardError ? errors : output).add(line)
+            onLine: { _, line in
+                // The last lines are often hints that do not apply.
+                let isError = ["error", "fatal"].contains { line.lowercased().contains($0) }
+                (isError ? errors : output).add(String(line.drop(while: \.isWhitespace).prefix(300)))
                 logger.info("backup: \(line)")
             }, logger: logger)
         return end.isSuccess ? nil : "\(program) \(end.explanation)\((errors.all.isEmpty ? output : errors).suffix)"

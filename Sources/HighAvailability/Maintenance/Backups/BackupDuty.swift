@@ -14,6 +14,10 @@ package struct BackupDuty: Hashable, Sendable {
     /// Since when there are jobs, and a leader that does not run them.
     private(set) var unattendedSince: Instant?
     private var withoutStandbySince: Instant?
+    /// When this member last saw the jobs change. A job that has failed before that is repeated at once.
+    private(set) var changedAt = WallTime(seconds: 0)
+    /// A command of the previous agent may still be ending until then.
+    private var firstStart: Instant?
     private var watched: BackupRun?
     private var confirmedAt = Instant.distantPast
     private var phase = Phase.idle
@@ -44,6 +48,8 @@ package struct BackupDuty: Hashable, Sendable {
     func awaitsStandby(at now: Instant) -> Bool { withoutStandbySince.map { now - $0 < .seconds(60) } ?? false }
 
     mutating func observe(_ world: World) {
+        firstStart = firstStart ?? world.now + .seconds(10)
+        if jobs != world.backupJobs { changedAt = world.wall }
         if minute != world.wall.seconds / 60 || jobs != world.backupJobs {
             (minute, jobs) = (world.wall.seconds / 60, world.backupJobs)
             dueTimes = jobs.reduce(into: [:]) { $0[$1.schedule] = $1.schedule.lastDue(at: world.wall) }
@@ -58,20 +64,24 @@ package struct BackupDuty: Hashable, Sendable {
     }
 
     mutating func order(_ world: World) -> Order? {
-        let job = jobs.first { $0.name == watched?.job }
-        let given = watched?.member == world.me && job != nil ? watched : nil
+        let given = watched?.member == world.me ? watched : nil
+        let job = jobs.first { $0.name == given?.job }
         let isGiven = given?.isSame(as: own) == true
-        if phase == .idle, !isGiven { (own, confirmedAt) = (given, .distantPast) }
-        if let own, isGiven, let view = world.view, view.report(of: own)?.isRunning == true {
-            confirmedAt = view.requestedAt
-        }
+        // The configuration with a new job may arrive later than its run.
+        if phase == .idle, !isGiven { (own, confirmedAt) = (job == nil ? nil : given, .distantPast) }
+        guard let own, own.isRunning else { return nil }
+        if isGiven, let view = world.view, view.report(of: own)?.isRunning == true { confirmedAt = view.requestedAt }
         let isConfirmed = confirmedAt + Self.stopsAfter > world.now
-        if phase == .running, !isGiven || !isConfirmed {
-            let why = isGiven ? "this member has lost contact with the store" : "the job was removed or withdrawn"
-            phase = .stopping(why: why)
+        if phase == .running, job == nil || !isGiven || !isConfirmed {
+            phase = .stopping(why: isConfirmed ? "the job was removed" : "this member has lost contact with the store")
             return .stop
         }
-        guard phase == .idle, isConfirmed, let job, let own, own.isRunning, !world.stopping.isAsked else { return nil }
+        guard phase == .idle else { return nil }
+        guard let job else {
+            end(failure: "the job was removed", at: world.wall)
+            return nil
+        }
+        guard isConfirmed, !world.stopping.isAsked, world.now >= firstStart ?? .distantFuture else { return nil }
         phase = .running
         return .start(job, own)
     }

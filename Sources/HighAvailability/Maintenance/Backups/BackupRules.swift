@@ -35,6 +35,7 @@ enum BackupRules {
         }
         let ready = world.dueBackupJobs.filter { job in
             if job.prefersStandby, world.backupDuty.awaitsStandby(at: world.now) { return false }
+            if let end = view.lastRun(job)?.endedAt, end < world.backupDuty.changedAt { return true }
             return view.lastRun(job).flatMap(retryTime).map { world.wall >= $0 || $0 - world.wall > longestPause }
                 ?? true
         }
