@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Scheduled backups by pgBackRest into an encrypted repository in S3 (MinIO), configured as in examples/backups.
 
-The backups must continue across two failovers and an outage of S3, a new standby is made from them, and a restore to a time
-must pass the audit. It needs root, for the hosts' namespaces, and takes about a quarter of an hour.
+The backups must continue across two failovers and an outage of S3, a new standby is made from them, and a restore to
+a time must pass the audit. It needs root, for the hosts' namespaces, and takes about a quarter of an hour.
 Exit status: 0 if it passes, 1 if it fails, 2 if the arguments are wrong.
 """
 
@@ -44,21 +44,58 @@ class BackedUp(Cluster):
     has_backup = False
 
     def __init__(self, options):
-        super().__init__(Plan(options.bin, options.pg_bin, False, False, 12), machine.Account(options.account), options.dir)
+        super().__init__(
+            Plan(options.bin, options.pg_bin, False, False, 12), machine.Account(options.account), options.dir
+        )
         self.options, self.secret, self.s3 = options, secrets.token_hex(24), None
         self.account.write(self.work / "ssh", SSH, 0o700)
         self.account.directory(self.archive / "backups")
         keys = self.account.directory(self.work / "certs")
-        machine.run([*self.account.prefix, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost",
-                     "-addext", "subjectAltName=DNS:localhost", "-keyout", keys / "private.key", "-out", keys / "public.crt"])
+        machine.run(
+            [
+                *self.account.prefix,
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "rsa:2048",
+                "-nodes",
+                "-subj",
+                "/CN=localhost",
+                "-addext",
+                "subjectAltName=DNS:localhost",
+                "-keyout",
+                keys / "private.key",
+                "-out",
+                keys / "public.crt",
+            ]
+        )
 
     def start_s3(self):
         with (self.logs / "minio.log").open("a") as log:
             self.s3 = subprocess.Popen(
-                [*self.account.prefix, self.options.minio, "server", "--address", f"127.0.0.1:{self.ports[7]}",
-                 "--certs-dir", self.work / "certs", self.archive], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                env={"PATH": "/usr/bin:/bin", "HOME": str(self.work), "MINIO_ROOT_USER": "audit",
-                     "MINIO_ROOT_PASSWORD": self.secret, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"})
+                [
+                    *self.account.prefix,
+                    self.options.minio,
+                    "server",
+                    "--address",
+                    f"127.0.0.1:{self.ports[7]}",
+                    "--certs-dir",
+                    self.work / "certs",
+                    self.archive,
+                ],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env={
+                    "PATH": "/usr/bin:/bin",
+                    "HOME": str(self.work),
+                    "MINIO_ROOT_USER": "audit",
+                    "MINIO_ROOT_PASSWORD": self.secret,
+                    "MINIO_UPDATE": "off",
+                    "MINIO_BROWSER": "off",
+                },
+            )
 
     def stop_s3(self):
         if self.s3:
@@ -77,11 +114,21 @@ class BackedUp(Cluster):
         file["postgresql"]["create_replica_methods"] = ["pgbackrest"] if self.has_backup else ["basebackup"]
         settings = configparser.ConfigParser()
         settings.read(EXAMPLES / "pgbackrest.conf")
-        settings["global"].update({
-            "repo1-s3-endpoint": "localhost", "repo1-storage-port": str(self.ports[7]), "repo1-s3-key": "audit",
-            "repo1-s3-key-secret": self.secret, "repo1-cipher-pass": self.secret, "io-timeout": "5", "cmd-ssh": f"{self.work}/ssh",
-            "repo1-storage-ca-file": f"{self.work}/certs/public.crt", "log-level-file": "off",
-            "lock-path": f"{host.disk}/lock", "spool-path": f"{host.disk}/spool"})
+        settings["global"].update(
+            {
+                "repo1-s3-endpoint": "localhost",
+                "repo1-storage-port": str(self.ports[7]),
+                "repo1-s3-key": "audit",
+                "repo1-s3-key-secret": self.secret,
+                "repo1-cipher-pass": self.secret,
+                "io-timeout": "5",
+                "cmd-ssh": f"{self.work}/ssh",
+                "repo1-storage-ca-file": f"{self.work}/certs/public.crt",
+                "log-level-file": "off",
+                "lock-path": f"{host.disk}/lock",
+                "spool-path": f"{host.disk}/spool",
+            }
+        )
         for number, other in enumerate([host, *(other for other in self.hosts if other is not host)], 1):
             own = {"path": other.disk / "data", "port": other.port, "socket-path": other.disk, "user": "postgres"}
             own |= {"host-config": f"{other.file}.conf"} if other is not host else {}
@@ -155,11 +202,17 @@ def first_backups(cluster):
     cluster.start_s3()
     workload.create_tables(leader := cluster.create())
     wait("the repository is created", lambda: leader.require(*PGBACKREST, "stanza-create"), 60, every=1)
-    wait("each job has succeeded", lambda: sum("succeeded" in run for run in cluster.runs().values()) == 3, 600, every=1)
+    wait(
+        "each job has succeeded", lambda: sum("succeeded" in run for run in cluster.runs().values()) == 3, 600, every=1
+    )
     repository = cluster.repository()
     expect(repository["cipher"] == "aes-256-cbc", f"the repository is not encrypted: {repository['cipher']}")
-    expect(leader.name not in {run["member"] for run in cluster.runs().values()}, f"the leader ran a job: {cluster.runs()}")
-    expect("the rehearsal restore-test last succeeded" in cluster.command("doctor"), "doctor does not report the rehearsal")
+    expect(
+        leader.name not in {run["member"] for run in cluster.runs().values()}, f"the leader ran a job: {cluster.runs()}"
+    )
+    expect(
+        "the rehearsal restore-test last succeeded" in cluster.command("doctor"), "doctor does not report the rehearsal"
+    )
     leader.operate("edit-config", "--force", "-s", "backup.jobs.incremental.schedule=* * * * *")
     return ", ".join(backup["label"] for backup in repository["backup"]) + ", and a rehearsal"
 
@@ -170,10 +223,14 @@ def failover(cluster, during_backup):
         leader.operate("edit-config", "--force", "-s", "backup.run_on=leader")
         log = cluster.logs / f"{leader.name}-agent.log"
         known = log.read_text().count("starting the backup")
-        wait("the leader begins a backup", lambda: log.read_text().count("starting the backup") > known, 180, every=0.05)
+        wait(
+            "the leader begins a backup", lambda: log.read_text().count("starting the backup") > known, 180, every=0.05
+        )
     leader.cut_power()
     if during_backup:
-        wait("list reports the lost backup", lambda: "has stopped reporting it" in cluster.command("list"), 240, every=3)
+        wait(
+            "list reports the lost backup", lambda: "has stopped reporting it" in cluster.command("list"), 240, every=3
+        )
     label = next_backup(cluster)
     leader.boot()
     leader.start()
@@ -182,9 +239,16 @@ def failover(cluster, during_backup):
 
 def outage(cluster):
     cluster.stop_s3()
-    line = wait("list reports the failure", lambda: re.search(r"the backup incremental failed.*pgbackrest.*", cluster.command("list")),
-                300, every=3)[0]
-    expect(re.search(r'^matriarch_backup_job_failures.*"incremental"} [1-9]', cluster.metrics(), re.M), "no metric has the failure")
+    line = wait(
+        "list reports the failure",
+        lambda: re.search(r"the backup incremental failed.*pgbackrest.*", cluster.command("list")),
+        300,
+        every=3,
+    )[0]
+    expect(
+        re.search(r'^matriarch_backup_job_failures.*"incremental"} [1-9]', cluster.metrics(), re.M),
+        "no metric has the failure",
+    )
     expect("the backup incremental failed" in cluster.command("doctor"), "doctor does not report the failure")
     cluster.start_s3()
     label = next_backup(cluster)
@@ -217,7 +281,10 @@ def restore(cluster, writer):
     label = next_backup(cluster)
     cluster.settle().operate("edit-config", "--force", "-s", "backup.jobs.incremental.schedule=0 3 * * 1-6")
     cluster.audit()
-    expect(cluster.settle().sql("select number from ledger order by 1").split() == rows, "the rows differ from those of the target")
+    expect(
+        cluster.settle().sql("select number from ledger order by 1").split() == rows,
+        "the rows differ from those of the target",
+    )
     return f"{len(rows)} rows, {label}, and the audit passes"
 
 
@@ -238,8 +305,12 @@ def main():
     options = parse_with_common_options(parser)
     sys.stdout.reconfigure(line_buffering=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
-    print(", ".join(machine.run(command)[1].strip() for command in (
-        [options.pg_bin / "postgres", "--version"], [options.pgbackrest, "version"])))
+    print(
+        ", ".join(
+            machine.run(command)[1].strip()
+            for command in ([options.pg_bin / "postgres", "--version"], [options.pgbackrest, "version"])
+        )
+    )
     cluster, has_failed = BackedUp(options), False
 
     def step(title, action, *arguments):
