@@ -211,6 +211,15 @@ struct BackupJobStories {
         #expect(stage.begun[1].begunAt - restartedAt > .seconds(6))
     }
 
+    @Test func `an agent that shuts down stops its command first`() throws {
+        let stage = try BackupStage(job("full"))
+        stage.takes = .seconds(3600)
+        stage.run(seconds: 30)
+        stage.cluster.deliver(stage.cluster[stage.leader], .stopAsked)
+        stage.cluster.run(for: .seconds(1))
+        #expect(stage.running.map(\.failure) == ["was cancelled"])
+    }
+
     @Test func `a command that hangs is reported, and stopped when its job is removed`() throws {
         let stage = try BackupStage(job("full", "*/2 * * * *"))
         stage.takes = .seconds(3600)

@@ -33,14 +33,16 @@ import Testing
                     "schedule": "0 0 1 1 *", "command": .string(command), "run_on": "standby", "timeout": "3s",
                     "jobs": [
                         "piped": ["schedule": "0 0 1 1 *", "command": "echo dump | gzip"],
-                        "slow": ["schedule": "0 0 1 1 *", "command": "sh -c 'echo no room >&2; sleep 600'"],
+                        "slow": [
+                            "schedule": "0 0 1 1 *", "command": "sh -c 'echo no room >&2; echo 0 errors; sleep 600'",
+                        ],
                     ],
                 ]
             ])
             try waitUntil("list reports the failure", within: 120) {
                 let output = try cluster.matriarch(["list"]).output
                 return output.contains("the backup slow failed on \(standby.name): sh ")
-                    && output.contains(": no room; ")
+                    && output.contains(": no room | 0 errors; ")
             }
             let runs = readText(file)
             try check(

@@ -22,11 +22,7 @@ extension Agent {
             do throws(ShellWordsError) {
                 let (program, words) = try ShellWords.command(job.command)
                 // `echo x | gzip` would succeed without a backup, and the word `PASSWORD=x` would be reported as a program.
-                if program.contains("=")
-                    || words.contains(where: {
-                        ["|", "||", "&&", "&", "<"].contains($0) || $0.drop(while: \.isNumber).hasPrefix(">")
-                    })
-                {
+                if program.contains("=") || ShellWords.hasOperator(job.command) {
                     return yield(
                         .backupJobEnded(failure: "its command needs a shell: put it into a script, or use sh -c '...'"))
                 }
@@ -53,16 +49,28 @@ extension Agent {
                 $0.key.hasPrefix("PATRONI_") || $0.key.hasPrefix("MATRIARCH_")
             }
         }
-        let (logger, errors, output) = (self.logger, LineTail(limit: 2), LineTail(limit: 2))
+        let (logger, errors, output) = (self.logger, TellingLine(), TellingLine())
         let end = await ChildProcess.run(
             command, environment: inForce.childEnvironment, grace: .seconds(20),
             leash: local.guardProcess.executable ?? GuardClient.defaultExecutable,
-            onLine: { _, line in
-                // The last lines are often hints that do not apply.
-                let isError = ["error", "fatal"].contains { line.lowercased().contains($0) }
-                (isError ? errors : output).add(String(line.drop(while: \.isWhitespace).prefix(300)))
+            onLine: { stream, line in
+                (stream == .standardError ? errors : output).add(line)
                 logger.info("backup: \(line)")
             }, logger: logger)
-        return end.isSuccess ? nil : "\(program) \(end.explanation)\((errors.all.isEmpty ? output : errors).suffix)"
+        let lines = [errors, output].compactMap(\.text).joined(separator: " | ")
+        return end.isSuccess ? nil : "\(program) \(end.explanation)\(lines.isEmpty ? "" : ": " + lines)"
+    }
+}
+
+/// The last line of a stream that mentions an error, or else its last line. Hints that do not apply often follow an error.
+private struct TellingLine {
+    private let error = LineTail(limit: 1)
+    private let last = LineTail(limit: 1)
+
+    var text: String? { error.all.last ?? last.all.last }
+
+    func add(_ line: String) {
+        let line = String(line.drop(while: \.isWhitespace).prefix(300))
+        (["error", "fatal"].contains { line.lowercased().contains($0) } ? error : last).add(line)
     }
 }

@@ -72,8 +72,9 @@ package struct BackupDuty: Hashable, Sendable {
         guard let own, own.isRunning else { return nil }
         if isGiven, let view = world.view, view.report(of: own)?.isRunning == true { confirmedAt = view.requestedAt }
         let isConfirmed = confirmedAt + Self.stopsAfter > world.now
-        if phase == .running, job == nil || !isGiven || !isConfirmed {
-            phase = .stopping(why: isConfirmed ? "the job was removed" : "this member has lost contact with the store")
+        if phase == .running, job == nil || !isGiven || !isConfirmed || world.stopping.isAsked {
+            let why = isConfirmed ? "the job was removed" : "this member has lost contact with the store"
+            phase = .stopping(why: world.stopping.isAsked ? "the agent is shutting down" : why)
             return .stop
         }
         guard phase == .idle else { return nil }

@@ -35,7 +35,8 @@ enum BackupRules {
         }
         let ready = world.dueBackupJobs.filter { job in
             if job.prefersStandby, world.backupDuty.awaitsStandby(at: world.now) { return false }
-            if let end = view.lastRun(job)?.endedAt, end < world.backupDuty.changedAt { return true }
+            let changedAt = world.backupDuty.changedAt
+            if let end = view.lastRun(job)?.endedAt, end < changedAt, changedAt <= world.wall { return true }
             return view.lastRun(job).flatMap(retryTime).map { world.wall >= $0 || $0 - world.wall > longestPause }
                 ?? true
         }
