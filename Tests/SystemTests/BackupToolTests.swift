@@ -48,7 +48,7 @@ import Testing
             try check(
                 runs == "\(standby.name) \(standby.dataDirectory) \(standby.dataDirectory)\n",
                 "the runs: \(runs ?? "none")")
-            let report = try cluster.matriarch(["doctor"]).output
+            let report = try cluster.matriarchWithoutURL(["doctor", "-c", leader.configuration]).output
             try check(report.contains("the backup default last succeeded") && report.contains("needs a shell"), report)
         }
     }
