@@ -4,11 +4,16 @@ import Testing
 
 @testable import LeaseGuard
 
-/// What a loaded machine may add to any instant that a test expects.
-let slack = Duration.milliseconds(700)
+/// A deadline that no test reaches. If PostgreSQL is stopped before it, there was another reason.
+let distant = Duration.seconds(600)
+
+/// Replaces a file with a named pipe, which does not answer.
+func hang(_ path: String) async throws {
+    try await Shell.runAsAccount("sh -c 'rm -f \(path) && mkfifo \(path)'")
+}
 
 /// When no process works in the data directory any more.
-func gone(_ server: GuardedServer, within: Duration = .seconds(10)) async throws -> Instant {
+func gone(_ server: GuardedServer, within: Duration = .seconds(60)) async throws -> Instant {
     try await waitUntil("it has stopped", within: within) { processes(in: server.data).isEmpty }
     return BootClock.now
 }

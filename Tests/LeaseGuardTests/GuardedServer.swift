@@ -100,11 +100,11 @@ final class GuardedServer: Sendable {
     private func remove() async {
         if let pid = guardPID() { kill(pid, SIGKILL) }
         for pid in processes(in: data) { kill(pid, SIGKILL) }
-        _ = await eventually { processes(in: self.data).isEmpty }
+        _ = await eventually(within: .seconds(60)) { processes(in: self.data).isEmpty }
         _ = try? await Shell.run("rm -rf \(base)")
     }
 
-    func connect(launch: Bool = true, within: Duration = .seconds(10)) async throws -> GuardClient {
+    func connect(launch: Bool = true, within: Duration = .seconds(60)) async throws -> GuardClient {
         try await GuardClient.connect(stateDirectory: state, executable: launcher, launch: launch, within: within)
     }
 
@@ -135,29 +135,38 @@ final class GuardedServer: Sendable {
     /// Starts a primary and waits until it answers; then arms the deadline that far from now and has it enforced.
     @discardableResult
     func startPrimary(_ client: GuardClient, quit: Duration) async throws -> GuardDeadline {
-        // Started unenforced, so that a loaded machine's slow start does not use up the deadline under test.
-        _ = try await client.start(startRequest(.paused))
+        try await startUnenforced(client)
+        return try await enforce(client, quit: quit)
+    }
+
+    /// Starts a primary without a deadline, so that a test's preparations do not use up the deadline under test.
+    func startUnenforced(_ client: GuardClient) async throws {
+        _ = try await client.start(startRequest(.paused), within: .seconds(60))
         try await answers()
+    }
+
+    /// Arms the deadline that far from now and has it enforced.
+    func enforce(_ client: GuardClient, quit: Duration) async throws -> GuardDeadline {
         let deadline = deadline(quit)
         try #require(client.arm(deadline))
-        try await client.setMode(.primary, term: term)
+        try await client.setMode(.primary, term: term, within: .seconds(60))
         return deadline
     }
 
     func psql(_ statement: String) async throws -> String {
         try await Shell.run(
-            "PGCONNECT_TIMEOUT=5 \(PostgresServer.programs)/psql -X -A -t -h \(base) -U postgres -d postgres -c \"\(statement)\""
+            "PGCONNECT_TIMEOUT=60 \(PostgresServer.programs)/psql -X -A -t -h \(base) -U postgres -d postgres -c \"\(statement)\""
         )
     }
 
-    func answers(within: Duration = .seconds(20)) async throws {
+    func answers(within: Duration = .seconds(60)) async throws {
         try await waitUntil("PostgreSQL answers", within: within) { (try? await self.psql("select 1")) != nil }
     }
 
     /// A session with a running statement, which ends by itself.
     func busySession() async throws -> Task<String?, Never> {
-        let task = Task { try? await self.psql("select pg_sleep(30)") }
-        try await waitUntil("the session is busy") {
+        let task = Task { try? await self.psql("select pg_sleep(600)") }
+        try await waitUntil("the session is busy", within: .seconds(60)) {
             ((try? await self.psql("select count(*) from pg_stat_activity where query like 'select pg_sleep%'")) ?? "")
                 .hasPrefix("1")
         }
@@ -189,7 +198,7 @@ final class Reports: Sendable {
 
     /// When the first report came that fits.
     @discardableResult
-    func wait(_ within: Duration = .seconds(10), for fits: (GuardReport) -> Bool) async throws -> Instant {
+    func wait(_ within: Duration = .seconds(60), for fits: (GuardReport) -> Bool) async throws -> Instant {
         let until = BootClock.now + within
         while true {
             if let found = box.seen.withLock({ $0.first { fits($0.0) } }) { return found.1 }

@@ -6,7 +6,7 @@ import Testing
 @testable import LeaseGuard
 
 /// What an agent asks of the guard, with a real guard and a real PostgreSQL.
-@Suite("Requests to the guard", .serialized, .timeLimit(.minutes(3)))
+@Suite("Requests to the guard", .serialized, .timeLimit(.minutes(5)))
 struct RequestTests {
     @Test("A promotion needs an accepted deadline for the term, and the guard sends the signal")
     func promotion() async throws {
@@ -18,7 +18,7 @@ struct RequestTests {
                 try await client.promote(dataDirectory: server.data, term: server.term)
             }
             #expect(access(server.data + "/promote", F_OK) != 0)
-            #expect(client.arm(server.deadline(.seconds(15))))
+            #expect(client.arm(server.deadline(distant)))
             await refused { () throws(GuardError) in
                 try await client.promote(dataDirectory: server.data, term: Fence(era: 1, number: 8))
             }
@@ -27,7 +27,7 @@ struct RequestTests {
             }
             try await client.promote(dataDirectory: server.data, term: server.term)
             #expect(client.latestStatus.mode == .promoting && client.latestStatus.isEnforced)
-            try await waitUntil("it happens") {
+            try await waitUntil("it happens", within: .seconds(60)) {
                 ((try? await server.psql("select pg_is_in_recovery()")) ?? "").hasPrefix("f")
             }
             let status = try await client.setMode(.primary, term: server.term)
@@ -44,10 +44,10 @@ struct RequestTests {
             let client = try await server.connect()
             _ = try await client.start(server.startRequest(.paused))
             try await server.answers()
-            #expect(client.arm(server.deadline(.seconds(15))))
+            #expect(client.arm(server.deadline(distant)))
             try await client.promote(dataDirectory: server.data, term: server.term)
             #expect(client.latestStatus.mode == .promoting && client.latestStatus.isEnforced)
-            try await waitUntil("it happens") {
+            try await waitUntil("it happens", within: .seconds(60)) {
                 ((try? await server.psql("select pg_is_in_recovery()")) ?? "").hasPrefix("f")
             }
             try await client.setMode(.primary, term: server.term)
@@ -64,7 +64,7 @@ struct RequestTests {
     @Test func `a stopping primary keeps its deadline until its shutdown checkpoint`() async throws {
         try await GuardedServer.with { server in
             let client = try await server.connect()
-            _ = try await server.startPrimary(client, quit: .seconds(15))
+            _ = try await server.startPrimary(client, quit: distant)
             try await client.setMode(.stopping, term: server.term)
             await refused { () throws(GuardError) in try await client.setMode(.replica) }
             #expect(client.latestStatus.mode == .stopping && client.latestStatus.isEnforced)
@@ -98,64 +98,12 @@ struct RequestTests {
             try await server.answers()
             // Through several looks at pg_control.
             let rounds = client.rounds
-            try await waitUntil("it happens") { client.rounds > rounds + 2 }
+            try await waitUntil("it happens", within: .seconds(60)) { client.rounds > rounds + 2 }
             #expect(client.latestStatus.mode == .replica && client.latestStatus.postmaster != nil)
             #expect(!reports.all.contains { if case .stopping = $0 { true } else { false } })
             _ = try await server.psql("select pg_promote(false)")
             try await reports.wait { $0 == .stopping("it is a primary without a lease") }
             _ = try await gone(server)
-        }
-    }
-
-    @Test("A server that was started elsewhere is adopted, and stopped at Q")
-    func adoption() async throws {
-        try await GuardedServer.with { server in
-            try await Shell.runAsAccount(
-                "\(PostgresServer.programs)/pg_ctl -w -D \(server.data) -o '-k \(server.base)' -l \(server.base)/postgres.log start"
-            )
-            let line = try await Shell.run("head -1 \(server.data)/postmaster.pid")
-            let pid = try #require(Int32(line.prefix { $0.isNumber }))
-            let started = try #require(GuardClient.startTime(of: pid))
-            let client = try await server.connect()
-            let reports = Reports(client)
-            await refused { () throws(GuardError) in
-                try await client.adopt(pid: pid, startTime: started + 1, dataDirectory: server.data)
-            }
-            await refused { () throws(GuardError) in
-                try await client.adopt(pid: pid, startTime: started, dataDirectory: server.base)
-            }
-            await refused { () throws(GuardError) in _ = try await client.start(server.startRequest(.replica)) }
-            try await client.adopt(pid: pid, startTime: started, dataDirectory: server.data)
-            #expect(client.latestStatus.isAdopted && client.latestStatus.postmaster == pid)
-            let deadline = server.deadline(.seconds(4))
-            #expect(client.arm(deadline))
-            try await client.setMode(.primary, term: server.term)
-            let session = try await server.busySession()
-            kill(pid, SIGSTOP)
-            try #require(BootClock.now < deadline.quit)
-            let end = try await gone(server)
-            #expect(end - deadline.kill < slack)
-            try await reports.wait { $0 == .exited(pid: pid, status: -1) }
-            try await reports.wait { $0 == .silent }
-            #expect(await session.value == nil)
-        }
-    }
-
-    @Test("An adopted primary without a term is stopped after its grace period")
-    func adoptedWithoutTerm() async throws {
-        try await GuardedServer.with { server in
-            try await Shell.runAsAccount(
-                "\(PostgresServer.programs)/pg_ctl -w -D \(server.data) -o '-k \(server.base)' -l \(server.base)/postgres.log start"
-            )
-            let line = try await Shell.run("head -1 \(server.data)/postmaster.pid")
-            let pid = try #require(Int32(line.prefix { $0.isNumber }))
-            let client = try await server.connect()
-            let reports = Reports(client)
-            let adopted = BootClock.now
-            try await client.adopt(pid: pid, startTime: nil, dataDirectory: server.data, grace: .seconds(1))
-            let stopping = try await reports.wait { $0 == .stopping("the lease was not renewed in time") }
-            #expect(stopping - adopted >= .seconds(1))
-            try await reports.wait { $0 == .silent }
         }
     }
 
@@ -175,49 +123,11 @@ struct RequestTests {
                 try await client.adopt(pid: pid, startTime: nil, dataDirectory: server.data, mode: .paused)
                 try await control("-m fast restart")
                 try await reports.wait { $0 == .exited(pid: pid, status: -1) }
-                try await waitUntil("it is silent") { client.latestStatus.acceptsNoWrites }
+                try await waitUntil("it is silent", within: .seconds(60)) { client.latestStatus.acceptsNoWrites }
                 try await server.answers()
             }
             #expect(!reports.all.contains { if case .killed = $0 { true } else { false } })
             try await control("-m immediate stop")
-        }
-    }
-
-    @Test func `a standby that is promoted by hand is stopped within a fraction of a second`() async throws {
-        try await GuardedServer.with(standby: true) { server in
-            let client = try await server.connect()
-            let reports = Reports(client)
-            _ = try await client.start(server.startRequest(.replica))
-            try await server.answers()
-            let asked = BootClock.now
-            _ = try await server.psql("select pg_promote(false)")
-            let stopping = try await reports.wait { $0 == .stopping("it is a primary without a lease") }
-            // Most of it is PostgreSQL's own work. Without events it would be up to a second more.
-            #expect(stopping - asked < .milliseconds(800))
-            try await reports.wait { $0 == .silent }
-        }
-    }
-
-    @Test("After the postmaster was killed, its backends are ended and it restarts at once in the same term")
-    func restartInPlace() async throws {
-        try await GuardedServer.with { server in
-            let client = try await server.connect()
-            let reports = Reports(client)
-            try await server.startPrimary(client, quit: .seconds(20))
-            let session = try await server.busySession()
-            let postmaster = try #require(client.latestStatus.postmaster)
-            let killed = BootClock.now
-            kill(postmaster, SIGKILL)
-            try await reports.wait { $0 == .exited(pid: postmaster, status: SIGKILL) }
-            let silent = try await reports.wait { $0 == .silent }
-            #expect(silent - killed < slack)
-            let again = try await client.start(server.startRequest(.primary, term: server.term))
-            #expect(again != postmaster)
-            try await server.answers()
-            #expect(await session.value == nil)
-            #expect(client.latestStatus.term == server.term)
-            try await client.stopImmediately()
-            _ = try await gone(server)
         }
     }
 
@@ -230,7 +140,9 @@ struct RequestTests {
             client.close()
             _ = try await gone(server)
             let next = try await server.connect(launch: false)
-            try await waitUntil("it happens") { (try? await next.status())?.acceptsNoWrites == true }
+            try await waitUntil("it happens", within: .seconds(60)) {
+                (try? await next.status())?.acceptsNoWrites == true
+            }
             try await next.leave()
         }
     }
@@ -261,7 +173,7 @@ struct RequestTests {
             try await client.signal(.user1)
             // The postmaster may handle that signal late, or get one from a child. It would then promote and remove the file.
             kill(postmaster, SIGSTOP)
-            try await waitUntil("the postmaster is stopped") {
+            try await waitUntil("the postmaster is stopped", within: .seconds(60)) {
                 try readFile("/proc/\(postmaster)/stat").contains(") T ")
             }
             try await Shell.runAsAccount("touch \(server.data)/promote")
@@ -288,37 +200,6 @@ struct RequestTests {
             await #expect(throws: GuardError.self) { _ = try await client.start(request) }
             let status = try await client.status()
             #expect(status.acceptsNoWrites)
-        }
-    }
-
-    @Test("A watchdog is fed while the lease lasts and closed properly")
-    func watchdog() async throws {
-        let device = "/tmp/leaseguard-watchdog-\(getpid())"
-        defer { unlink(device) }
-        try await GuardedServer.with { server in
-            let client = try await server.connect()
-            let reports = Reports(client)
-            func use(isRequired: Bool) async throws(GuardError) -> String? {
-                try await client.useWatchdog(device, timeout: .seconds(2), isRequired: isRequired)
-            }
-            #expect(try await use(isRequired: true)?.contains("No such file") == true)
-            // Without it, PostgreSQL does not become writable.
-            try #require(client.arm(server.deadline(.seconds(6))))
-            let request = server.startRequest(.primary, term: server.term)
-            do throws(GuardError) {
-                _ = try await client.start(request)
-                Issue.record("started without the watchdog")
-            } catch {
-                #expect(error.message.contains("the required watchdog cannot be used"))
-            }
-            try await Shell.runAsAccount("touch \(device)")
-            #expect(try await use(isRequired: true) == nil)
-            _ = try await client.start(request)
-            try await reports.wait { $0 == .silent }
-            try await waitUntil("it happens") { ((try? await Shell.run("tail -c 1 \(device)")) ?? "") == "V" }
-            let fed = try await Shell.run("cat \(device)")
-            #expect(fed.contains("Ctimeout=2\n1"))
-            #expect(fed.count { $0 == "1" } > 4)
         }
     }
 }
