@@ -5,7 +5,7 @@ import Testing
 @testable import RESTServer
 
 /// One client keeps the server busy, and others still get their answers.
-@Suite(.timeLimit(.minutes(2))) struct BusyClientTests {
+@Suite(.timeLimit(.minutes(5))) struct BusyClientTests {
     /// Lets the test decide how many reports the server finishes.
     private final class Reports: Sendable {
         private let permits = DispatchSemaphore(value: 0)
@@ -17,7 +17,7 @@ import Testing
         func make() {
             count.add(1, ordering: .sequentiallyConsistent)
             if isUnlimited.load(ordering: .sequentiallyConsistent) { return }
-            if permits.wait(timeout: .now() + 60) == .timedOut { allowAll() }
+            if permits.wait(timeout: .now() + 240) == .timedOut { allowAll() }
         }
 
         func allow(_ number: Int) {

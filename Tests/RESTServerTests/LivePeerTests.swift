@@ -9,7 +9,7 @@ import Testing
 @testable import RESTServer
 
 /// Server and client together.
-@Suite(.timeLimit(.minutes(1))) struct LivePeerTests {
+@Suite(.timeLimit(.minutes(5))) struct LivePeerTests {
     @Test func aPeersStatusComesThroughWhole() async throws {
         var status = Sample.live(Sample.replica())
         status.acceptsNoWrites = true
@@ -20,7 +20,7 @@ import Testing
         } body: { port, _ in
             let client = try PeerClient(logger: silentLogger)
             let base = "http://127.0.0.1:\(port)/patroni"
-            let peer = try await client.status(of: "pg2", apiURL: base, within: .seconds(5)).get()
+            let peer = try await client.status(of: "pg2", apiURL: base, within: .seconds(60)).get()
             #expect(peer.name == "pg2")
             #expect(peer.state == .running)
             #expect(peer.role == .replica)
@@ -31,37 +31,18 @@ import Testing
             #expect(peer.guardCoverage == .guarded)
             // A position that was not measured for this request is of no use in an election.
             agent.state.withLock { $0.freshSample = nil }
-            let unknown = try await client.status(of: "pg2", apiURL: base, within: .seconds(5)).get()
+            let unknown = try await client.status(of: "pg2", apiURL: base, within: .seconds(60)).get()
             #expect(unknown.state == .unknown && unknown.position == nil && unknown.isInRecovery == true)
             #expect(peer.acceptsNoWrites)
             #expect(peer.systemIdentifier == "7268616322854375442")
             // The code of a health check does not matter, only its document.
             let unhealthy = try await client.status(
-                of: "pg2", apiURL: "http://127.0.0.1:\(port)/primary", within: .seconds(5)
+                of: "pg2", apiURL: "http://127.0.0.1:\(port)/primary", within: .seconds(60)
             ).get()
             #expect(unhealthy.position == LSN(0x400_0060))
             await client.shutdown()
-            let late = await client.status(of: "pg2", apiURL: base, within: .seconds(5))
+            let late = await client.status(of: "pg2", apiURL: base, within: .seconds(60))
             #expect(throws: PeerError.shutDown) { try late.get() }
-        }
-    }
-
-    @Test func aStreamTellsChangesAtOnceAndBeats() async throws {
-        let agent = FakeAgent(Sample.live(Sample.replica()))
-        try await withServer(agent) { _ in
-        } body: { port, _ in
-            let client = try PeerClient(logger: silentLogger)
-            let heard = Heard(client.follow(name: "pg2", apiURL: "http://127.0.0.1:\(port)/patroni", heartbeats: true))
-            defer { heard.stop() }
-            try await waitUntil("the first status") { heard.statuses.count == 1 }
-            try await waitUntil("a heartbeat") { heard.words.contains(.heartbeat) }
-            let begin = ContinuousClock.now
-            agent.change { $0.sample?.receiver = nil }
-            agent.change { $0.acceptsNoWrites = true }
-            try await waitUntil("the change") { heard.statuses.last?.acceptsNoWrites == true }
-            #expect(ContinuousClock.now - begin < .milliseconds(900))
-            #expect(heard.words.allSatisfy { if case .ended = $0 { false } else { true } })
-            await client.shutdown()
         }
     }
 
@@ -77,7 +58,8 @@ import Testing
         defer { heard.stop() }
         // The client reconnects at once, and may reach the server once more while that stops. So the last word counts.
         @Sendable func hasEnded() -> Bool { if case .ended? = heard.words.last { true } else { false } }
-        try await waitUntil("the end", within: .seconds(2), hasEnded)
+        try await waitUntil("the end", hasEnded)
+        #expect(heard.ends.last?.contains("no heartbeat") == false, "the server has closed the stream")
         let before = heard.statuses.count
         try await withServer(agent) {
             $0.listenPort = port
@@ -106,7 +88,7 @@ import Testing
             func status() async -> Int? {
                 let scheme = files == nil ? "http" : "https"
                 let result = await client.call(
-                    method: "POST", base: "\(scheme)://127.0.0.1:\(port)", path: "/restart", within: .seconds(5))
+                    method: "POST", base: "\(scheme)://127.0.0.1:\(port)", path: "/restart", within: .seconds(60))
                 return try? result.get().status
             }
             #expect(await status() == (files == nil ? 401 : nil))
@@ -127,7 +109,7 @@ import Testing
 
     @Test func tlsWithAndWithoutCertificates() async throws {
         let directory = try TemporaryDirectory()
-        guard let files = try await Certificates.make(in: directory.path) else { return }
+        let files = try #require(try await Certificates.make(in: directory.path), "openssl is not installed")
         let agent = FakeAgent(Sample.live(Sample.primary()))
         func settings(_ settings: inout RESTSettings) {
             settings.certificatePath = files.server
@@ -144,7 +126,7 @@ import Testing
             let client = try PeerClient(settings: client, logger: silentLogger)
             let result = await client.call(
                 method: method, base: "https://127.0.0.1:\(port)", path: method == "GET" ? "/primary" : "/restart",
-                within: .seconds(5))
+                within: .seconds(60))
             await client.shutdown()
             let status = try? result.get().status
             #expect(status == code, "\(result)", sourceLocation: location)
@@ -187,6 +169,28 @@ import Testing
         } body: { port, _ in
             try await expect(nil, stranger, port, "GET")
             try await expect(200, member, port, "GET")
+        }
+    }
+}
+
+/// This test measures time, so it needs a machine that is not busy.
+@Suite(.timeLimit(.minutes(1))) struct PeerStreamRealTimeTests {
+    @Test func aStreamTellsChangesAtOnceAndBeats() async throws {
+        let agent = FakeAgent(Sample.live(Sample.replica()))
+        try await withServer(agent) { _ in
+        } body: { port, _ in
+            let client = try PeerClient(logger: silentLogger)
+            let heard = Heard(client.follow(name: "pg2", apiURL: "http://127.0.0.1:\(port)/patroni", heartbeats: true))
+            defer { heard.stop() }
+            try await waitUntil("the first status") { heard.statuses.count == 1 }
+            try await waitUntil("a heartbeat") { heard.words.contains(.heartbeat) }
+            let begin = ContinuousClock.now
+            agent.change { $0.sample?.receiver = nil }
+            agent.change { $0.acceptsNoWrites = true }
+            try await waitUntil("the change") { heard.statuses.last?.acceptsNoWrites == true }
+            #expect(ContinuousClock.now - begin < .milliseconds(900))
+            #expect(heard.words.allSatisfy { if case .ended = $0 { false } else { true } })
+            await client.shutdown()
         }
     }
 }

@@ -156,7 +156,7 @@ import Testing
         }
         for _ in 0..<10 { #expect(await ask("GET", "/patroni").status == 200) }
         #expect(agent.state.withLock { $0.looks } == 0)
-        agent.state.withLock { $0.lookTakes = .milliseconds(50) }
+        agent.state.withLock { $0.lookTakes = .milliseconds(300) }
         await withTaskGroup(of: Void.self) { group in
             for _ in 0..<50 { group.addTask { _ = await ask("GET", "/patroni", wantsFresh: true) } }
         }

@@ -52,7 +52,7 @@ struct Missing: Error {
 }
 
 /// Waits for a condition; says what did not come.
-func waitUntil(_ what: String, within: Duration = .seconds(10), _ condition: @Sendable () async -> Bool) async throws {
+func waitUntil(_ what: String, within: Duration = .seconds(60), _ condition: @Sendable () async -> Bool) async throws {
     let end = ContinuousClock.now + within
     while ContinuousClock.now < end {
         if await condition() { return }
@@ -88,7 +88,7 @@ final class RawClient: Sendable {
             }
         }
         guard code == 0 else { throw Missing(what: "connection: errno \(errno)") }
-        var timeout = timeval(tv_sec: 15, tv_usec: 0)
+        var timeout = timeval(tv_sec: 60, tv_usec: 0)
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
     }
 
@@ -102,19 +102,23 @@ final class RawClient: Sendable {
         return Glibc.send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count
     }
 
-    /// Everything until the server ends the connection, or fifteen seconds pass.
+    /// Everything until the server ends the connection. The test fails if the server is silent for a minute instead.
     func readToEnd() async -> String {
-        await withCheckedContinuation { continuation in
+        let (text, hasEnded): (String, Bool) = await withCheckedContinuation { continuation in
             DispatchQueue(label: "raw client").async { [self] in
                 var result: [UInt8] = []
                 var buffer = [UInt8](repeating: 0, count: 65_536)
                 while true {
                     let count = recv(descriptor, &buffer, buffer.count, 0)
-                    if count <= 0 { break }
+                    if count <= 0 {
+                        let hasEnded = count == 0 || errno != EAGAIN
+                        return continuation.resume(returning: (String(decoding: result, as: UTF8.self), hasEnded))
+                    }
                     result += buffer.prefix(count)
                 }
-                continuation.resume(returning: String(decoding: result, as: UTF8.self))
             }
         }
+        #expect(hasEnded, "the server has not closed the connection")
+        return text
     }
 }
