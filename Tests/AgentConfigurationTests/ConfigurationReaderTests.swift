@@ -109,7 +109,7 @@ import Testing
         ]
         #expect(reader.finish().map(\.description) == expected)
         #expect(reader.finish().map(\.description) == expected, "finishing twice adds nothing")
-        #expect(try reader.check().allSatisfy { $0.severity == .warning })
+        #expect(try reader.check().map(\.severity) == [.warning, .warning, .warning, .warning])
     }
 
     @Test func `a key that exists is not suggested for another`() throws {

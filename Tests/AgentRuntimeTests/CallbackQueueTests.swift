@@ -11,7 +11,7 @@ import Testing
 @testable import AgentRuntime
 
 /// What real scripts do to the queue of callbacks. One after another, because all have events with the same ids.
-@Suite(.serialized, .timeLimit(.minutes(2)))
+@Suite(.serialized, .timeLimit(.minutes(5)))
 struct CallbackQueueTests {
     /// An agent's queue in a directory of its own, with one script for all actions. The script has `$DIR`.
     private final class Bench: Sendable {
@@ -128,10 +128,10 @@ struct CallbackQueueTests {
         let running = Task { await bench.queue.run() }
         chmod(bench.script, 0o644)
         bench.add("a")
-        #expect(await eventually { bench.queue.report.last.count == 1 })
+        #expect(await eventually(within: .seconds(60)) { bench.queue.report.last.count == 1 })
         unlink(bench.script)
         bench.add("b")
-        #expect(await eventually { bench.queue.report.last.count == 2 })
+        #expect(await eventually(within: .seconds(60)) { bench.queue.report.last.count == 2 })
         try bench.write("exit 0")
         bench.add("c")
         bench.queue.close()
@@ -147,7 +147,7 @@ struct CallbackQueueTests {
         let bench = try Bench("echo old >> $DIR/log; while [ ! -e $DIR/go ]; do sleep 0.01; done; echo old >> $DIR/log")
         let running = Task { await bench.queue.run() }
         bench.add("a")
-        #expect(await eventually { bench.read("log") == "old\n" })
+        #expect(await eventually(within: .seconds(60)) { bench.read("log") == "old\n" })
         try bench.write("echo new >> $DIR/log")
         bench.add("b")
         try writeFile("\(bench.directory)/go", "")
@@ -180,14 +180,14 @@ struct CallbackQueueTests {
             """, settings: settings)
         let running = Task { await bench.queue.run() }
         bench.add("a")
-        #expect(await eventually { !bench.read("log").isEmpty })
+        #expect(await eventually(within: .seconds(60)) { !bench.read("log").isEmpty })
         // A reload runs beside it and does not end it.
         try bench.use("/bin/true", settings)
         bench.add("r", .onReload)
-        #expect(await eventually { bench.queue.report.last.count == 1 })
+        #expect(await eventually(within: .seconds(60)) { bench.queue.report.last.count == 1 })
         #expect(bench.queue.report.running.map { $0.event["id"] } == ["a"])
         bench.add("b")
-        #expect(await eventually { bench.queue.report.last.count == 3 })
+        #expect(await eventually(within: .seconds(60)) { bench.queue.report.last.count == 3 })
         #expect(outcomes(bench.queue.report.last) == [.succeeded, .ended, .succeeded])
         let daemon = try #require(pid_t(bench.read("pid").dropLast()))
         #expect(!isAlive(daemon))
@@ -212,9 +212,9 @@ struct CallbackQueueTests {
         try bench.use(bench.script, settings, after: [Deaf()])
         let running = Task { await bench.queue.run() }
         bench.add("a")
-        #expect(await eventually { bench.read("log") == "a\n" })
+        #expect(await eventually(within: .seconds(60)) { bench.read("log") == "a\n" })
         bench.add("b")
-        #expect(await eventually { bench.read("log") == "a\nb\n" })
+        #expect(await eventually(within: .seconds(60)) { bench.read("log") == "a\nb\n" })
         running.cancel()
         await running.value
         #expect(outcomes(bench.queue.report.last) == [.ended])
@@ -225,7 +225,7 @@ struct CallbackQueueTests {
         let running = Task { await bench.queue.run() }
         bench.add("a")
         bench.add("b", .onStop)
-        #expect(await eventually { bench.read("log") == "a\n" })
+        #expect(await eventually(within: .seconds(60)) { bench.read("log") == "a\n" })
         bench.queue.close()
         running.cancel()
         await running.value

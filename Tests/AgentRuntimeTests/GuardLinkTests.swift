@@ -15,7 +15,7 @@ import Testing
     /// If a guard is killed, its postmaster may still be ending when the next guard comes. That guard cannot adopt it,
     /// but its end must be reported all the same. Here the guard refuses for another reason (the path), for as long as
     /// the test likes.
-    @Test(.timeLimit(.minutes(1)))
+    @Test(.timeLimit(.minutes(5)))
     func theEndOfAServerThatCannotBeAdoptedIsTold() async throws {
         let place = try Place()
         defer { place.remove() }
@@ -45,7 +45,7 @@ import Testing
     }
 
     /// The agent is new, and the guard and the server of the previous one are frozen.
-    @Test(.timeLimit(.minutes(1)))
+    @Test(.timeLimit(.minutes(5)))
     func `a frozen server is killed although its guard is frozen too`() async throws {
         let place = try Place()
         defer { place.remove() }

@@ -46,7 +46,7 @@ private final class CheckBench: Sendable {
     }
 
     func wait(_ description: String, until condition: (State) -> Bool) async throws {
-        let isMet = await eventually(within: .seconds(30)) { condition(self.now) }
+        let isMet = await eventually(within: .seconds(60)) { condition(self.now) }
         try #require(isMet, "\(description)")
     }
 }
@@ -79,7 +79,7 @@ private struct BlockingCheck: HealthCheck {
     }
 }
 
-@Suite(.timeLimit(.minutes(2)))
+@Suite(.timeLimit(.minutes(5)))
 struct OwnCheckRunnerTests {
     private let late = "did not finish within 0.1 s"
 

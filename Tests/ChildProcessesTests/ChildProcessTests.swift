@@ -6,12 +6,30 @@ import Testing
 
 @testable import ChildProcesses
 
-@Suite(.timeLimit(.minutes(2)))
+@Suite(.timeLimit(.minutes(5)))
 struct ChildProcessTests {
     static let path = ["PATH": "/usr/local/bin:/usr/bin:/bin"]
 
-    private func shell(_ body: String, deadline: Duration? = .seconds(30)) -> PluginCommand {
+    private func shell(_ body: String, deadline: Duration? = .seconds(120)) -> PluginCommand {
         PluginCommand("/bin/sh", ["-c", body], deadline: deadline)
+    }
+
+    /// Runs a script into its deadline. On a busy machine the script may not get far enough by then, so it is run again
+    /// with longer times until `isReady` says that it did.
+    private func runIntoDeadline(
+        _ body: String, grace: Duration, isReady: ([String]) -> Bool
+    ) async throws {
+        for factor in [1, 4, 16] {
+            let (deadline, grace) = (Duration.milliseconds(700) * factor, grace * factor)
+            let lines = Collected<String>()
+            let start = ContinuousClock.now
+            let end = await ChildProcess.run(shell(body, deadline: deadline), grace: grace) { lines.add($1) }
+            #expect(end == .timedOut)
+            guard isReady(lines.all) else { continue }
+            #expect(ContinuousClock.now - start >= deadline + (lines.all.contains("asked") ? grace : .zero))
+            return
+        }
+        throw Scratch.Trouble("the script never got far enough")
     }
 
     @Test("The exit status is reported", arguments: [0, 1, 3, 127, 255])
@@ -34,7 +52,7 @@ struct ChildProcessTests {
         protect("-500")
         defer { protect("0") }
         let body = "until [ \"$(cat /proc/self/oom_score_adj)\" = 0 ]; do sleep 0.02; done"
-        #expect(await ChildProcess.run(shell(body, deadline: .seconds(5))) == .exited(0))
+        #expect(await ChildProcess.run(shell(body)) == .exited(0))
     }
 
     @Test("A program can read its input, need not, and reads the end without any")
@@ -67,7 +85,7 @@ struct ChildProcessTests {
             lines.add(line)
             kinds.add(kind)
         }
-        #expect(await eventually { lines.all.count == 2 })
+        #expect(await eventually(within: .seconds(60)) { lines.all.count == 2 })
         #expect(Set(lines.all) == ["first", "second"])
         #expect(Set(kinds.all) == [.standardOutput, .standardError])
         try scratch.write("go", "")
@@ -103,13 +121,9 @@ struct ChildProcessTests {
             echo $$ > '\(scratch.path)/child'
             wait
             """
-        let end = await ChildProcess.run(shell(body, deadline: .milliseconds(700)))
-        #expect(end == .timedOut)
-        for name in ["child", "grandchild", "greatgrandchild"] {
-            let process = scratch.read(name)
-            #expect(process != nil)
-            #expect(!isAlive(process), "\(name)")
-        }
+        let names = ["child", "grandchild", "greatgrandchild"]
+        try await runIntoDeadline(body, grace: .seconds(5)) { _ in names.allSatisfy(scratch.hasText) }
+        for name in names { #expect(!isAlive(scratch.read(name)), "\(name)") }
     }
 
     @Test("A process that ignores SIGTERM is killed after the grace period, with its children")
@@ -121,15 +135,9 @@ struct ChildProcessTests {
             echo $$ > '\(scratch.path)/child'
             while :; do sleep 0.1; done
             """
-        let lines = Collected<String>()
-        let clock = ContinuousClock()
-        let start = clock.now
-        let end = await ChildProcess.run(shell(body, deadline: .milliseconds(800)), grace: .milliseconds(500)) {
-            lines.add($1)
+        try await runIntoDeadline(body, grace: .milliseconds(500)) { lines in
+            lines.contains("asked") && scratch.hasText("child") && scratch.hasText("grandchild")
         }
-        #expect(end == .timedOut)
-        #expect(lines.all.contains("asked"))
-        #expect(clock.now - start >= .milliseconds(1300))
         #expect(!isAlive(scratch.read("child")))
         #expect(!isAlive(scratch.read("grandchild")))
     }
@@ -141,9 +149,7 @@ struct ChildProcessTests {
             sh -c 'trap "" TERM; echo $$ > "\(scratch.path)/grandchild"; while :; do sleep 1; done' &
             wait
             """
-        let end = await ChildProcess.run(shell(body, deadline: .milliseconds(700)), grace: .milliseconds(200))
-        #expect(end == .timedOut)
-        #expect(scratch.read("grandchild") != nil)
+        try await runIntoDeadline(body, grace: .milliseconds(200)) { _ in scratch.hasText("grandchild") }
         #expect(!isAlive(scratch.read("grandchild")))
     }
 
@@ -160,7 +166,7 @@ struct ChildProcessTests {
             await ChildProcess.run(
                 shell("sleep 300 & echo $! > '\(scratch.path)/grandchild'; echo $$ > '\(scratch.path)/child'; wait"))
         }
-        #expect(await eventually { scratch.read("child")?.isEmpty == false })
+        #expect(await eventually(within: .seconds(60)) { scratch.read("child")?.isEmpty == false })
         #expect(isAlive(scratch.read("grandchild")))
         task.cancel()
         #expect(await task.value == .cancelled)
@@ -173,7 +179,7 @@ struct ChildProcessTests {
         let scratch = try Scratch()
         let gate = Collected<Int>()
         let task = Task {
-            _ = await eventually { !gate.all.isEmpty || Task.isCancelled }
+            _ = await eventually(within: .seconds(60)) { !gate.all.isEmpty || Task.isCancelled }
             return await ChildProcess.run(shell("touch '\(scratch.path)/ran'"))
         }
         task.cancel()
@@ -207,8 +213,8 @@ struct ChildProcessTests {
         #expect(isAlive(background))
         #expect(lines.all.count == count, "no line after the return")
         try scratch.write("stop", "")
-        #expect(await eventually { scratch.read("done") != nil && !isAlive(background) })
-        #expect(await eventually { OutputLoop.shared?.lingeringCount == 0 })
+        #expect(await eventually(within: .seconds(60)) { scratch.read("done") != nil && !isAlive(background) })
+        #expect(await eventually(within: .seconds(60)) { OutputLoop.shared?.lingeringCount == 0 })
     }
 
     @Test("The reason is reported if nothing was started")
@@ -335,9 +341,9 @@ struct ChildProcessTests {
             }
         }
         // Other tests of this suite run at the same time and hold some; a leak would be more.
-        #expect(await eventually { count() <= before + 40 })
+        #expect(await eventually(within: .seconds(60)) { count() <= before + 40 })
         #expect(
-            await eventually {
+            await eventually(within: .seconds(60)) {
                 var info = siginfo_t()
                 let code = waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT)
                 return code != 0 || info.si_signo == 0

@@ -55,6 +55,8 @@ final class Scratch: Sendable {
         return String(decoding: bytes, as: UTF8.self)
     }
 
+    func hasText(_ name: String) -> Bool { read(name)?.isEmpty == false }
+
     private static func system(_ line: String) -> Int32 {
         Glibc.system(line)
     }

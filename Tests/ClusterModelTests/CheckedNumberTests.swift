@@ -1,4 +1,5 @@
 import ClusterModel
+import Glibc
 import Testing
 
 /// What others write is a number of the right kind or none, and reckoning with it never goes beyond the type's ends.
@@ -173,8 +174,7 @@ import Testing
             JSONObject((0..<count).map { (key: "k\($0)", value: value) })
         }
         let many = object(85_000, 1)
-        let clock = ContinuousClock()
-        let took = clock.measure {
+        let took = processorTime {
             #expect(JSONObject().merging(many) == many)
             #expect(many.merging(object(85_000, .null)).isEmpty)
             #expect(many.merging(object(85_000, 2))["k84999"] == 2)
@@ -203,4 +203,16 @@ import Testing
         #expect(object.memberCount(upTo: 100) == 8)
         #expect(object.memberCount(upTo: 3) >= 3)
     }
+}
+
+/// The processor time that this thread spends in the body. Other work on the machine does not add to it.
+private func processorTime(_ body: () -> Void) -> Duration {
+    func now() -> Duration {
+        var time = timespec()
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec)
+    }
+    let start = now()
+    body()
+    return now() - start
 }

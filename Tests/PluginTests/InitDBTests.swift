@@ -4,7 +4,7 @@ import PluginInterfaces
 import TestServers
 import Testing
 
-@Suite(.timeLimit(.minutes(2)))
+@Suite(.timeLimit(.minutes(5)))
 struct InitDBTests {
     @Test("initdb creates a data directory with the given options")
     func real() async throws {

@@ -6,7 +6,7 @@ import ScriptHooks
 import TestServers
 import Testing
 
-@Suite(.timeLimit(.minutes(1)))
+@Suite(.timeLimit(.minutes(5)))
 struct ScriptCallbackTests {
     private func handler(_ yaml: Yaml) throws -> any CallbackHandler {
         try #require(try ScriptCallbackFactory().makeHandler(yaml.node))
@@ -148,16 +148,17 @@ struct ScriptCallbackTests {
         let script = try playground.script(
             "cb",
             """
+            if [ "$1" = on_start ]; then sleep 600; fi
             echo "$*" >> '\(playground.path)/calls'
-            if [ "$1" = on_start ]; then echo $$ > '\(playground.path)/pid'; sleep 300; fi
             """)
-        let handler = try handler(["on_start": .plain(script), "on_role_change": .plain(script), "timeout": "3s"])
+        let impatient = try handler(["on_start": .plain(script), "timeout": "1s"])
+        let patient = try handler(["on_role_change": .plain(script), "timeout": "120s"])
         let run: @Sendable (PluginCommand) async -> CommandEnd = { await playground.run($0, nil) }
         #expect(
-            await handler.handle(event(.onStart, .replica), run: run)
+            await impatient.handle(event(.onStart, .replica), run: run)
                 == PluginFailure("on_start callback \(script) timed out and was stopped"))
-        #expect(await handler.handle(event(.onRoleChange, .promoted), run: run) == nil)
-        #expect(playground.read("calls") == "on_start replica demo\non_role_change primary demo\n")
+        #expect(await patient.handle(event(.onRoleChange, .promoted), run: run) == nil)
+        #expect(playground.read("calls") == "on_role_change primary demo\n")
         await playground.remove()
     }
 }

@@ -3,7 +3,7 @@ import PluginInterfaces
 import ScriptHooks
 import Testing
 
-@Suite(.timeLimit(.minutes(1)))
+@Suite(.timeLimit(.minutes(5)))
 struct ScriptMethodTests {
     /// Tests what a method passes to its command, with a script that prints its arguments.
     private func arguments(

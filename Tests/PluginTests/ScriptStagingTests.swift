@@ -4,7 +4,7 @@ import PluginInterfaces
 import ScriptHooks
 import Testing
 
-@Suite(.timeLimit(.minutes(1)))
+@Suite(.timeLimit(.minutes(5)))
 struct ScriptStagingTests {
     private func method(_ section: Yaml) throws -> (any StagingMethod)? {
         try ScriptCommandFactory().makeBootstrapMethod(name: "tool", section.node) as? any StagingMethod

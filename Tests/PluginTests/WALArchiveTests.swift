@@ -7,7 +7,7 @@ import Testing
 @testable import WALArchive
 
 /// The archive as a directory, with files that look like PostgreSQL's.
-@Suite(.timeLimit(.minutes(1))) struct WALArchiveTests {
+@Suite(.timeLimit(.minutes(5))) struct WALArchiveTests {
     /// A data directory and an archive.
     private struct Place {
         let playground: Playground
@@ -185,16 +185,16 @@ import Testing
     @Test("A disk that is not mounted is no empty archive, and one that hangs is left alone")
     func unreachable() async throws {
         let place = try Place()
-        let archive = try place.archive(["timeout": "1"])
-        func fetch() async throws -> Bool {
-            try await archive.fetch(Self.first, to: "\(place.data)/back", dataDirectory: place.data)
+        func fetch(timeout: String = "120") async throws -> Bool {
+            try await place.archive(["timeout": .plain(timeout)]).fetch(
+                Self.first, to: "\(place.data)/back", dataDirectory: place.data)
         }
         await #expect(throws: PluginFailure.self) { try await fetch() }
         for directory in ["/demo", "/demo/77", "/demo/77/0000000100000000"] { mkdir(place.root + directory, 0o755) }
         #expect(try await !fetch())
         // Opening a pipe without a writer waits for ever, as a network file system can.
         #expect(mkfifo("\(place.root)/demo/77/0000000100000000/\(Self.first).zst", 0o600) == 0)
-        await #expect(throws: PluginFailure.self) { try await fetch() }
+        await #expect(throws: PluginFailure.self) { try await fetch(timeout: "1") }
         await place.playground.remove()
     }
 

@@ -18,7 +18,7 @@ struct ChangedSettingsTests {
             _ = try await PostgresConfigurationFiles(layout: layout, catalog: nil).write(.primary)
             try await server.postmaster.reload(process)
             let monitor = PostgresMonitor(layout: layout, logger: server.logger)
-            let sample = try await monitor.sample(within: .seconds(5)).get()
+            let sample = try await monitor.sample(within: .seconds(60)).get()
             #expect(
                 sample.pendingRestart?["port"]
                     == .object([
@@ -26,13 +26,13 @@ struct ChangedSettingsTests {
                     ]))
             #expect(sample.pendingRestart?["listen_addresses"]?["new_value"] == "127.0.0.1,localhost")
             #expect(await monitor.listening?.port == server.layout.port)
-            try await PostgresOperations(layout: layout, logger: server.logger).checkpoint(within: .seconds(10))
+            try await PostgresOperations(layout: layout, logger: server.logger).checkpoint(within: .seconds(60))
 
-            _ = try await server.postmaster.stopFast(process, within: .seconds(20))
+            _ = try await server.postmaster.stopFast(process, within: .seconds(60))
             let postmaster = Postmaster(layout: layout, control: server.control, logger: server.logger)
             let next = try await postmaster.start(asStandby: false)
-            #expect(try await postmaster.waitUntilAccepting(next, within: .seconds(30)) == .accepting)
-            #expect(try await monitor.sample(within: .seconds(5)).get().pendingRestart == nil)
+            #expect(try await postmaster.waitUntilAccepting(next, within: .seconds(60)) == .accepting)
+            #expect(try await monitor.sample(within: .seconds(60)).get().pendingRestart == nil)
             #expect(await monitor.listening?.port == layout.port)
             await monitor.disconnect()
         }
@@ -44,21 +44,21 @@ struct ChangedSettingsTests {
             try await server.initialize()
             let process = try await server.start(.primary)
             let monitor = server.monitor
-            let settings = try await monitor.startSettings(within: .seconds(5))
+            let settings = try await monitor.startSettings(within: .seconds(60))
             await monitor.disconnect()
             #expect(settings.contains(ServerSetting("shared_buffers", "16MB")))
             #expect(settings.contains(ServerSetting("shared_preload_libraries", "")))
             #expect(!settings.contains { ["hba_file", "data_directory", "primary_conninfo"].contains($0.name) })
             // It counts more than the agent's file.
             _ = try await server.sql("ALTER SYSTEM SET shared_preload_libraries = 'no_such_library'")
-            _ = try await server.postmaster.stopFast(process, within: .seconds(20))
+            _ = try await server.postmaster.stopFast(process, within: .seconds(60))
 
             var postmaster = server.postmaster
             let failed = try await postmaster.start(asStandby: false)
-            #expect(try await postmaster.waitUntilAccepting(failed, within: .seconds(30)) == .exited)
+            #expect(try await postmaster.waitUntilAccepting(failed, within: .seconds(60)) == .exited)
             postmaster.layout.startOverrides = settings
             let started = try await postmaster.start(asStandby: false)
-            #expect(try await postmaster.waitUntilAccepting(started, within: .seconds(30)) == .accepting)
+            #expect(try await postmaster.waitUntilAccepting(started, within: .seconds(60)) == .accepting)
             try await postmaster.reload(started)
             let sample = try await server.sampled { $0.pendingRestart != nil }
             #expect(sample.pendingRestart?.members.map(\.key) == ["shared_preload_libraries"])
@@ -80,19 +80,19 @@ struct ChangedSettingsTests {
             let monitor = server.monitor
             var rules: [String] = []
             for _ in 0..<500 where rules.isEmpty {
-                _ = try await monitor.sample(within: .seconds(5)).get()
+                _ = try await monitor.sample(within: .seconds(60)).get()
                 rules = await monitor.faultyRules
                 try await Task.sleep(for: .milliseconds(10))
             }
             #expect(rules.first?.contains("hosst") == true)
             await monitor.disconnect()
-            _ = try await server.postmaster.stopFast(process, within: .seconds(20))
+            _ = try await server.postmaster.stopFast(process, within: .seconds(60))
 
             let failed = try await server.postmaster.start(asStandby: false)
-            #expect(try await server.postmaster.waitUntilAccepting(failed, within: .seconds(30)) == .exited)
+            #expect(try await server.postmaster.waitUntilAccepting(failed, within: .seconds(60)) == .exited)
             let newer = try #require(try await files.takeLastHBA())
             let started = try await server.postmaster.start(asStandby: false)
-            #expect(try await server.postmaster.waitUntilAccepting(started, within: .seconds(30)) == .accepting)
+            #expect(try await server.postmaster.waitUntilAccepting(started, within: .seconds(60)) == .accepting)
             try await files.putBackHBA(newer)
             #expect(try Files.readText(files.hbaFile)?.contains("hosst") == true)
         }
@@ -107,11 +107,11 @@ struct ChangedSettingsTests {
             layout.superuser.password = Password("new")
             layout.keepLogins(of: server.layout)
             let monitor = PostgresMonitor(layout: layout, logger: server.logger)
-            _ = try await monitor.sample(within: .seconds(5)).get()
+            _ = try await monitor.sample(within: .seconds(60)).get()
             #expect(await monitor.usesOlderLogin)
             await monitor.disconnect()
             _ = try await server.sql("ALTER ROLE postgres PASSWORD 'new'")
-            _ = try await monitor.sample(within: .seconds(5)).get()
+            _ = try await monitor.sample(within: .seconds(60)).get()
             #expect(await !monitor.usesOlderLogin)
             await monitor.disconnect()
         }

@@ -154,7 +154,7 @@ struct ConfigurationFilesTests {
         layout.parameters = (0..<30_000).map { ServerSetting("a.x\($0)", "1") } + [ServerSetting("A.X7", "2")]
         layout.recoveryConf = (0..<30_000).map { ServerSetting("b.x\($0)", "1") }
         let files = PostgresConfigurationFiles(layout: layout, catalog: nil)
-        let took = ContinuousClock().measure {
+        let took = processorTime {
             let text = files.mainText(.standby(StandbySettings(upstream: nil)), synchronousStandbyNames: nil).text
             #expect(text.contains("A.X7 = '2'") && !text.contains("a.x7 = ") && text.contains("b.x29999 = "))
         }
@@ -340,4 +340,16 @@ struct ConfigurationFilesTests {
             #expect(warnings.isEmpty == versions.contains(version), "\(version)")
         }
     }
+}
+
+/// The processor time that this thread spends in the body. Other work on the machine does not add to it.
+private func processorTime(_ body: () -> Void) -> Duration {
+    func now() -> Duration {
+        var time = timespec()
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec)
+    }
+    let start = now()
+    body()
+    return now() - start
 }

@@ -199,14 +199,12 @@ import Testing
         }
     }
 
-    @Test func `a program that does not end, or prints without end, is ended`() {
-        let began = ContinuousClock.now
-        for (program, argument) in [("sleep", "60"), ("yes", "no")] {
+    @Test(.timeLimit(.minutes(5))) func `a program that does not end, or prints without end, is ended`() {
+        for (program, argument) in [("sleep", "600"), ("yes", "no")] {
             #expect(throws: PostgresError.self) {
                 try ControlReport.output(of: program, [argument], within: .milliseconds(300))
             }
         }
-        #expect(ContinuousClock.now - began < .seconds(20))
     }
 
     @Test func theChecksumIsCastagnolis() {

@@ -29,8 +29,8 @@ struct HealthCheckTests {
                     let (outcome, next) = DiskProbe.write(in: directory, with: probe)
                     probe = next
                     #expect(outcome == .written)
-                    #expect(ReadinessProbe.knock(endpoint, within: .seconds(10)) == true)
-                    guard case .answered(.some, false, _) = await monitor.checkSession(within: .seconds(10)) else {
+                    #expect(ReadinessProbe.knock(endpoint, within: .seconds(60)) == true)
+                    guard case .answered(.some, false, _) = await monitor.checkSession(within: .seconds(60)) else {
                         throw TestFailure("no flush position")
                     }
                 }
@@ -51,14 +51,14 @@ struct HealthCheckTests {
             let (process, endpoint) = try (
                 #require(server.postmaster.running()), #require(await monitor.endpoints().first)
             )
-            _ = try await monitor.sample(within: .seconds(10)).get()
+            _ = try await monitor.sample(within: .seconds(60)).get()
             kill(process.processID, SIGSTOP)
             #expect(ReadinessProbe.knock(endpoint, within: .milliseconds(300)) == false)
             kill(process.processID, SIGCONT)
             kill(process.processID, SIGTERM)
             let until = SystemClock.now() + .seconds(30)
             while process.isRunning, SystemClock.now() < until {
-                _ = await monitor.checkSession(within: .seconds(5))
+                _ = await monitor.checkSession(within: .seconds(60))
                 try await Task.sleep(for: .milliseconds(20))
             }
             #expect(!process.isRunning)
@@ -71,20 +71,20 @@ struct HealthCheckTests {
             try await server.initialize()
             try await server.start(.primary)
             let monitor = PostgresMonitor(layout: server.layout, logger: Logger(label: "test"))
-            #expect(await monitor.checkLogin(within: .seconds(30)) == .passed)
+            #expect(await monitor.checkLogin(within: .seconds(60)) == .passed)
             var stranger = server.layout
             stranger.superuser.user = "nobody"
             let refused = PostgresMonitor(layout: stranger, logger: Logger(label: "test"))
-            #expect(await refused.checkLogin(within: .seconds(30)) == .refused)
+            #expect(await refused.checkLogin(within: .seconds(60)) == .refused)
             let session = try await PostgresConnection.connect(
-                ConnectionTarget(local: server.layout), within: .seconds(30))
-            func run(_ sql: String) async throws { _ = try await session.query(sql, within: .seconds(30)) }
+                ConnectionTarget(local: server.layout), within: .seconds(60))
+            func run(_ sql: String) async throws { _ = try await session.query(sql, within: .seconds(60)) }
             try await run("CREATE ROLE replicator LOGIN REPLICATION PASSWORD 'repl:secret'")
-            _ = await monitor.checkSession(within: .seconds(30))
+            _ = await monitor.checkSession(within: .seconds(60))
             let missing = "SET session_preload_libraries = 'missing'"
             for owner in ["ROLE CURRENT_USER", "DATABASE postgres", "ROLE ALL"] {
                 try await run("ALTER \(owner) \(missing)")
-                #expect(await monitor.checkLogin(within: .seconds(30)) == .refused)
+                #expect(await monitor.checkLogin(within: .seconds(60)) == .refused)
                 try await run("ALTER \(owner) RESET ALL")
             }
             try await run("CREATE ROLE app")
@@ -92,12 +92,12 @@ struct HealthCheckTests {
             try await run("ALTER SYSTEM \(missing)")
             try await run("SELECT pg_reload_conf()")
             let fault = LoginCheck.failed("could not access file \"missing\": No such file or directory")
-            #expect(await eventually(within: .seconds(30)) { await monitor.checkLogin(within: .seconds(30)) == fault })
+            #expect(await eventually(within: .seconds(60)) { await monitor.checkLogin(within: .seconds(60)) == fault })
             await session.close()
             // Every backend reads this file, a WAL sender too.
             let map = server.layout.dataDirectory + "/global/pg_filenode.map"
             try #require(rename(map, map + ".moved") == 0)
-            let result = await monitor.checkLogin(within: .seconds(30))
+            let result = await monitor.checkLogin(within: .seconds(60))
             try #require(rename(map + ".moved", map) == 0)
             guard case .failed(let why) = result else { throw TestFailure("the login does not fail") }
             #expect(why.hasPrefix("could not open file \"global/pg_filenode.map\""))

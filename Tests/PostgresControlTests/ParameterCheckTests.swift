@@ -6,7 +6,7 @@ import Testing
 @testable import PostgresControl
 
 /// What the installed PostgreSQL says about parameters.
-@Suite(.enabled(if: PostgresServer.isInstalled), .timeLimit(.minutes(2)))
+@Suite(.enabled(if: PostgresServer.isInstalled), .timeLimit(.minutes(5)))
 struct ParameterCheckTests {
     /// As this user: `postgres -C` may be run by root, and the file is for the caller alone.
     @Sendable static func run(

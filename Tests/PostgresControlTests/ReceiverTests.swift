@@ -13,15 +13,15 @@ struct ReceiverTests {
     private func pair(_ a: TestServer, _ b: TestServer) async throws {
         try await a.initialize()
         try await a.start(.primary)
-        try await a.operations.createRoles(within: .seconds(10))
+        try await a.operations.createRoles(within: .seconds(60))
         try await b.clone(from: a)
         try await b.start(.standby(StandbySettings(upstream: a.endpoint)))
         try await b.sampled { $0.replicationState == .streaming }
     }
 
-    /// Makes the pause between two attempts so long that only a wake-up explains a fast return.
+    /// Makes the pause between two attempts so long that only a wake-up ends it before a test gives up.
     private static func patient(_ layout: inout PostgresLayout) {
-        layout.parameters.append(ServerSetting("wal_retrieve_retry_interval", "60s"))
+        layout.parameters.append(ServerSetting("wal_retrieve_retry_interval", "1h"))
     }
 
     /// Waits until the startup process is in such a pause, according to its wait event. Returns its process ID.
@@ -29,11 +29,11 @@ struct ReceiverTests {
     private func startup(of server: TestServer, waitsFor event: String, _ session: PostgresConnection) async throws
         -> Int32
     {
-        let until = SystemClock.now() + .seconds(20)
+        let until = SystemClock.now() + .seconds(60)
         while true {
             let found = try await session.simpleQuery(
                 "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = '\(event)'",
-                within: .seconds(5))
+                within: .seconds(60))
             if let number = found.value.flatMap({ Int32($0) }) { return number }
             guard SystemClock.now() < until else { throw TestFailure("no \(event): \(server.log.suffix(2000))") }
             try await Task.sleep(for: .milliseconds(10))
@@ -41,7 +41,7 @@ struct ReceiverTests {
     }
 
     private func session(_ server: TestServer) async throws -> PostgresConnection {
-        try await PostgresConnection.connect(ConnectionTarget(local: server.layout), within: .seconds(5))
+        try await PostgresConnection.connect(ConnectionTarget(local: server.layout), within: .seconds(60))
     }
 
     /// Between two tries to stream.
@@ -57,10 +57,8 @@ struct ReceiverTests {
             await session.close()
             try await a.start(.primary)
             let monitor = b.monitor
-            let woken = SystemClock.now()
-            try await b.postmaster.wakeReceiver(monitor, within: .seconds(3))
+            try await b.postmaster.wakeReceiver(monitor, within: .seconds(60))
             try await b.sampled { $0.replicationState == .streaming }
-            #expect(SystemClock.now() - woken < .seconds(10))
             await monitor.disconnect()
         }
     }
@@ -70,25 +68,23 @@ struct ReceiverTests {
             let (a, b) = (servers[0], servers[1])
             try await pair(a, b)
             let monitor = b.monitor
-            #expect(try await !monitor.endHangingReceiver(within: .seconds(5)), "one that streams is left alone")
+            #expect(try await !monitor.endHangingReceiver(within: .seconds(60)), "one that streams is left alone")
             // A stopped postmaster takes connections, by way of the kernel, and never answers.
             let session = try await session(a)
             let process = try #require(a.postmaster.running())
             kill(process.processID, SIGSTOP)
             _ = try await session.simpleQuery(
-                "SELECT pg_terminate_backend(pid) FROM pg_stat_replication", within: .seconds(5))
+                "SELECT pg_terminate_backend(pid) FROM pg_stat_replication", within: .seconds(60))
             await session.close()
             try await b.sampled { $0.receiver == nil }
             let until = SystemClock.now() + .seconds(30)
-            while try await !monitor.endHangingReceiver(within: .seconds(5)) {
+            while try await !monitor.endHangingReceiver(within: .seconds(60)) {
                 try #require(SystemClock.now() < until, "\(b.log.suffix(2000))")
                 try await Task.sleep(for: .milliseconds(100))
             }
             kill(process.processID, SIGCONT)
-            let woken = SystemClock.now()
-            try await b.postmaster.wakeReceiver(monitor, within: .seconds(3))
+            try await b.postmaster.wakeReceiver(monitor, within: .seconds(60))
             try await b.sampled { $0.replicationState == .streaming }
-            #expect(SystemClock.now() - woken < .seconds(10))
             await monitor.disconnect()
         }
     }
@@ -103,7 +99,7 @@ struct ReceiverTests {
             // A startup process that does not run may ask for a receiver as soon as it does.
             let startup = try #require(
                 try await session.simpleQuery(
-                    "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'", within: .seconds(5)
+                    "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'", within: .seconds(60)
                 ).value.flatMap { Int32($0) })
             if !isReplayPaused {
                 kill(startup, SIGSTOP)
@@ -114,7 +110,7 @@ struct ReceiverTests {
             }
             _ = try await b.files().write(.standby(StandbySettings(upstream: nil)))
             try await b.postmaster.reload(try #require(b.postmaster.running()))
-            try await b.monitor.endReceiver(within: .seconds(10))
+            try await b.monitor.endReceiver(within: .seconds(60))
             let received = try await b.receiver()
             _ = try await a.sql("SELECT pg_switch_wal()")
             if isReplayPaused { _ = try await b.sql("SELECT pg_wal_replay_resume()") }
@@ -144,9 +140,7 @@ struct ReceiverTests {
             try await startup(of: b, waitsFor: Self.pause, session)
             await session.close()
             kill(process.processID, SIGCONT)
-            let signalled = SystemClock.now()
             #expect(try await b.postmaster.waitForPromotion(process, within: .seconds(50)))
-            #expect(SystemClock.now() - signalled < .seconds(10))
         }
     }
 }

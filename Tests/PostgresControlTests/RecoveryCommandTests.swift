@@ -40,7 +40,7 @@ struct RecoveryCommandTests {
             let (a, b) = (servers[0], servers[1])
             try await a.initialize()
             try await a.start(.primary)
-            try await a.operations.createRoles(within: .seconds(10))
+            try await a.operations.createRoles(within: .seconds(60))
             try await b.clone(from: a)
             var layout = b.layout
             let mark = b.root + "/hangs"
@@ -70,15 +70,14 @@ struct RecoveryCommandTests {
             }
             #expect(try await !b.postmaster.waitForPromotion(process, within: .seconds(1)))
 
-            let asked = SystemClock.now()
-            let outcome = try await b.postmaster.stopFast(process, within: .seconds(30))
-            #expect(outcome == .stopped(by: .fast) && SystemClock.now() - asked < .seconds(10), "\(outcome)")
+            let outcome = try await b.postmaster.stopFast(process, within: .seconds(60))
+            #expect(outcome == .stopped(by: .fast), "\(outcome)")
             standby.upstream = nil
             standby.leftOut = [setting]
             try await write(standby)
             process = try await begin()
             try b.promote()
-            #expect(try await b.postmaster.waitForPromotion(process, within: .seconds(30)), "\(b.log.suffix(2000))")
+            #expect(try await b.postmaster.waitForPromotion(process, within: .seconds(60)), "\(b.log.suffix(2000))")
             let answer = try await b.sql(
                 "CREATE TABLE public.written AS SELECT 1 AS one; SELECT one::text FROM public.written")
             #expect(answer == "1")

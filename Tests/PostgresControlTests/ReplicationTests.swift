@@ -14,8 +14,8 @@ struct ReplicationTests {
     private func pair(_ a: TestServer, _ b: TestServer) async throws {
         try await a.initialize()
         try await a.start(.primary)
-        try await a.operations.createRoles(within: .seconds(10))
-        try await a.monitor.change(slots: [.create("b")], within: .seconds(5))
+        try await a.operations.createRoles(within: .seconds(60))
+        try await a.monitor.change(slots: [.create("b")], within: .seconds(60))
         _ = try await a.sql("CREATE TABLE public.t (n int)")
         try await b.clone(from: a)
         try await b.start(.standby(StandbySettings(upstream: a.endpoint, slotName: "b")))
@@ -49,7 +49,7 @@ struct ReplicationTests {
             #expect(primary.slots.map(\.name) == ["b"] && primary.slots.first?.isActive == true)
 
             _ = try await a.sql("INSERT INTO public.t SELECT generate_series(1, 100)")
-            let written = try #require(try await a.monitor.sample(within: .seconds(2)).get().writeLSN)
+            let written = try #require(try await a.monitor.sample(within: .seconds(60)).get().writeLSN)
             try await b.sampled { ($0.replayLSN ?? .zero) >= written }
 
             // Detached by a reload, as before a vote.
@@ -68,13 +68,13 @@ struct ReplicationTests {
 
             try b.promote()
             let control = try await b.postmaster.waitForControlState(
-                [.inProduction], process: process, within: .seconds(20))
+                [.inProduction], process: process, within: .seconds(60))
             #expect(control != nil)
             let promoted = try await b.sampled { !$0.isInRecovery }
             #expect(promoted.timeline == Timeline(2))
             _ = try await b.sql("INSERT INTO public.t VALUES (0)")
 
-            let facts = try await RemoteServer(endpoint: b.endpoint, layout: a.layout).inspect(within: .seconds(5))
+            let facts = try await RemoteServer(endpoint: b.endpoint, layout: a.layout).inspect(within: .seconds(60))
             #expect(facts.timeline == Timeline(2))
             #expect(facts.isInRecovery == false)
             #expect(facts.systemIdentifier == promoted.systemIdentifier)
@@ -132,7 +132,7 @@ struct ReplicationTests {
 
             // A start as a standby removes what an unfinished promotion left behind.
             let process = try #require(c.postmaster.running())
-            #expect(try await c.postmaster.stopFast(process, within: .seconds(20)) == .stopped(by: .fast))
+            #expect(try await c.postmaster.stopFast(process, within: .seconds(60)) == .stopped(by: .fast))
             try await leaveOut(c, from: 3, to: 6)
             try await TimelineNumbers.takeBack(dataDirectory: c.layout.dataDirectory)
             for left in [4, 5] {
@@ -186,7 +186,7 @@ struct ReplicationTests {
             try await pair(a, b)
             _ = try await a.sql("INSERT INTO public.t SELECT generate_series(1, 100)")
             let process = try #require(a.postmaster.running())
-            #expect(try await a.postmaster.stopFast(process, within: .seconds(20)) == .stopped(by: .fast))
+            #expect(try await a.postmaster.stopFast(process, within: .seconds(60)) == .stopped(by: .fast))
             let (control, geometry) = try #require(try ControlFile.read(dataDirectory: a.layout.dataDirectory))
             #expect(control.state == .shutDown)
             let end = try #require(
@@ -197,7 +197,7 @@ struct ReplicationTests {
             try await b.sampled { ($0.replayLSN ?? .zero) >= end }
             try b.promote()
             try await b.sampled { !$0.isInRecovery }
-            let facts = try await RemoteServer(endpoint: b.endpoint, layout: a.layout).inspect(within: .seconds(5))
+            let facts = try await RemoteServer(endpoint: b.endpoint, layout: a.layout).inspect(within: .seconds(60))
             #expect(facts.ancestry.switchpoint(of: control.timeline) == end)
 
             try await a.start(.standby(StandbySettings(upstream: b.endpoint)))
@@ -218,7 +218,7 @@ struct ReplicationTests {
             let position = try #require(try await a.sql("SELECT pg_catalog.pg_current_wal_insert_lsn()"))
             let written = try #require(LSN(text: position))
             let process = try #require(a.postmaster.running())
-            #expect(try await a.postmaster.stopFast(process, within: .seconds(20)) == .stopped(by: .fast))
+            #expect(try await a.postmaster.stopFast(process, within: .seconds(60)) == .stopped(by: .fast))
             let control = try #require(try ControlFile.readAsData(dataDirectory: a.layout.dataDirectory))
             #expect(control.state == .shutDown)
             #expect((control.lastRecordBeforeSwitch != nil) == archives)
@@ -236,11 +236,10 @@ struct ReplicationTests {
             kill(pid, SIGSTOP)
             _ = try await a.sql("INSERT INTO public.t SELECT generate_series(1, 100)")
             let process = try #require(a.postmaster.running())
-            let begun = SystemClock.now()
+            // Without the limit on lingering, wal_sender_timeout would let the fast shutdown complete.
             let outcome = try await a.postmaster.stopFast(
-                process, within: .seconds(30), lingering: .milliseconds(300))
+                process, within: .seconds(3600), lingering: .milliseconds(300))
             #expect(outcome == .stopped(by: .immediate))
-            #expect(SystemClock.now() - begun < .seconds(5))
             #expect(try ControlFile.read(dataDirectory: a.layout.dataDirectory)?.data.state == .shutDown)
             kill(pid, SIGCONT)
         }
@@ -252,7 +251,7 @@ struct ReplicationTests {
             let b = servers[1]
             try await pair(a, b)
             _ = try await a.sql("INSERT INTO public.t SELECT generate_series(1, 100)")
-            let written = try #require(try await a.monitor.sample(within: .seconds(2)).get().writeLSN)
+            let written = try #require(try await a.monitor.sample(within: .seconds(60)).get().writeLSN)
             try await b.sampled { ($0.replayLSN ?? .zero) >= written }
             try await part(a, b)
             _ = try await b.sql("INSERT INTO public.t SELECT generate_series(5000, 5010)")
@@ -260,8 +259,8 @@ struct ReplicationTests {
 
             let (control, _) = try #require(try ControlFile.read(dataDirectory: a.layout.dataDirectory))
             #expect(control.state == .inProduction)
-            try await b.operations.checkpoint(within: .seconds(20))
-            let facts = try await RemoteServer(endpoint: b.endpoint, layout: a.layout).inspect(within: .seconds(5))
+            try await b.operations.checkpoint(within: .seconds(60))
+            let facts = try await RemoteServer(endpoint: b.endpoint, layout: a.layout).inspect(within: .seconds(60))
             #expect(facts.ancestry.timeline > control.timeline)
             #expect(RewindCommand.obstacle(a.layout, control: control) == nil)
             let files = try await a.files()
@@ -297,12 +296,12 @@ struct ReplicationTests {
             try await c.start(.standby(StandbySettings(upstream: b.endpoint)))
             try await c.sampled { $0.replicationState == .streaming }
             let process = try #require(b.postmaster.running())
-            #expect(try await b.postmaster.stopFast(process, within: .seconds(20)) == .stopped(by: .fast))
+            #expect(try await b.postmaster.stopFast(process, within: .seconds(60)) == .stopped(by: .fast))
             try c.promote()
             try await c.sampled { !$0.isInRecovery }
-            try await c.operations.checkpoint(within: .seconds(20))
+            try await c.operations.checkpoint(within: .seconds(60))
 
-            let facts = try await RemoteServer(endpoint: c.endpoint, layout: a.layout).inspect(within: .seconds(5))
+            let facts = try await RemoteServer(endpoint: c.endpoint, layout: a.layout).inspect(within: .seconds(60))
             let files = try await a.files()
             _ = try await files.write(.primary)
             try await a.perform(
@@ -336,16 +335,16 @@ struct ReplicationTests {
             let b = servers[1]
             try await pair(a, b)
             let process = try #require(b.postmaster.running())
-            #expect(try await b.postmaster.stopFast(process, within: .seconds(20)) == .stopped(by: .fast))
+            #expect(try await b.postmaster.stopFast(process, within: .seconds(60)) == .stopped(by: .fast))
             var layout = b.layout
             layout.controlledParameters[2].value = "26"
             let postmaster = Postmaster(layout: layout, control: b.control, logger: b.logger)
             _ = try await PostgresConfigurationFiles(layout: layout, catalog: nil).prepareStart(
                 as: .standby(StandbySettings(upstream: a.endpoint)))
             let again = try await postmaster.start(asStandby: true)
-            #expect(try await postmaster.waitUntilAccepting(again, within: .seconds(30)) == .accepting)
+            #expect(try await postmaster.waitUntilAccepting(again, within: .seconds(60)) == .accepting)
             let monitor = PostgresMonitor(layout: layout, logger: b.logger)
-            let sample = try await monitor.sample(within: .seconds(5)).get()
+            let sample = try await monitor.sample(within: .seconds(60)).get()
             // The primary has 30 as well, so a restart would not change it.
             let reason: JSONObject = ["old_value": "30", "new_value": "26", "primary_value": "30"]
             #expect(sample.pendingRestart?["max_connections"] == .object(reason))

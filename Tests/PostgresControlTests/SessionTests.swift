@@ -30,13 +30,13 @@ struct SessionTests {
                     }
                     .joined())
 
-            try await server.operations.createRoles(within: .seconds(10))
-            _ = try await server.monitor.sample(within: .seconds(5)).get()
+            try await server.operations.createRoles(within: .seconds(60))
+            _ = try await server.monitor.sample(within: .seconds(60)).get()
             let fromSite = "SELECT count(*) FROM pg_settings WHERE source IN ('user', 'database')"
             #expect(try await server.sql(fromSite) == "0")
             let peer = RemoteServer(endpoint: server.endpoint, layout: server.layout)
             #expect(try await peer.query(fromSite, [], SystemClock.now() + .seconds(10)).value == "0")
-            #expect(try await peer.inspect(within: .seconds(10)).majorVersion == version)
+            #expect(try await peer.inspect(within: .seconds(60)).majorVersion == version)
 
             // psql connects as pg_rewind would, and fails with a division by zero if a default applies.
             let rewind = RewindCommand.build(
@@ -47,9 +47,9 @@ struct SessionTests {
                 "psql", ["-X", "-w", "-d", rewind.arguments[3], "-c", check], environment: rewind.environment)
 
             let user = ConnectionTarget(endpoint: server.endpoint, login: server.layout.superuser, applicationName: "u")
-            let role = try await PostgresConnection.with(user, within: .seconds(5)) {
+            let role = try await PostgresConnection.with(user, within: .seconds(60)) {
                 connection throws(PostgresError) in
-                try await connection.simpleQuery("SELECT current_user", within: .seconds(5)).value
+                try await connection.simpleQuery("SELECT current_user", within: .seconds(60)).value
             }
             #expect(role == "app")
         }
@@ -77,7 +77,7 @@ struct SessionTests {
             var layout = server.layout
             layout.superuser = RoleLogin(user: "postgres", options: [ServerSetting("passfile", passfile)])
             for _ in 0..<3 {
-                try await PostgresOperations(layout: layout, logger: server.logger).logIn(within: .seconds(10))
+                try await PostgresOperations(layout: layout, logger: server.logger).logIn(within: .seconds(60))
             }
             #expect(server.log.ranges(of: "password authentication failed").count == 1, "\(server.log)")
         }

@@ -77,6 +77,7 @@ struct SmallPartsTests {
         child.executableURL = URL(fileURLWithPath: "/bin/sleep")
         child.arguments = ["60"]
         child.currentDirectoryURL = URL(fileURLWithPath: "/")
+        let before = Int64(Date().timeIntervalSince1970)
         try child.run()
         defer {
             kill(child.processIdentifier, SIGKILL)
@@ -89,7 +90,8 @@ struct SmallPartsTests {
         let process = try #require(RunningPostmaster(processID: child.processIdentifier))
         #expect(process.isRunning)
         #expect(!RunningPostmaster(processID: process.processID, startTicks: process.startTicks &+ 1).isRunning)
-        #expect(abs((ProcessFacts.read(child.processIdentifier)?.startTime ?? 0) - Int64(now)) <= 3)
+        let started = try #require(ProcessFacts.read(child.processIdentifier)?.startTime)
+        #expect(started >= before - 3 && started <= Int64(now) + 3)
         try "\(getpid())\n\(root)\n\(now)\n".write(toFile: place, atomically: true, encoding: .utf8)
         #expect(Postmaster.running(dataDirectory: root) == nil)
     }

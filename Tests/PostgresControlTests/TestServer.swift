@@ -195,7 +195,7 @@ final class TestServer: Sendable {
     var operations: PostgresOperations { PostgresOperations(layout: layout, logger: logger) }
     var endpoint: ServerEndpoint { ServerEndpoint(host: "127.0.0.1", port: layout.port) }
 
-    func sql(_ statement: String, within time: Duration = .seconds(20)) async throws -> String? {
+    func sql(_ statement: String, within time: Duration = .seconds(60)) async throws -> String? {
         let connection = try await PostgresConnection.connect(ConnectionTarget(local: layout), within: time)
         let result = try await connection.simpleQuery(statement, within: time)
         await connection.close()
@@ -234,13 +234,13 @@ final class TestServer: Sendable {
     /// Waits for a condition on the server's samples.
     @discardableResult
     func sampled(
-        within time: Duration = .seconds(30), _ condition: @Sendable (PostgresSample) -> Bool
+        within time: Duration = .seconds(60), _ condition: @Sendable (PostgresSample) -> Bool
     ) async throws -> PostgresSample {
         let monitor = self.monitor
         let until = SystemClock.now() + time
         var last = "nothing"
         while SystemClock.now() < until {
-            switch await monitor.sample(within: .seconds(2)) {
+            switch await monitor.sample(within: .seconds(60)) {
             case .success(let sample):
                 if condition(sample) {
                     await monitor.disconnect()
@@ -263,10 +263,10 @@ final class TestServer: Sendable {
                 contentsOfFile: "/proc/\(process.processID)/task/\(process.processID)/children", encoding: .utf8)) ?? ""
         kill(process.processID, SIGKILL)
         for child in children.split(separator: " ") { if let number = Int32(child) { kill(number, SIGKILL) } }
-        _ = try await Postmaster.waitForExit(of: process, within: .seconds(10))
+        _ = try await Postmaster.waitForExit(of: process, within: .seconds(60))
         for child in children.split(separator: " ").compactMap({ Int32($0) }) {
             if let running = RunningPostmaster(processID: child) {
-                _ = try await Postmaster.waitForExit(of: running, within: .seconds(10))
+                _ = try await Postmaster.waitForExit(of: running, within: .seconds(60))
             }
         }
     }

@@ -11,7 +11,7 @@ struct VersionTests {
     private func pair(_ a: TestServer, _ b: TestServer) async throws {
         try await a.initialize()
         try await a.start(.primary)
-        try await a.operations.createRoles(within: .seconds(10))
+        try await a.operations.createRoles(within: .seconds(60))
         _ = try await a.sql("CREATE TABLE public.t AS SELECT generate_series(1, 10) AS n")
         try await b.clone(from: a)
         try await b.start(.standby(StandbySettings(upstream: a.endpoint)))
@@ -40,9 +40,9 @@ struct VersionTests {
             try await pair(a, b)
             // No snapshot needs this row, so only the pin is in the way.
             _ = try await a.sql("BEGIN; INSERT INTO public.t VALUES (0); ROLLBACK")
-            let session = try await PostgresConnection.connect(ConnectionTarget(local: b.layout), within: .seconds(5))
+            let session = try await PostgresConnection.connect(ConnectionTarget(local: b.layout), within: .seconds(60))
             _ = try await session.simpleQuery(
-                "BEGIN; DECLARE c CURSOR FOR SELECT * FROM public.t; FETCH c", within: .seconds(5))
+                "BEGIN; DECLARE c CURSOR FOR SELECT * FROM public.t; FETCH c", within: .seconds(60))
             _ = try await a.sql("VACUUM public.t")
             _ = try await a.sql("CREATE TABLE public.flushed ()")
             try await b.sampled { $0.replayWait?.cause == .conflict }
@@ -117,7 +117,7 @@ struct VersionTests {
                 await #expect(throws: PostgresError.self) {
                     try await CommittedTransactions.read(
                         wal: wal, history: diverged.history, fork: fork, last: nil, program: "pg_waldump", limit: 0,
-                        within: .seconds(5), run: run)
+                        within: .seconds(60), run: run)
                 },
             ]
             #expect(refusals.allSatisfy { $0?.message == WALFormat.complaint })

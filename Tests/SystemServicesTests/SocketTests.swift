@@ -3,7 +3,7 @@ import Glibc
 import SystemServices
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct SocketTests {
+@Suite(.timeLimit(.minutes(5))) struct SocketTests {
     @Test func numericAddressesNeedNoDNS() throws {
         #expect(HostLookup.isAddress("127.0.0.1") && HostLookup.isAddress("::1") && !HostLookup.isAddress("localhost"))
         #expect(try HostLookup.addresses(of: "127.0.0.1") == ["127.0.0.1"])

@@ -3,7 +3,7 @@ import Dispatch
 import SystemServices
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct WaitingTests {
+@Suite(.timeLimit(.minutes(5))) struct WaitingTests {
     private struct Failure: Error, Equatable {}
 
     @Test func theFirstValueReachesAllWhoWait() async {

@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 /// Runs all saved inputs without libFuzzer. `Tests/Fuzzing/run.sh` finds new ones.
-@Suite("Saved inputs of the fuzzer", .timeLimit(.minutes(3)))
+@Suite("Saved inputs of the fuzzer", .timeLimit(.minutes(30)))
 struct CorpusTests {
     private static let corpus = "\(#filePath)".replacing("Targets/CorpusTests.swift", with: "Corpus")
 
