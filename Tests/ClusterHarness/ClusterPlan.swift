@@ -39,9 +39,14 @@ package struct ClusterPlan: Sendable, Hashable {
     /// The program that the members run as their agent.
     package var agent = "matriarch"
     /// The lease, in seconds.
-    package var ttl = 4
+    package var ttl: Int
+    /// A lease that load alone does not make expire. Only a test of its expiry needs a shorter one.
+    package static let usualTTL = 10
     /// Servers of the store.
     package var ensemble = 1
+    /// Whether the store's servers run as in production: they flush their logs, and Java optimizes their code. That costs
+    /// processor time, and matters only where times are measured.
+    package var hasProductionStore = false
     /// Whether the members know only the ensemble's followers, so that stopping its leader affects them indirectly.
     package var usesFollowersOnly = true
     /// Whether every member and every server of the store has a network namespace of its own.
@@ -88,7 +93,7 @@ package struct ClusterPlan: Sendable, Hashable {
     /// Further sections.
     package var topLines: [String] = []
 
-    package init(_ store: StoreKind, ttl: Int = 4, ensemble: Int = 1) {
+    package init(_ store: StoreKind, ttl: Int = usualTTL, ensemble: Int = 1) {
         self.store = store
         self.ttl = ttl
         self.ensemble = ensemble

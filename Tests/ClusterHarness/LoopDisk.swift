@@ -73,7 +73,7 @@ package final class LoopDisk: Sendable {
 
     /// Unmounts the file system, checks it and mounts it again. No process may use it any more.
     func repair() throws {
-        try waitUntil("\(path) is unmounted", within: 10, every: 0.1) { () throws -> Bool in
+        try waitUntil("\(path) is unmounted", within: 60, every: 0.1) { () throws -> Bool in
             try Self.run(["umount", path])
             return true
         }

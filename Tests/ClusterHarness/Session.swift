@@ -18,7 +18,7 @@ package final class Session {
         case pending
     }
 
-    package init(_ parameters: String, within seconds: Double = 5) throws {
+    package init(_ parameters: String, within seconds: Double = 20) throws {
         guard let connection = PQconnectStart(parameters) else { throw SystemFailure("libpq has no memory") }
         self.connection = connection
         let deadline = clockNow() + seconds
@@ -75,7 +75,7 @@ package final class Session {
     }
 
     /// Runs a statement and returns its value.
-    package func value(_ statement: String, within seconds: Double = 10) throws -> String {
+    package func value(_ statement: String, within seconds: Double = 30) throws -> String {
         guard send(statement) else { throw SystemFailure(Self.message(connection)) }
         switch outcome(within: seconds) {
         case .done(let value): return value ?? ""

@@ -105,7 +105,7 @@ package final class Subscriber {
                 "wal_receiver_status_interval=1s",
             ], at: ServerPlace(directory: "\(cluster.directory)/subscriber"))
         try server.start()
-        let leader = try waitUntil("one member leads", within: 30) { try cluster.leader() }
+        let leader = try waitUntil("one member leads", within: 60) { try cluster.leader() }
         // pgoutput fails on a change that is older than the publication, so both are created before the first row.
         _ = try cluster.query(leader, "\(Self.table); create publication changes for table changes")
         // A subscription ignores connect_timeout. tcp_user_timeout limits its wait for an unreachable host.
@@ -176,7 +176,7 @@ package final class Subscriber {
     package func audit() throws {
         let leader = try cluster.leader()
         let ending = "select count(pg_terminate_backend(pid)) from pg_stat_activity where application_name = 'loop'"
-        try waitUntil("the writer has ended", within: 30) { try cluster.query(leader, ending) == "0" }
+        try waitUntil("the writer has ended", within: 60) { try cluster.query(leader, ending) == "0" }
         try cluster.audit()
     }
 

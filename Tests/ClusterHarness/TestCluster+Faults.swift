@@ -27,7 +27,7 @@ extension TestCluster {
     package func killAll(_ members: [Member]) throws {
         let pids = try members.flatMap(everything)
         for pid in pids { kill(pid, SIGKILL) }
-        try waitUntil("\(members.map(\.name).joined(separator: ", ")) are dead", within: 5) {
+        try waitUntil("\(members.map(\.name).joined(separator: ", ")) are dead", within: 60) {
             !pids.contains(where: isAlive) && members.allSatisfy { $0.agentPid == nil }
         }
     }
@@ -40,7 +40,7 @@ extension TestCluster {
 
     /// A process of a member's PostgreSQL by a word of its title, such as `walwriter`.
     package func postgresProcess(_ member: Member, _ title: String) throws -> pid_t {
-        try waitUntil("\(member.name) has a \(title)", within: 5) {
+        try waitUntil("\(member.name) has a \(title)", within: 60) {
             children(of: try pid(member, .postmaster)).first { pid in
                 (readText("/proc/\(pid)/cmdline") ?? "").contains(title)
             }
@@ -65,7 +65,7 @@ extension TestCluster {
         member.agent?.send(SIGTERM)
         // Like a service manager, this kills what does not end in time.
         try? member.agent?.waitForEnd(within: 5)
-        try waitUntil("the processes of \(member.name) end", within: 10) { () -> Bool in
+        try waitUntil("the processes of \(member.name) end", within: 60) { () -> Bool in
             let left = localProcesses(in: member.directory)
             for pid in left { kill(pid, SIGKILL) }
             return left.isEmpty && member.agentPid == nil

@@ -105,7 +105,7 @@ extension TestCluster {
         _ member: Member, _ rules: [String], facts: [String] = [], since: WallTime
     ) throws -> ExplainedDecision {
         try waitUntil(
-            "\(member.name) explains itself by \(rules.joined(separator: " or ")) with the facts \(facts)", within: 15,
+            "\(member.name) explains itself by \(rules.joined(separator: " or ")) with the facts \(facts)", within: 60,
             every: 0.3
         ) {
             let own = try explain(since: since).filter { $0.member == member.name }

@@ -20,7 +20,7 @@ extension TestCluster {
 
     /// The dynamic configuration.
     package func configuration() throws -> JSONObject {
-        try waitUntil("a member tells the dynamic configuration", within: 20, every: 0.2) {
+        try waitUntil("a member tells the dynamic configuration", within: 60, every: 0.2) {
             for member in members {
                 let answer = try? LocalHTTP.call(
                     "GET", host: member.host, port: member.restPort, "/config", within: 3)
@@ -32,9 +32,9 @@ extension TestCluster {
 
     /// Asks the leader to change it. Returns what it answers.
     package func patch(_ changes: JSONObject) throws -> LocalHTTP.Answer {
-        let leader = try waitUntil("one member leads", within: 30) { try self.leader() }
+        let leader = try waitUntil("one member leads", within: 60) { try self.leader() }
         return try LocalHTTP.call(
-            "PATCH", host: leader.host, port: leader.restPort, "/config", body: .object(changes), within: 15)
+            "PATCH", host: leader.host, port: leader.restPort, "/config", body: .object(changes), within: 60)
     }
 
     /// Changes it, and requires that it is taken.
@@ -45,9 +45,9 @@ extension TestCluster {
 
     /// Puts a whole configuration into effect.
     package func replace(_ configuration: JSONObject) throws {
-        let leader = try waitUntil("one member leads", within: 30) { try self.leader() }
+        let leader = try waitUntil("one member leads", within: 60) { try self.leader() }
         let answer = try LocalHTTP.call(
-            "PUT", host: leader.host, port: leader.restPort, "/config", body: .object(configuration), within: 15)
+            "PUT", host: leader.host, port: leader.restPort, "/config", body: .object(configuration), within: 60)
         try check(answer.status == 200, "PUT /config: \(answer.status) \(answer.body)")
     }
 
@@ -67,7 +67,7 @@ extension TestCluster {
     package func replaceAgent(_ member: Member, environment more: [String: String] = [:]) throws {
         try killAgent(member)
         try start(member, environment: more)
-        try waitUntil("the agent of \(member.name) answers", within: 30) {
+        try waitUntil("the agent of \(member.name) answers", within: 60) {
             try LocalHTTP.call("GET", host: member.host, port: member.restPort, "/liveness", within: 2).status == 200
         }
     }

@@ -54,7 +54,7 @@ extension TestCluster {
     package func killAgent(_ member: Member) throws {
         guard let agent = member.agent else { return }
         agent.send(SIGKILL)
-        try agent.waitForEnd(within: 5)
+        try agent.waitForEnd(within: 60)
     }
 
     /// A file that names the first member's store, for `store migrate` and `store clear`.

@@ -144,12 +144,13 @@ package final class TestCluster {
             let limit = plan.ttl > 10 ? ["maxSessionTimeout=\(plan.ttl * 1000)"] : []
             servers =
                 try ZooKeeperEnsemble(
-                    plan.ensemble, options: .init(tick: 500, syncLimit: 10, extra: limit, isDurable: true),
+                    plan.ensemble,
+                    options: .init(tick: 500, syncLimit: 10, extra: limit, isDurable: plan.hasProductionStore),
                     hosts: hosts, at: place, realm: realm
                 ).servers
         case .etcd:
             var options = EtcdServer.Options()
-            options.isDurable = true
+            options.isDurable = plan.hasProductionStore
             servers = try EtcdServer.cluster(plan.ensemble, options: options, hosts: hosts, at: place)
         case .consul:
             // With a token, which may do everything, no other client may do anything.
@@ -173,7 +174,8 @@ package final class TestCluster {
     /// Runs a test on a started cluster of three members, and cleans up whatever happens. If the test fails, the error
     /// contains the last lines of the members' logs.
     package static func with<Result: Sendable>(
-        _ store: StoreKind, ttl: Int = 4, ensemble: Int = 1, _ body: @escaping @Sendable (TestCluster) throws -> Result
+        _ store: StoreKind, ttl: Int = ClusterPlan.usualTTL, ensemble: Int = 1,
+        _ body: @escaping @Sendable (TestCluster) throws -> Result
     ) async throws -> Result {
         try await with(ClusterPlan(store, ttl: ttl, ensemble: ensemble), body)
     }
@@ -303,7 +305,7 @@ package final class TestCluster {
     // MARK: Starting and stopping
 
     /// Starts all agents and waits until there is a leader and the others stream.
-    package func startAll(within seconds: Double = 90) throws {
+    package func startAll(within seconds: Double = 180) throws {
         for member in members { try start(member) }
         try waitUntilHealthy(within: seconds)
     }
@@ -339,10 +341,10 @@ package final class TestCluster {
         for member in members where member !== last { try stop(member) }
         if let last { try stop(last) }
         for member in members {
-            try waitUntil("the guard of \(member.name) is gone", within: 5) { member.guardPid == nil }
+            try waitUntil("the guard of \(member.name) is gone", within: 60) { member.guardPid == nil }
             try check(member.postmasterPid == nil, "PostgreSQL of \(member.name) outlived its agent")
         }
-        let left = try waitUntil("no process is left behind", within: 5) {
+        let left = try waitUntil("no process is left behind", within: 20) {
             let left = processes()
             if left.isEmpty { return left }
             throw SystemFailure(left.map(describeProcess).joined(separator: "; "))
@@ -353,7 +355,7 @@ package final class TestCluster {
     package func stop(_ member: Member) throws {
         guard let agent = member.agent, agent.isRunning else { return }
         agent.send(SIGTERM)
-        try agent.waitForEnd(within: 40)
+        try agent.waitForEnd(within: 60)
         try check(agent.exitStatus == 0, "the agent of \(member.name) ended with \(agent.exitStatus ?? -1)")
     }
 

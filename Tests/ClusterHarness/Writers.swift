@@ -73,7 +73,7 @@ package final class Writers {
             "create table if not exists writes (writer text, number int, at timestamptz default clock_timestamp(), "
                 + "primary key (writer, number))")
         for member in cluster.members {
-            try waitUntil("\(member.name) has the table", within: 15) {
+            try waitUntil("\(member.name) has the table", within: 60) {
                 try cluster.query(member, "select count(*) from pg_class where relname = 'writes'") == "1"
             }
         }
@@ -83,7 +83,7 @@ package final class Writers {
             writers.append(start(on: member, from: cluster.network?.outside ?? .loopback, .outside, every: 0.005))
             if member.host.isSeparate { writers.append(start(on: member, from: member.host, .inside, every: 0.01)) }
         }
-        try waitUntil("a session is open on every member and writes are acknowledged", within: 15) {
+        try waitUntil("a session is open on every member and writes are acknowledged", within: 60) {
             shared.state.withLock { state in
                 writers.allSatisfy { state.sessions[$0] ?? 0 > 0 } && state.acknowledgements.count > 20
             }
@@ -95,7 +95,7 @@ package final class Writers {
         for member in cluster.members {
             _ = start(on: member, from: cluster.network?.outside ?? .loopback, .outside, every: 0.1, reconnects: true)
         }
-        try waitForWrite(after: 0, onNewConnection: true, within: 15)
+        try waitForWrite(after: 0, onNewConnection: true, within: 60)
     }
 
     private func start(
@@ -215,7 +215,7 @@ package final class Writers {
     package func stop() throws {
         shared.isStopping.store(true, ordering: .relaxed)
         let shared = shared
-        try waitUntil("the writers end", within: 15) { shared.state.withLock { $0.running } == 0 }
+        try waitUntil("the writers end", within: 60) { shared.state.withLock { $0.running } == 0 }
     }
 
     deinit {

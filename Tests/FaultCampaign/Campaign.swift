@@ -125,6 +125,7 @@ final class Campaign {
             default: setting.hasStallLimit ? max(ttl, 10 * second) : ttl
             }
         var plan = ClusterPlan(store, ttl: ttl, ensemble: store.hasServers ? 3 : 1)
+        plan.hasProductionStore = true
         plan.usesFollowersOnly = setting == .followers
         if let synchronousMode { plan.synchronousMode = synchronousMode }
         plan.hasKerberos = hasKerberos && store == .zooKeeper

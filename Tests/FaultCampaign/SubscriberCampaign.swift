@@ -86,6 +86,8 @@ final class SubscriberCampaign {
     }
 
     private func runCluster(until changes: Int) throws {
+        var plan = plan
+        plan.hasProductionStore = true
         let cluster = try TestCluster(plan)
         defer { cluster.end() }
         var running: Subscriber?

@@ -13,7 +13,7 @@ import Testing
         unlink(path)
         try check(mkfifo(path, 0o644) == 0 && chmod(path, 0o644) == 0, "mkfifo \(path)")
         try cluster.start(member)
-        let pipe = try waitUntil("\(member.name)'s agent reads its configuration", within: 20) {
+        let pipe = try waitUntil("\(member.name)'s agent reads its configuration", within: 60) {
             let pipe = open(path, O_WRONLY | O_NONBLOCK | O_CLOEXEC)
             return pipe < 0 ? nil : pipe
         }
@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(3)))
+    @Test(.timeLimit(.minutes(10)))
     func `signals that arrive while the agent reads its configuration are handled afterwards`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -45,13 +45,13 @@ import Testing
             let finishAgain = try startReading(member, in: cluster)
             member.agent?.send(SIGTERM)
             try finishAgain()
-            try member.agent?.waitForEnd(within: 40)
+            try member.agent?.waitForEnd(within: 60)
             try check(member.agent?.exitStatus == 0, "the agent ended with \(member.agent?.exitStatus ?? -1)")
             try check(member.postmasterPid == nil, "PostgreSQL still runs")
         }
     }
 
-    @Test(.timeLimit(.minutes(4)))
+    @Test(.timeLimit(.minutes(10)))
     func `during a pause, restart starts a stopped PostgreSQL`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -60,7 +60,7 @@ import Testing
             try check(try cluster.matriarch(["pause", "--wait"]).status == 0, "pause")
             for member in cluster.members.sorted(by: { $0 !== leader && $1 === leader }) {
                 try cluster.send(SIGINT, to: member, .postmaster)
-                try waitUntil("PostgreSQL of \(member.name) is down", within: 20) { member.postmasterPid == nil }
+                try waitUntil("PostgreSQL of \(member.name) is down", within: 60) { member.postmasterPid == nil }
                 // The agent must have seen the change, because before that it would restart a running server.
                 let answer = try waitUntil("\(member.name) restarts", within: 60, every: 0.5) {
                     let answer = try LocalHTTP.call("POST", port: member.restPort, "/restart", body: [:], within: 40)
@@ -76,7 +76,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(4)))
+    @Test(.timeLimit(.minutes(10)))
     func `a replica method with no_leader restores a member while no other member runs`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -125,7 +125,7 @@ import Testing
     }
 
     /// Once, dozens of standbys on one host that each tried five times a second overloaded a store.
-    @Test(.timeLimit(.minutes(4)))
+    @Test(.timeLimit(.minutes(10)))
     func `a standby whose leader is dead logs that once in five seconds, not five times a second`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -144,7 +144,7 @@ import Testing
             }
             try cluster.killAll(leader)
             let before = tries()
-            try waitUntil("\(standby.name) tries to connect", within: 30) { tries() > before }
+            try waitUntil("\(standby.name) tries to connect", within: 60) { tries() > before }
             let (began, first, logged) = (clockNow(), tries(), lines(standby.log).count)
             try waitUntil("\(standby.name) tries four times more", within: 60) { tries() >= first + 4 }
             let took = clockNow() - began

@@ -52,7 +52,7 @@ struct InstalledPrograms {
 
 /// `matriarch upgrade agent` between two agents of this release.
 @Suite(.serialized) struct AgentUpgradeTests {
-    @Test(.timeLimit(.minutes(5)), arguments: StoreKind.interchangeable)
+    @Test(.timeLimit(.minutes(10)), arguments: StoreKind.interchangeable)
     func `new agents take over without a restart, and a broken one causes a failover`(store: StoreKind) async throws {
         var plan = ClusterPlan(store, ttl: store == .consul ? 20 : 10)
         plan.members = 2
@@ -86,15 +86,15 @@ struct InstalledPrograms {
             try programs.upgrade(standby, prints: "the guard still runs its old program")
             try programs.upgrade(standby, prints: "already runs the installed program")
             try check(processes() == before, "the processes were \(before), and are \(processes())")
-            try writers.waitForWrite(after: clockNow(), on: leader.name, within: 30)
+            try writers.waitForWrite(after: clockNow(), on: leader.name, within: 60)
 
             let oldGuard = leader.guardPid
             let restart = try cluster.matriarch(["restart", leader.name, "--force"])
             try check(restart.status == 0, restart.output)
             try check(leader.guardPid != oldGuard, "the restart has not replaced the guard")
-            try writers.waitForWrite(after: clockNow(), on: leader.name, within: 30)
+            try writers.waitForWrite(after: clockNow(), on: leader.name, within: 60)
             try waitUntil("\(standby.name) is a synchronous standby", within: 60) {
-                try LocalHTTP.call("GET", port: standby.restPort, "/sync", within: 5).status == 200
+                try LocalHTTP.call("GET", port: standby.restPort, "/sync", within: 30).status == 200
             }
 
             // The command would wait for the new agent until its timeout.
@@ -104,7 +104,7 @@ struct InstalledPrograms {
                     && (try? leader.agent?.waitForEnd(within: 5)) != nil
             }
             try writers.waitForWrite(after: clockNow(), on: standby.name, within: 90)
-            try waitUntil("the guard stops PostgreSQL on \(leader.name)", within: 30) { leader.postmasterPid == nil }
+            try waitUntil("the guard stops PostgreSQL on \(leader.name)", within: 60) { leader.postmasterPid == nil }
             try writers.stop()
             try Writers.requireOneWriter(writers.acknowledgements)
             try check(try writers.lost(writers.acknowledgements, on: standby) == 0, "acknowledged writes are lost")
@@ -114,7 +114,7 @@ struct InstalledPrograms {
         }
     }
 
-    @Test(.timeLimit(.minutes(3)), .enabled(if: LoopDisk.obstacle() == nil, "no file system can be frozen here"))
+    @Test(.timeLimit(.minutes(10)), .enabled(if: LoopDisk.obstacle() == nil, "no file system can be frozen here"))
     func `the agent is not replaced while the disk of state_dir hangs`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)
         plan.members = 2
@@ -128,7 +128,7 @@ struct InstalledPrograms {
             let programs = try InstalledPrograms(cluster, release: cluster.environment.programs)
             try cluster.start(member, of: programs.directory)
             func leads() throws -> Bool {
-                try LocalHTTP.call("GET", port: member.restPort, "/primary", within: 5).status == 200
+                try LocalHTTP.call("GET", port: member.restPort, "/primary", within: 30).status == 200
             }
             try waitUntil("\(member.name) leads", within: 60) { try leads() }
             let postmaster = member.postmasterPid

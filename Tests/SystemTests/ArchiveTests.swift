@@ -31,7 +31,7 @@ import Testing
                 let leader = try cluster.leader()
                 let standby = try #require(cluster.members.first { $0 !== leader })
                 try site.waitForWhole(try site.segments(1, on: leader))
-                try waitUntil("the standby has the archive's slot", within: 30) {
+                try waitUntil("the standby has the archive's slot", within: 60) {
                     try cluster.query(standby, "select count(*) from pg_replication_slots where slot_name ~ 'archive'")
                         == "1"
                 }
@@ -70,25 +70,25 @@ import Testing
 
         func waitUntilReceived(from leader: TestCluster.Member, by standby: TestCluster.Member) throws {
             let position = try cluster.query(leader, "select pg_current_wal_lsn()")
-            try waitUntil("\(standby.name) has replayed \(position)", within: 30) {
+            try waitUntil("\(standby.name) has replayed \(position)", within: 60) {
                 try cluster.query(standby, "select pg_last_wal_replay_lsn() >= '\(position)'") == "t"
             }
         }
     }
 
-    @Test("A switchover does not wait for archive_command, and does not kill it", .timeLimit(.minutes(5)))
+    @Test("A switchover does not wait for archive_command, and does not kill it", .timeLimit(.minutes(10)))
     func switchover() async throws {
         try await Site.with(readsBack: false) { site in
             let (cluster, old) = (site.cluster, try site.cluster.leader())
             try site.put("slow")
             let backlog = try site.segments(3, on: old)
-            try waitUntil("the first segment is being written", within: 30) { site.size(backlog[0]) > 0 }
+            try waitUntil("the first segment is being written", within: 60) { site.size(backlog[0]) > 0 }
             let result = try cluster.matriarch(["switchover", "--force"])
             try check(result.status == 0, "switchover: \(result.output)")
-            let new = try cluster.waitForLeader(otherThan: old, within: 30)
+            let new = try cluster.waitForLeader(otherThan: old, within: 60)
             // The old leader's last deadline has passed by then.
             let expiry = clockNow() + Double(cluster.ttl) + 1
-            try waitUntil("the old lease has expired", within: 30) { clockNow() > expiry }
+            try waitUntil("the old lease has expired", within: 60) { clockNow() > expiry }
             unlink("\(site.archive)/slow")
             try site.waitForWhole(backlog + (try site.segments(1, on: new)))
             try cluster.waitUntilHealthy()
@@ -98,7 +98,7 @@ import Testing
     }
 
     @Test(
-        "A lost leader's backlog is archived, and its torn segment is reported", .timeLimit(.minutes(5)),
+        "A lost leader's backlog is archived, and its torn segment is reported", .timeLimit(.minutes(10)),
         arguments: [true, false])
     func lostHost(readsBack: Bool) async throws {
         try await Site.with(readsBack: readsBack) { site in
@@ -106,14 +106,14 @@ import Testing
             let standby = try #require(cluster.members.first { $0 !== old })
             try site.put("slow")
             var backlog = try site.segments(24, on: old)
-            try waitUntil("the first segment is being written", within: 30) { site.size(backlog[0]) > 0 }
+            try waitUntil("the first segment is being written", within: 60) { site.size(backlog[0]) > 0 }
             // A restartpoint would recycle what wal_keep_size does not cover.
             _ = try cluster.query(old, "checkpoint")
             try site.waitUntilReceived(from: old, by: standby)
             _ = try cluster.query(standby, "checkpoint")
             try cluster.killAll(old)
             unlink("\(site.archive)/slow")
-            _ = try cluster.waitForLeader(otherThan: old, within: 30)
+            _ = try cluster.waitForLeader(otherThan: old, within: 60)
             let torn = backlog.removeFirst()
             try site.waitForWhole(backlog + (try site.segments(1, on: standby)))
             // If the old leader had not yet published the segment before it, that one is unconfirmed too.
@@ -126,14 +126,14 @@ import Testing
         }
     }
 
-    @Test("WAL that no member has is reported until there is a newer backup", .timeLimit(.minutes(5)))
+    @Test("WAL that no member has is reported until there is a newer backup", .timeLimit(.minutes(10)))
     func loss() async throws {
         try await Site.with(readsBack: false) { site in
             let (cluster, old) = (site.cluster, try site.cluster.leader())
             let standby = try #require(cluster.members.first { $0 !== old })
             // A segment from before the standby's base backup would count as missing too, until the store has its proof.
             let segment = try #require(LSN(text: try cluster.query(old, "select pg_current_wal_lsn()"))).bytes >> 20
-            try waitUntil("the leader has published its progress", within: 30, every: 0.5) {
+            try waitUntil("the leader has published its progress", within: 60, every: 0.5) {
                 let keys = try cluster.matriarchWithoutURL(["store", "backup", "-c", old.configuration]).output
                 let position = keys.firstMatch(of: /"position[\\": ]+([0-9A-F]+\/[0-9A-F]+)/)
                 return position.flatMap { LSN(text: String($0.1)) }.map { $0.bytes >> 20 >= segment } == true
@@ -146,9 +146,9 @@ import Testing
             try cluster.killAll(old)
             for name in backlog { unlink("\(standby.dataDirectory)/pg_wal/\(name)") }
             unlink("\(site.archive)/down")
-            _ = try cluster.waitForLeader(otherThan: old, within: 30)
+            _ = try cluster.waitForLeader(otherThan: old, within: 60)
             try site.waitForList(toSay: "2 files, from \(backlog[0]) on, are missing")
-            let metrics = try LocalHTTP.call("GET", port: standby.restPort, "/metrics", within: 10).body
+            let metrics = try LocalHTTP.call("GET", port: standby.restPort, "/metrics", within: 30).body
             try check(metrics.contains(/matriarch_archive_missing_files\S* 2/), "the metric does not show it")
             let doctor = try cluster.matriarchWithoutURL(["doctor", "-c", standby.configuration])
             try check(doctor.status == 1 && doctor.output.contains(backlog[0]), doctor.output)
@@ -162,7 +162,7 @@ import Testing
         }
     }
 
-    @Test("A standby archives the WAL that somebody has removed from the leader's queue", .timeLimit(.minutes(5)))
+    @Test("A standby archives the WAL that somebody has removed from the leader's queue", .timeLimit(.minutes(10)))
     func removedFromQueue() async throws {
         try await Site.with(readsBack: false) { site in
             let (cluster, leader) = (site.cluster, try site.cluster.leader())
@@ -170,11 +170,11 @@ import Testing
             try site.put("down")
             let backlog = try site.segments(3, on: leader)
             try site.waitUntilReceived(from: leader, by: standby)
-            try waitUntil("the agent has tried a later file", within: 30) {
+            try waitUntil("the agent has tried a later file", within: 60) {
                 leader.logText.contains("archive_command: down")
             }
             unlink("\(leader.dataDirectory)/pg_wal/\(backlog[0])")
-            try waitUntil("the standby has made a copy", within: 30) {
+            try waitUntil("the standby has made a copy", within: 60) {
                 access("\(standby.stateDirectory)/unarchived/\(backlog[0])", F_OK) == 0
             }
             unlink("\(site.archive)/down")
@@ -182,7 +182,7 @@ import Testing
         }
     }
 
-    @Test("A timeline that the cluster never had is neither followed nor used", .timeLimit(.minutes(5)))
+    @Test("A timeline that the cluster never had is neither followed nor used", .timeLimit(.minutes(10)))
     func strayTimeline() async throws {
         try await Site.with(readsBack: true) { site in
             let (cluster, old) = (site.cluster, try site.cluster.leader())

@@ -148,7 +148,7 @@ final class BarmanRepository: BackupRepository {
         receiver = try LocalProcess(
             "barman receive-wal", [programPath("barman"), "receive-wal", server], account: cluster.environment.account,
             directory: home, log: "\(home)/receive-wal.log", environment: ["HOME": home])
-        try waitUntil("Barman's slot is used", within: 20) {
+        try waitUntil("Barman's slot is used", within: 60) {
             try query("select count(*) from pg_replication_slots where slot_name = 'barman' and active") == "1"
         }
         try archive(server, query)
@@ -160,7 +160,7 @@ final class BarmanRepository: BackupRepository {
     private func archive(_ server: String, _ query: (String) throws -> String) throws {
         let file = try query("select pg_walfile_name(pg_switch_wal())")
         _ = try query("select pg_create_restore_point('archived')")
-        try waitUntil("Barman has \(file)", within: 30, every: 0.2) {
+        try waitUntil("Barman has \(file)", within: 60, every: 0.2) {
             try barman("archive-wal", server)
             return readText("\(home)/\(server)/wals/\(file.prefix(16))/\(file)") != nil
         }
@@ -185,7 +185,7 @@ final class BarmanRepository: BackupRepository {
         guard let receiver else { return }
         // Any other signal leaves its pg_receivewal behind.
         receiver.send(SIGINT)
-        try receiver.waitForEnd(within: 10)
+        try receiver.waitForEnd(within: 60)
         self.receiver = nil
     }
 }

@@ -5,11 +5,12 @@ import Testing
 /// What the commands learn from real agents when something is broken.
 @Suite(.serialized) struct BadDayReportTests {
     /// Waits until a command succeeds and shows a text, in less time than a request to the store takes to fail.
+    /// One such run is enough, so a busy machine only causes further attempts.
     @discardableResult
     private static func waitForQuickAnswer(
         _ cluster: TestCluster, on member: TestCluster.Member, _ command: String, showing text: String
     ) throws -> String {
-        try waitUntil("\(command) shows '\(text)' at once", within: 45, every: 0.5) { () -> String? in
+        try waitUntil("\(command) shows '\(text)' at once", within: 180, every: 0.5) { () -> String? in
             let began = clockNow()
             let result = try cluster.matriarchWithoutURL([command, "-c", member.configuration])
             let seconds = clockNow() - began
@@ -20,7 +21,7 @@ import Testing
         }
     }
 
-    @Test("Without the store, list and explain answer at once on the last host", .timeLimit(.minutes(4)))
+    @Test("Without the store, list and explain answer at once on the last host", .timeLimit(.minutes(10)))
     func storeIsLost() async throws {
         var plan = ClusterPlan(.zooKeeper, ttl: 10)
         plan.members = 2
@@ -35,7 +36,7 @@ import Testing
         }
     }
 
-    @Test("A login that fails for another reason is not blamed on the password", .timeLimit(.minutes(4)))
+    @Test("A login that fails for another reason is not blamed on the password", .timeLimit(.minutes(10)))
     func loginFails() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)
         plan.members = 1

@@ -12,7 +12,7 @@ import Testing
     }
 
     /// The queue of an agent, in a process of its own.
-    @Test(.timeLimit(.minutes(5)))
+    @Test(.timeLimit(.minutes(10)))
     func `2000 events are told in order while the agent and the scripts are killed at random`() async throws {
         try await onThread {
             let environment = try SystemEnvironment.read()
@@ -56,7 +56,7 @@ import Testing
                 }
                 if agent.exitStatus == 0 { break }
                 agent.send(SIGKILL)
-                try agent.waitForEnd(within: 5)
+                try agent.waitForEnd(within: 60)
                 agents += 1
                 try check(agents < 1000, "no end: \(readText("\(directory)/agent.log")?.suffix(2000) ?? "")")
             }
@@ -77,7 +77,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(3)))
+    @Test(.timeLimit(.minutes(10)))
     func `a callback whose agent is killed is run again, after its old script has ended`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -102,7 +102,7 @@ import Testing
             }
             // A callback that hangs delays nothing.
             try cluster.startAll()
-            let first = try waitUntil("the callback runs", within: 20) { calls().first }
+            let first = try waitUntil("the callback runs", within: 60) { calls().first }
             try check(first.prefix(2) == ["on_start", "primary"], "\(first)")
             let answer = try LocalHTTP.call("GET", port: member.restPort, "/callbacks")
             try check(answer.body.contains("\"id\":\"\(first[2])\""), answer.body)
@@ -110,11 +110,11 @@ import Testing
             try cluster.killAgent(member)
             try check(pid_t(first[3]).map(isAlive) == true, "the script ended with the agent")
             try cluster.start(member)
-            let again = try waitUntil("the callback runs again", within: 30) { calls().dropFirst().first }
+            let again = try waitUntil("the callback runs again", within: 60) { calls().dropFirst().first }
             try check(again.prefix(3) == first.prefix(3), "\(again) instead of \(first)")
             try check(pid_t(first[3]).map(isAlive) == false, "the old script still runs")
             // The new agent found PostgreSQL running, which is another event. It ends the script that hangs.
-            let next = try waitUntil("the next callback runs", within: 30) { calls().dropFirst(2).first }
+            let next = try waitUntil("the next callback runs", within: 60) { calls().dropFirst(2).first }
             try check(next.prefix(2) == ["on_start", "primary"] && next[2] != first[2], "\(next)")
             unlink(hang)
             let listing = try cluster.matriarch(["callbacks"])

@@ -33,7 +33,7 @@ import Testing
             try cluster.waitUntilHealthy()
             for (index, (name, client)) in clients.enumerated() {
                 let before = client.tally.writes
-                try waitUntil("\(name) writes again", within: 30) { client.tally.writes > before + 20 }
+                try waitUntil("\(name) writes again", within: 60) { client.tally.writes > before + 20 }
                 waits[index].append(client.takeLongestWait())
             }
         }
@@ -52,14 +52,14 @@ import Testing
 
     private static func goSilent(_ cluster: TestCluster, _ paths: ClientPaths, _ leader: TestCluster.Member) throws {
         var waiting = try paths.logins.map { name, login in
-            let session = try waitUntil("\(name) leads to the primary", within: 30, every: 0.2) {
+            let session = try waitUntil("\(name) leads to the primary", within: 60, every: 0.2) {
                 let session = try Session(login)
                 return try session.value("select pg_is_in_recovery()") == "f" ? session : nil
             }
             try check(session.send("select pg_sleep(600)"), "\(name) takes no query")
             return (name, session)
         }
-        try waitUntil("all queries run", within: 20) {
+        try waitUntil("all queries run", within: 60) {
             try cluster.query(leader, "select count(*) from pg_stat_activity where wait_event = 'PgSleep'")
                 == "\(waiting.count)"
         }

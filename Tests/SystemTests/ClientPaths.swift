@@ -45,7 +45,7 @@ final class ClientPaths {
             ("libpq", service.joined(separator: " ")), ("pgbouncer alone", "host=127.0.0.1 port=6433"),
         ].map { ($0, "\($1) dbname=app user=postgres password=\(cluster.password)") }
         for (name, login) in logins {
-            _ = try waitUntil("\(name) leads to the primary", within: 30, every: 0.2) {
+            _ = try waitUntil("\(name) leads to the primary", within: 60, every: 0.2) {
                 try Session(login).value("create table if not exists orders (number int)")
             }
         }

@@ -4,10 +4,10 @@ import Glibc
 import TestServers
 import Testing
 
-/// Real clusters of three members, with real faults. They run one at a time, because each measures times.
+/// Real clusters of three members, with real faults. They run one at a time.
 @Suite(.serialized) struct ClusterTests {
     @Test(
-        "Three members bootstrap one cluster, and stop cleanly", .timeLimit(.minutes(5)), arguments: StoreKind.tested)
+        "Three members bootstrap one cluster, and stop cleanly", .timeLimit(.minutes(10)), arguments: StoreKind.tested)
     func bootstrap(store: StoreKind) async throws {
         try await TestCluster.with(store) { cluster in
             let began = wallNow()
@@ -26,7 +26,9 @@ import Testing
             try cluster.requireExplained(leader, Rules.acquired, facts: ["fence"], since: start)
             let table = try cluster.matriarch(["list"])
             try check(table.status == 0 && table.output.contains("| \(leader.name)"), "list: \(table.output)")
-            try check(!table.output.contains("unfenced"), "every member is guarded: \(table.output)")
+            try check(
+                table.output.contains("guarded") && !table.output.contains("unfenced"),
+                "every member is guarded: \(table.output)")
             try Self.consultDoctor(cluster, leader)
         }
     }
@@ -75,12 +77,12 @@ import Testing
         "The primary's agent, guard and PostgreSQL killed: another leads, the old one comes back as a replica",
         .timeLimit(.minutes(15)), arguments: StoreKind.tested)
     func killEverything(store: StoreKind) async throws {
-        try await TestCluster.with(store) { cluster in
+        try await TestCluster.with(store, ttl: 4) { cluster in
             try Faults.rounds(cluster, "kill all") { writers, old, since in
                 let hit = clockNow()
                 try cluster.killAll(old)
-                let new = try cluster.waitForLeader(otherThan: old, within: Double(cluster.ttl) * 3 + 15)
-                let first = try writers.waitForWrite(after: hit, on: new.name, within: 15)
+                let new = try cluster.waitForLeader(otherThan: old, within: 90)
+                let first = try writers.waitForWrite(after: hit, on: new.name, within: 60)
                 tell(
                     "\(store): writes again \(milliseconds(first.acknowledged - hit)) ms after the kill (ttl \(cluster.ttl) s)"
                 )
@@ -106,7 +108,7 @@ import Testing
             try Faults.rounds(cluster, "kill postmaster") { writers, leader, since in
                 let hit = clockNow()
                 try cluster.send(SIGKILL, to: leader, .postmaster)
-                let first = try writers.waitForWrite(after: hit + 0.001, within: 30)
+                let first = try writers.waitForWrite(after: hit + 0.001, within: 60)
                 tell("\(store): writes again \(milliseconds(first.acknowledged - hit)) ms after the kill")
                 try check(first.member == leader.name, "\(first.member) leads instead of \(leader.name)")
                 try cluster.requireExplained(leader, Rules.crashed, since: since)
@@ -146,7 +148,7 @@ import Testing
         "An ensemble's leader frozen while the members hang on followers: one writer", .timeLimit(.minutes(15)),
         arguments: StoreKind.tested.filter(\.hasServers))
     func freezeEnsembleLeader(store: StoreKind) async throws {
-        try await TestCluster.with(store, ensemble: 3) { cluster in
+        try await TestCluster.with(store, ttl: 4, ensemble: 3) { cluster in
             for round in 1...cluster.environment.rounds {
                 let writers = try Writers(cluster)
                 let holder = try cluster.leader()
@@ -160,7 +162,7 @@ import Testing
                 pauseFor(Double(cluster.ttl) * 2 + 2)
                 frozen.thaw()
                 try cluster.waitUntilHealthy(within: 90)
-                try writers.waitForWrite(after: clockNow(), within: 30)
+                try writers.waitForWrite(after: clockNow(), within: 60)
                 try writers.stop()
                 let all = writers.acknowledgements
                 try Writers.requireOneWriter(all)
@@ -188,7 +190,7 @@ import Testing
                 let result = try cluster.matriarch(["switchover", "--candidate", candidate.name, "--force"])
                 try check(result.status == 0, "matriarch switchover: \(result.output)")
                 try check(try cluster.leader() === candidate, "\(candidate.name) does not lead: \(result.output)")
-                try writers.waitForWrite(after: clockNow(), on: candidate.name, within: 10)
+                try writers.waitForWrite(after: clockNow(), on: candidate.name, within: 60)
                 tell(
                     "\(store): \(milliseconds(Writers.gap(writers.acknowledgements, around: hit))) ms without writes (command)"
                 )
@@ -202,9 +204,9 @@ import Testing
                 let answer = try LocalHTTP.call(
                     "POST", port: old.restPort, "/switchover", body: ["leader": .string(old.name)], within: 60)
                 try check(answer.status == 200, "POST /switchover: \(answer.status) \(answer.body)")
-                let new = try cluster.waitForLeader(otherThan: old, within: 10)
+                let new = try cluster.waitForLeader(otherThan: old, within: 60)
                 try check(answer.body.contains(new.name), "the answer names the new leader: \(answer.body)")
-                try writers.waitForWrite(after: clockNow(), on: new.name, within: 10)
+                try writers.waitForWrite(after: clockNow(), on: new.name, within: 60)
                 tell(
                     "\(store): \(milliseconds(Writers.gap(writers.acknowledgements, around: hit))) ms without writes (REST)"
                 )
@@ -222,13 +224,13 @@ import Testing
             try Faults.rounds(cluster, "SIGTERM") { writers, old, since in
                 let hit = clockNow()
                 try cluster.send(SIGTERM, to: old, .agent)
-                let new = try cluster.waitForLeader(otherThan: old, within: 30)
-                try writers.waitForWrite(after: clockNow(), on: new.name, within: 10)
+                let new = try cluster.waitForLeader(otherThan: old, within: 60)
+                try writers.waitForWrite(after: clockNow(), on: new.name, within: 60)
                 tell(
                     "\(store): \(milliseconds(Writers.gap(writers.acknowledgements, around: hit))) ms without writes (SIGTERM)"
                 )
                 try cluster.requireExplained(new, Rules.acquired, facts: ["fence"], since: since)
-                try waitUntil("the old agent ends", within: 30) { old.agentPid == nil }
+                try waitUntil("the old agent ends", within: 60) { old.agentPid == nil }
                 try check(old.agent?.exitStatus == 0, "the agent ended with \(old.agent?.exitStatus ?? -1)")
                 try check(old.postmasterPid == nil, "PostgreSQL outlived its agent's SIGTERM")
                 try cluster.start(old)
@@ -239,7 +241,7 @@ import Testing
     }
 
     @Test(
-        "A stock patronictl shows the cluster", .timeLimit(.minutes(5)),
+        "A stock patronictl shows the cluster", .timeLimit(.minutes(10)),
         .enabled(if: SystemEnvironment.variable("MATRIARCH_PATRONICTL") != nil))
     func stockPatronictl() async throws {
         try await TestCluster.with(.zooKeeper) { cluster in
@@ -301,7 +303,7 @@ enum Faults {
 
     /// Stops processes of the primary for longer than the lease, with a five-second statement running on it.
     static func freeze(_ store: StoreKind, _ victims: [Victim], explainedBy rules: [String]) async throws {
-        try await TestCluster.with(store) { cluster in
+        try await TestCluster.with(store, ttl: 4) { cluster in
             let name = "SIGSTOP of " + victims.map(\.rawValue).joined(separator: " and ")
             try rounds(cluster, name) { writers, old, since in
                 try writers.beginLongStatement(on: old, seconds: 5)

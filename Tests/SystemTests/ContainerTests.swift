@@ -6,7 +6,7 @@ import Testing
 
 /// The agent's program as process 1, with a process namespace as the container.
 @Suite(.enabled(if: geteuid() == 0, "only root can make process namespaces")) struct ContainerTests {
-    @Test(.timeLimit(.minutes(3)))
+    @Test(.timeLimit(.minutes(10)))
     func `process 1 waits for every orphan, and stops PostgreSQL when it is told to end`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -21,8 +21,8 @@ import Testing
                 member, through: ["/usr/bin/unshare", "--pid", "--fork", "--kill-child", "--mount-proc"])
             try cluster.waitUntilHealthy(within: 90)
             let first = try #require(member.agentPid.flatMap { children(of: $0).first })
-            try waitUntil("the orphan has ended", within: 30) { access("\(member.directory)/gone", F_OK) == 0 }
-            try waitUntil("no zombie is left", within: 10) {
+            try waitUntil("the orphan has ended", within: 60) { access("\(member.directory)/gone", F_OK) == 0 }
+            try waitUntil("no zombie is left", within: 60) {
                 let dead = children(of: first).filter { !isAlive($0) }
                 if dead.isEmpty { return true }
                 throw SystemFailure("\(dead)")

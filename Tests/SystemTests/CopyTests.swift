@@ -24,7 +24,7 @@ import Testing
 
     @Test(
         "Without room for a second copy, the old data goes first, but only if that is allowed",
-        .enabled(if: smallDisks, "small disks can only be mounted by root"), .timeLimit(.minutes(4)))
+        .enabled(if: smallDisks, "small disks can only be mounted by root"), .timeLimit(.minutes(10)))
     func noRoom() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -58,11 +58,12 @@ import Testing
         }
     }
 
-    @Test("A copy ends with its agent, and begins again; it tells how far it is", .timeLimit(.minutes(4)))
+    @Test("A copy ends with its agent, and begins again; it tells how far it is", .timeLimit(.minutes(10)))
     func killed() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
-        plan.postgresqlLines = ["  basebackup: [{max-rate: 1MB/s}]"]
+        // At this rate, the first copy cannot end by itself while the test waits.
+        plan.postgresqlLines = ["  basebackup: [{max-rate: 100kB/s}]"]
         try await TestCluster.with(plan, starts: false) { cluster in
             let (leader, replica) = (cluster.members[0], cluster.members[1])
             try cluster.start(leader)
@@ -73,11 +74,12 @@ import Testing
                 return text.contains("creating replica, ") && text.contains(" %, ") && text.contains(" kB/s")
             }
             try cluster.killAgent(replica)
-            try waitUntil("pg_basebackup ends with the agent", within: 10) { Self.copying(cluster) == nil }
+            try waitUntil("pg_basebackup ends with the agent", within: 60) { Self.copying(cluster) == nil }
             try check(!FileManager.default.fileExists(atPath: replica.dataDirectory), "there is half a data directory")
 
+            try cluster.edit(replica, [("100kB/s", "1MB/s")])
             try cluster.start(replica)
-            let second = try waitUntil("the copy begins again", within: 30) { Self.copying(cluster) }
+            let second = try waitUntil("the copy begins again", within: 60) { Self.copying(cluster) }
             kill(second, SIGKILL)
             try cluster.waitUntilStreams(replica, within: 120)
             let left = Self.leftovers(replica.volume)
@@ -85,7 +87,7 @@ import Testing
         }
     }
 
-    @Test("The source of a copy is lost: the copy begins again from the next leader", .timeLimit(.minutes(4)))
+    @Test("The source of a copy is lost: the copy begins again from the next leader", .timeLimit(.minutes(10)))
     func lostSource() async throws {
         var plan = ClusterPlan(.embedded)
         plan.postgresqlLines = ["  basebackup: [{max-rate: 2M}]"]
@@ -96,7 +98,7 @@ import Testing
             try cluster.start(next)
             try cluster.waitUntilStreams(next)
             try cluster.start(replica)
-            try waitUntil("the copy has begun", within: 30) { Self.copying(cluster) != nil }
+            try waitUntil("the copy has begun", within: 60) { Self.copying(cluster) != nil }
             try cluster.killAll(source)
             try waitUntil("\(next.name) leads", within: 60) { (try? cluster.isWritable(next)) == true }
             try cluster.waitUntilStreams(replica, within: 90)
@@ -109,7 +111,7 @@ import Testing
 
     @Test(
         "WAL and a tablespace on disks of their own are copied, and copied again",
-        .enabled(if: smallDisks, "small disks can only be mounted by root"), .timeLimit(.minutes(4)))
+        .enabled(if: smallDisks, "small disks can only be mounted by root"), .timeLimit(.minutes(10)))
     func severalDisks() async throws {
         var template = Array("\(SystemEnvironment.workPlace)/space.XXXXXX".utf8CString)
         try #require(mkdtemp(&template) != nil)
@@ -152,7 +154,7 @@ import Testing
                 try cluster.waitUntilStreams(replica)
                 try check(linkTarget("\(replica.dataDirectory)/pg_wal") == places[0], "the WAL is elsewhere")
                 try check(try cluster.query(replica, "select number from kept") == "7", "the row is not there")
-                try waitUntil("nothing is left of the old data", within: 20) {
+                try waitUntil("nothing is left of the old data", within: 60) {
                     Self.leftovers(replica.volume, places[0], places[1]).isEmpty
                 }
                 let old = try cluster.query(replica, "select pg_postmaster_start_time()")

@@ -25,17 +25,17 @@ struct DiskTests {
         }
     }
 
-    @Test("The leadership moves before the primary's disk is full", .timeLimit(.minutes(4)))
+    @Test("The leadership moves before the primary's disk is full", .timeLimit(.minutes(10)))
     func filling() async throws {
         try await Self.cluster { cluster in
             let old = try cluster.leader()
             try SmallDisk.fill("\(old.volume)/ballast", leaving: 150 << 20)
-            let new = try cluster.waitForLeader(otherThan: old, within: 30)
+            let new = try cluster.waitForLeader(otherThan: old, within: 60)
             // Another member may still be the first to confirm the last WAL, and lead.
-            try waitUntil("a candidate has prepared", within: 10) {
+            try waitUntil("a candidate has prepared", within: 60) {
                 cluster.members.contains { (readText($0.log) ?? "").contains("[switchover.prepare]") }
             }
-            try waitUntil("it says why", within: 10) {
+            try waitUntil("it says why", within: 60) {
                 (readText(old.log) ?? "").contains("are free on the disk of")
             }
             let refused = try cluster.matriarch(["switchover", "--candidate", old.name, "--force"])
@@ -45,7 +45,7 @@ struct DiskTests {
         }
     }
 
-    @Test("A primary whose disk is full at once is replaced", .timeLimit(.minutes(4)))
+    @Test("A primary whose disk is full at once is replaced", .timeLimit(.minutes(10)))
     func full() async throws {
         try await Self.cluster { cluster in
             let old = try cluster.leader()

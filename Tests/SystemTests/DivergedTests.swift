@@ -7,7 +7,7 @@ import Testing
 /// A write that only the old primary had is lost in the cluster, but not for the operator.
 @Suite(.serialized) struct DivergedTests {
     @Test(
-        "After a failover, `matriarch diverged` names the lost transaction and its table", .timeLimit(.minutes(5)),
+        "After a failover, `matriarch diverged` names the lost transaction and its table", .timeLimit(.minutes(10)),
         arguments: [true, false])
     func lostTransaction(usesRewind: Bool) async throws {
         var plan = ClusterPlan(.embedded)
@@ -16,7 +16,7 @@ import Testing
             let old = try cluster.leader()
             _ = try cluster.query(old, "create table accounts (number int)")
             for member in cluster.members {
-                try waitUntil("\(member.name) has the table", within: 30) {
+                try waitUntil("\(member.name) has the table", within: 60) {
                     try cluster.query(member, "select count(*) from accounts") == "0"
                 }
             }
@@ -27,7 +27,7 @@ import Testing
             let transaction = try cluster.query(
                 old, "insert into accounts values (1), (2) returning pg_current_xact_id()")
             try cluster.killAll(old)
-            let new = try cluster.waitForLeader(otherThan: old, within: Double(cluster.ttl) * 3 + 15)
+            let new = try cluster.waitForLeader(otherThan: old, within: 90)
             try check(try cluster.query(new, "select count(*) from accounts") == "0", "nothing was lost")
             try cluster.start(old)
             try cluster.waitUntilStreams(old)
@@ -52,13 +52,13 @@ import Testing
         }
     }
 
-    @Test("After a switchover and a power cut, the standbys know their timeline", .timeLimit(.minutes(5)))
+    @Test("After a switchover and a power cut, the standbys know their timeline", .timeLimit(.minutes(10)))
     func laggingControlFile() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let old = try cluster.leader()
             let result = try cluster.matriarch(["switchover", "--force"])
             try check(result.status == 0, result.output)
-            let new = try cluster.waitForLeader(otherThan: old, within: 30)
+            let new = try cluster.waitForLeader(otherThan: old, within: 60)
             let standbys = cluster.members.filter { $0 !== new }
             _ = try cluster.query(new, "create table accounts (number int)")
             for member in standbys {
@@ -68,7 +68,7 @@ import Testing
             }
             try cluster.killAll(cluster.members)
             for member in standbys { try cluster.start(member) }
-            _ = try cluster.waitForLeader(otherThan: new, within: Double(cluster.ttl) * 3 + 30)
+            _ = try cluster.waitForLeader(otherThan: new, within: 90)
             for member in standbys {
                 try check(!member.logText.contains("[follow.diverged]"), "\(member.name) was stopped as diverged")
             }

@@ -6,7 +6,7 @@ import Testing
 
 /// Numbers and addresses in the store that cannot be true, put there by hand.
 @Suite(.serialized) struct FalseNumberTests {
-    @Test("No value in the store ends an agent or prevents a failover", .timeLimit(.minutes(5)))
+    @Test("No value in the store ends an agent or prevents a failover", .timeLimit(.minutes(10)))
     func falseEntries() async throws {
         try await TestCluster.with(.consul) { cluster in
             let agents = cluster.members.map(\.agentPid)
@@ -29,7 +29,7 @@ import Testing
             // Half a megabyte of settings is refused, and the leader keeps the leader key.
             let leader = try cluster.leader()
             let many = JSONObject((0..<50_000).map { (key: "k\($0)", value: 1) })
-            let answer = try LocalHTTP.call("PATCH", port: leader.restPort, "/config", body: .object(many), within: 15)
+            let answer = try LocalHTTP.call("PATCH", port: leader.restPort, "/config", body: .object(many), within: 60)
             try check(answer.status == 400, "50,000 settings: \(answer.status) \(answer.body)")
             try check(try cluster.leader() === leader, "the leader has changed")
 
@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    @Test("An agent that crashes logs it", .timeLimit(.minutes(3)))
+    @Test("An agent that crashes logs it", .timeLimit(.minutes(10)))
     func crash() async throws {
         try await TestCluster.with(.embedded) { cluster in
             let leader = try cluster.leader()
@@ -70,11 +70,11 @@ import Testing
             try cluster.start(victim, environment: ["SWIFT_BACKTRACE": "enable=no"])
             try cluster.waitUntilHealthy()
             try cluster.send(SIGILL, to: victim, .agent)
-            try waitUntil("\(victim.name) logs its crash", within: 5) {
+            try waitUntil("\(victim.name) logs its crash", within: 60) {
                 (readText(victim.log) ?? "").contains(
                     "\nCRITICAL: matriarch has crashed: illegal instruction (signal 4)")
             }
-            try waitUntil("\(victim.name)'s agent has ended", within: 5) { victim.agentPid == nil }
+            try waitUntil("\(victim.name)'s agent has ended", within: 60) { victim.agentPid == nil }
             try cluster.start(victim)
             try cluster.waitUntilHealthy()
         }

@@ -13,12 +13,12 @@ import Testing
                 "sleep", ["/bin/sleep", "60"], account: nil, directory: "/tmp", log: "/dev/null")
             try check(process.isRunning && isAlive(process.pid), "sleep runs")
             process.send(9)
-            try process.waitForEnd(within: 5)
+            try process.waitForEnd(within: 60)
             try check(process.exitStatus == 137, "sleep was killed")
         }
     }
 
-    @Test(.timeLimit(.minutes(2))) func anEnsembleStartsFreezesAndStops() async throws {
+    @Test(.timeLimit(.minutes(10))) func anEnsembleStartsFreezesAndStops() async throws {
         try await onThread {
             let environment = try SystemEnvironment.read()
             let directory = "/tmp/matriarch-harness.\(Int.random(in: 0..<1 << 30))"
@@ -33,12 +33,12 @@ import Testing
             guard let leader = servers.first(where: { $0.mode == "leader" }) else { throw SystemFailure("no leader") }
             leader.freeze()
             // The signal reaches one thread after another.
-            try waitUntil("a frozen server answers nothing", within: 5) { leader.mode == nil }
-            try waitUntil("the others elect a leader", within: 30) {
+            try waitUntil("a frozen server answers nothing", within: 60) { leader.mode == nil }
+            try waitUntil("the others elect a leader", within: 60) {
                 servers.contains { $0 !== leader && $0.mode == "leader" }
             }
             leader.thaw()
-            try waitUntil("the thawed server follows", within: 30) { leader.mode == "follower" }
+            try waitUntil("the thawed server follows", within: 60) { leader.mode == "follower" }
         }
     }
 }

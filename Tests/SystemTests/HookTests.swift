@@ -6,7 +6,7 @@ import Testing
 
 /// Commands that the agent asks before it does something.
 @Suite(.serialized) struct HookTests {
-    @Test("pre_switchover refuses a switchover, and the operator reads why", .timeLimit(.minutes(5)))
+    @Test("pre_switchover refuses a switchover, and the operator reads why", .timeLimit(.minutes(10)))
     func preSwitchover() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -34,7 +34,7 @@ import Testing
         }
     }
 
-    @Test("before_stop is told of a stop once, and pre_promote can refuse a promotion", .timeLimit(.minutes(5)))
+    @Test("before_stop is told of a stop once, and pre_promote can refuse a promotion", .timeLimit(.minutes(10)))
     func stopAndPromotion() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -72,7 +72,7 @@ import Testing
             try cluster.waitUntilHealthy()
             try writePrivate("", to: "\(old.directory)/unready", account: cluster.environment.account)
             _ = try cluster.matriarch(["switchover", "--candidate", old.name, "--force"], within: 150)
-            try waitUntil("\(old.name) is asked", within: 30) { asked(old).contains { $0.contains("pre_promote") } }
+            try waitUntil("\(old.name) is asked", within: 60) { asked(old).contains { $0.contains("pre_promote") } }
             try cluster.waitUntilHealthy(within: 90)
             #expect(try cluster.leader() === other)
             unlink("\(old.directory)/unready")

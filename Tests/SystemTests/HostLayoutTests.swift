@@ -4,7 +4,7 @@ import TestServers
 import Testing
 
 @Suite(.serialized) struct HostLayoutTests {
-    @Test(.timeLimit(.minutes(4)))
+    @Test(.timeLimit(.minutes(10)))
     func `reinit keeps the links and the certificate that an administrator has put in place`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

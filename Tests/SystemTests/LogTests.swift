@@ -4,7 +4,7 @@ import TestServers
 import Testing
 
 struct LogTests {
-    @Test("The agent begins a new log file when the old one is too large", .timeLimit(.minutes(3)))
+    @Test("The agent begins a new log file when the old one is too large", .timeLimit(.minutes(10)))
     func rotation() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -19,12 +19,12 @@ struct LogTests {
                 try writePrivate(text, to: "\(log)/patroni.log\(name)", account: account)
             }
             try cluster.startAll()
-            try waitUntil("the old file has another name", within: 10) {
+            try waitUntil("the old file has another name", within: 60) {
                 readText("\(log)/patroni.log.1")?.hasPrefix("before\n") == true
             }
             try check(readText("\(log)/patroni.log.2") == "older", "the second one was not kept")
             try check(access("\(log)/patroni.log.3", F_OK) != 0, "there are more files than file_num")
-            try waitUntil("the log goes on", within: 20) {
+            try waitUntil("the log goes on", within: 60) {
                 readText("\(log)/patroni.log")?.contains("the leader with the lock") == true
             }
         }

@@ -17,7 +17,7 @@ import Testing
                 let old = try cluster.leader()
                 try cluster.killAll(old)
                 client.send(SIGTERM)
-                try client.waitForEnd(within: 10)
+                try client.waitForEnd(within: 60)
                 let new = try cluster.waitForLeader(otherThan: old, within: 60)
                 client = try Self.receive(cluster, new, output)
                 try cluster.start(old)
@@ -26,7 +26,7 @@ import Testing
                 if leader !== new {
                     // On a busy machine the first one may have lost the leader key again. Clients follow the leader.
                     client.send(SIGTERM)
-                    try client.waitForEnd(within: 10)
+                    try client.waitForEnd(within: 60)
                     client = try Self.receive(cluster, leader, output)
                 }
                 if round % 10 == 0 {
@@ -40,7 +40,7 @@ import Testing
         }
     }
 
-    @Test("A logical consumer misses nothing after an outage of all members", .timeLimit(.minutes(8)))
+    @Test("A logical consumer misses nothing after an outage of all members", .timeLimit(.minutes(10)))
     func outage() async throws {
         try await TestCluster.with(Self.plan) { cluster in
             let output = "\(cluster.directory)/changes"
@@ -50,7 +50,7 @@ import Testing
             let old = try cluster.leader()
             try cluster.killAll(cluster.members)
             client.send(SIGTERM)
-            try client.waitForEnd(within: 10)
+            try client.waitForEnd(within: 60)
             // The primary comes back last.
             for member in cluster.members where member !== old { try cluster.start(member) }
             let new = try cluster.waitForLeader(otherThan: old, within: 60)
@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test(
-        "A client's own failover slot survives switchovers and a failover", .timeLimit(.minutes(8)),
+        "A client's own failover slot survives switchovers and a failover", .timeLimit(.minutes(10)),
         .enabled(if: hasFailoverSlots))
     func ownFailoverSlot() async throws {
         var plan = Self.plan
@@ -90,7 +90,7 @@ import Testing
                     try cluster.killAll(old)
                 }
                 client.send(SIGTERM)
-                try client.waitForEnd(within: 10)
+                try client.waitForEnd(within: 60)
                 client = try Self.receive(cluster, try cluster.waitForLeader(otherThan: old, within: 60), output)
             }
             _ = try Self.finish(cluster, writers, client, output)
@@ -98,7 +98,7 @@ import Testing
     }
 
     @Test(
-        "A reinitialized standby copies a slot whose client is not running", .timeLimit(.minutes(4)),
+        "A reinitialized standby copies a slot whose client is not running", .timeLimit(.minutes(10)),
         .enabled(if: !hasFailoverSlots))
     func idleClient() async throws {
         var plan = Self.plan
@@ -111,7 +111,7 @@ import Testing
             let result = try cluster.matriarch(["reinit", standby.name, "--force", "--wait"])
             try check(result.status == 0, result.output)
             try Self.waitUntilReady(cluster)
-            try waitUntil("the switchover is accepted", within: 30) {
+            try waitUntil("the switchover is accepted", within: 60) {
                 try cluster.matriarch(["switchover", "--force"]).status == 0
             }
             let changes = try cluster.query(
@@ -127,7 +127,7 @@ import Testing
     }
 
     private static var plan: ClusterPlan {
-        var plan = ClusterPlan(.embedded, ttl: 3)
+        var plan = ClusterPlan(.embedded)
         plan.synchronousMode = "true"
         plan.dynamicLines = [
             "      parameters:", "        wal_level: logical", "    slots:",
@@ -145,7 +145,7 @@ import Testing
             try writers.lost(writers.acknowledgements, on: try cluster.leader()) == 0, "acknowledged writes are lost")
         let changes = try verify(cluster, writers, output, "last")
         client.send(SIGTERM)
-        try client.waitForEnd(within: 10)
+        try client.waitForEnd(within: 60)
         return changes
     }
 
@@ -173,7 +173,7 @@ import Testing
                     member, "select count(*) from pg_replication_slots where slot_name = 'audit' and not temporary")
                 guard copies == "1" else { throw SystemFailure("\(member.name) has no slot") }
                 // A standby reports nothing about its copies while it restarts to read them.
-                let status = try LocalHTTP.call("GET", port: member.restPort, "/patroni", within: 2).json
+                let status = try LocalHTTP.call("GET", port: member.restPort, "/patroni", within: 30).json
                 let isUnproven = status?["x_matriarch"]?["unproven_slots"]?.bool == true
                 if isUnproven || status?["state"]?.string != "running" { throw SystemFailure("\(member.name) has not") }
             }
@@ -188,7 +188,7 @@ import Testing
     private static func receive(
         _ cluster: TestCluster, _ member: TestCluster.Member, _ output: String
     ) throws -> LocalProcess {
-        try waitUntil("\(member.name) has the slot", within: 30) {
+        try waitUntil("\(member.name) has the slot", within: 60) {
             try cluster.query(member, "select count(*) from pg_replication_slots where slot_name = 'audit'") == "1"
         }
         return try LocalProcess(

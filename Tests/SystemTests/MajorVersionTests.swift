@@ -21,7 +21,7 @@ import Testing
             // On a timeline above 1, to which the new data does not belong.
             let first = try cluster.leader()
             try check(try cluster.matriarch(["switchover", "--force"]).status == 0, "switchover")
-            let leader = try cluster.waitForLeader(otherThan: first, within: 30)
+            let leader = try cluster.waitForLeader(otherThan: first, within: 60)
             try cluster.waitUntilHealthy()
             _ = try cluster.query(leader, "create table kept as select number from generate_series(1, 10000) number")
             _ = try cluster.query(leader, "alter system set work_mem = '5MB'")
@@ -118,7 +118,7 @@ import Testing
         for member in cluster.members where member !== leader { try cluster.stop(member) }
         try cluster.stop(leader)
         for member in cluster.members {
-            try waitUntil("the guard of \(member.name) is gone", within: 10) { member.guardPid == nil }
+            try waitUntil("the guard of \(member.name) is gone", within: 60) { member.guardPid == nil }
         }
     }
 
@@ -135,7 +135,7 @@ import Testing
 
     private func requireRows(_ cluster: TestCluster) throws {
         for member in cluster.members {
-            try waitUntil("\(member.name) has the rows", within: 30, every: 0.2) {
+            try waitUntil("\(member.name) has the rows", within: 60, every: 0.2) {
                 let found = try cluster.query(member, "select count(*) || ' ' || sum(number) from kept")
                 if found != "10000 50005000" { throw SystemFailure("it has \(found)") }
                 return true

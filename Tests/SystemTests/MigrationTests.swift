@@ -38,7 +38,7 @@ import Testing
             try check(result.status == 0, "store migrate: \(result.output)")
             let took = clockNow() - began
             pauseFor(2)
-            try writers.waitForWrite(after: clockNow(), on: leader.name, within: 10)
+            try writers.waitForWrite(after: clockNow(), on: leader.name, within: 60)
             try writers.stop()
             let all = writers.acknowledgements
             try Writers.requireOneWriter(all)
@@ -52,7 +52,9 @@ import Testing
             try check(cluster.members.map(\.guardPid) == guards, "a guard was restarted")
             // The table shows every member guarded, under the new number.
             let table = try cluster.matriarch(["list"])
-            try check(!table.output.contains("unfenced"), "every member is guarded: \(table.output)")
+            try check(
+                table.output.contains("guarded") && !table.output.contains("unfenced"),
+                "every member is guarded: \(table.output)")
 
             // The configuration still names the old store, but an agent that is restarted uses the new one.
             let replica = cluster.members.first { $0 !== leader } ?? leader
@@ -63,13 +65,13 @@ import Testing
             // With the new section it is quiet, after a reload and after a restart.
             for member in cluster.members { try cluster.change(member, toStoreOf: target) }
             for member in cluster.members { kill(member.agentPid ?? 0, SIGHUP) }
-            try waitUntil("the record of the migration is gone", within: 15) {
+            try waitUntil("the record of the migration is gone", within: 60) {
                 cluster.members.allSatisfy { readText("\($0.dataDirectory).matriarch/migration") == nil }
             }
             try cluster.killAgent(leader)
             try cluster.start(leader)
             try cluster.waitUntilHealthy()
-            try check(cluster.members.map(\.postmasterPid).contains(leader.postmasterPid), "a server runs")
+            try check(leader.postmasterPid != nil, "PostgreSQL of \(leader.name) does not run")
             // Failover is armed.
             let heir = try cluster.leader()
             try cluster.killAll(heir)
@@ -112,7 +114,7 @@ import Testing
                     try check(again.status == 0 || again.output.contains("already uses that store"), again.output)
                 }
                 try cluster.waitUntilHealthy(within: 90)
-                try writers.waitForWrite(after: clockNow(), within: 30)
+                try writers.waitForWrite(after: clockNow(), within: 60)
                 try writers.stop()
                 let all = writers.acknowledgements
                 try Writers.requireOneWriter(all)
@@ -127,7 +129,7 @@ import Testing
                 for member in cluster.members { kill(member.agentPid ?? 0, SIGHUP) }
                 // The dead agent's leader key stays until its session expires.
                 var cleared = try cluster.matriarchWithoutURL(["store", "clear", "-c", here, "--force"])
-                try waitUntil("the old store can be cleared", within: 30, every: 0.5) {
+                try waitUntil("the old store can be cleared", within: 60, every: 0.5) {
                     if cleared.output.contains("still holds the leader key") {
                         cleared = try cluster.matriarchWithoutURL(["store", "clear", "-c", here, "--force"])
                     }
@@ -150,13 +152,13 @@ import Testing
             guard let replica = cluster.members.first(where: { $0 !== leader }) else { return }
             let command = try cluster.startMatriarch(["store", "migrate", "--to", there, "--force"])
             // The member was prepared, and dies right before or after the cut-over.
-            try waitUntil("the replica is prepared", within: 30, every: 0.005) {
+            try waitUntil("the replica is prepared", within: 60, every: 0.005) {
                 cluster.migrationStatus(replica)?["prepared"]?.string != nil
                     || cluster.migrationStatus(replica)?["moved"]?.string != nil
             }
             try cluster.killAgent(replica)
             command.send(SIGKILL)
-            try command.waitForEnd(within: 5)
+            try command.waitForEnd(within: 60)
             // The agents finish the migration by themselves, or cancel it.
             try waitUntil("the migration has ended", within: 90) {
                 guard let status = cluster.migrationStatus(leader) else { return false }
@@ -167,7 +169,7 @@ import Testing
             let isThere = cluster.migrationStatus(leader)?["moved"]?.string != nil
             if !isThere {
                 // The replica's agent has just begun, and may not have read its store yet.
-                try waitUntil("every member can move", within: 30, every: 0.5) {
+                try waitUntil("every member can move", within: 60, every: 0.5) {
                     try cluster.matriarch(["store", "migrate", "--to", there, "--dry-run"]).status == 0
                 }
                 let again = try cluster.matriarch(["store", "migrate", "--to", there, "--force"], within: 120)

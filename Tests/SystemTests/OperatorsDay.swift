@@ -103,15 +103,15 @@ final class OperatorsDay {
 
     /// An operator begins nothing new before one member leads and the others stream.
     private func settle() throws {
-        try cluster.waitUntilHealthy(within: patience(30))
+        try cluster.waitUntilHealthy(within: patience(45))
         for member in cluster.members where try !cluster.isWritable(member) {
-            try cluster.waitUntilStreams(member, within: patience(30))
+            try cluster.waitUntilStreams(member, within: patience(45))
         }
     }
 
     /// A day on which much goes wrong has an end too: late in it, nothing is waited for as long.
     private func patience(_ seconds: Double) -> Double {
-        clockNow() - began < 150 ? seconds : min(seconds, 10)
+        failures.isEmpty || clockNow() - began < 150 ? seconds * 2 : min(seconds, 10)
     }
 
     // MARK: What has happened
@@ -159,7 +159,7 @@ final class OperatorsDay {
 
     /// What a member answers to a GET request.
     func ask(_ member: TestCluster.Member, _ path: String) throws -> JSONValue {
-        let answer = try LocalHTTP.call("GET", host: member.host, port: member.restPort, path, within: 5)
+        let answer = try LocalHTTP.call("GET", host: member.host, port: member.restPort, path, within: 30)
         guard let value = answer.json else { throw SystemFailure("GET \(path) of \(member.name): \(answer.status)") }
         return value
     }
@@ -173,7 +173,7 @@ final class OperatorsDay {
         func attempt(_ step: () throws -> Void) {
             do { try step() } catch { failures.append("In the evening: \(error)") }
         }
-        attempt { _ = try writers.waitForWrite(after: clockNow(), within: 20) }
+        attempt { _ = try writers.waitForWrite(after: clockNow(), within: 60) }
         attempt { try writers.stop() }
         let all = writers.acknowledgements
         attempt { try Writers.requireOneWriter(all) }

@@ -12,7 +12,7 @@ import Testing
 
     @Test(
         "A stock Patroni joins our cluster and leads it; another of ours joins it then, and takes the lead back",
-        .timeLimit(.minutes(5)), .enabled(if: programs != nil),
+        .timeLimit(.minutes(10)), .enabled(if: programs != nil),
         arguments: StoreKind.isOneEnough ? [.zooKeeper] : [StoreKind.etcd, .consul, .zooKeeper])
     func patroniAmongUs(store: StoreKind) async throws {
         // Patroni's minimum applies to all members.
@@ -40,7 +40,7 @@ import Testing
             try cluster.waitUntilStreams(ours, within: 60)
             try Self.insert(cluster, late, 3)
             for member in cluster.members {
-                try waitUntil("\(member.name) has all rows", within: 20) {
+                try waitUntil("\(member.name) has all rows", within: 60) {
                     try cluster.query(member, "select string_agg(n::text, ',' order by n) from mixed") == "1,2,3"
                 }
             }
@@ -67,7 +67,7 @@ import Testing
     }
 
     @Test(
-        "A standby cluster of Patroni stays one when ours takes it over", .timeLimit(.minutes(5)),
+        "A standby cluster of Patroni stays one when ours takes it over", .timeLimit(.minutes(10)),
         .enabled(if: programs != nil))
     func standbyCluster() async throws {
         var plan = ClusterPlan(.embedded)
@@ -101,7 +101,7 @@ import Testing
                 }
                 _ = try east.query(east.members[0], "create table arrived (n int)")
                 for member in west.members {
-                    try waitUntil("\(member.name) follows", within: 30) {
+                    try waitUntil("\(member.name) follows", within: 60) {
                         try west.query(member, "select count(*) from pg_class where relname = 'arrived'") == "1"
                     }
                     try check(try !west.isWritable(member), "\(member.name) takes writes")
@@ -115,7 +115,7 @@ import Testing
     }
 
     private static func insert(_ cluster: TestCluster, _ member: TestCluster.Member, _ number: Int) throws {
-        try waitUntil("\(member.name) takes writes", within: 20) { try cluster.isWritable(member) }
+        try waitUntil("\(member.name) takes writes", within: 60) { try cluster.isWritable(member) }
         if number == 1 { _ = try? cluster.query(member, "create table mixed (n int)") }
         let count = try cluster.query(
             member, "with new as (insert into mixed values (\(number)) returning n) select count(*) from new")
@@ -132,7 +132,7 @@ import Testing
 
     /// The original `patronictl list` shows these roles, and all members as healthy.
     private static func list(_ cluster: TestCluster, _ roles: [String: String]) throws {
-        try waitUntil("patronictl lists \(roles)", within: 30, every: 0.5) {
+        try waitUntil("patronictl lists \(roles)", within: 60, every: 0.5) {
             let result = try patronictl(cluster, "list", "--format", "json")
             guard result.status == 0, let start = result.output.firstIndex(of: "["),
                 let rows = try? JSONValue.parse(String(result.output[start...])).array
@@ -157,7 +157,7 @@ import Testing
                 cluster, "switchover", "demo", "--leader", old.name, "--candidate", new.name, "--force")
             try check(result.status == 0, "patronictl switchover: \(result.output)")
             guard result.output.contains("Successfully") else { throw SystemFailure(String(result.output.suffix(600))) }
-            try waitUntil("\(new.name) leads, as patronictl says", within: 20) { try cluster.leader() === new }
+            try waitUntil("\(new.name) leads, as patronictl says", within: 60) { try cluster.leader() === new }
             return true
         }
     }

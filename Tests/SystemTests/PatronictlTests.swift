@@ -50,14 +50,14 @@ import Testing
         _ cluster: TestCluster, _ what: String, _ ask: (Tool) throws -> Answer
     ) throws {
         let (stock, ours) = try tools(cluster)
-        try waitUntil("both tools show the same \(what)", within: 30, every: 0.2) {
+        try waitUntil("both tools show the same \(what)", within: 60, every: 0.2) {
             let (theirs, own) = (try ask(stock), try ask(ours))
             if theirs == own { return true }
             throw SystemFailure("patronictl: \(theirs)\nmatriarch: \(own)")
         }
     }
 
-    @Test("Commands that only read show what patronictl shows", .timeLimit(.minutes(5)), .enabled(if: stock != nil))
+    @Test("Commands that only read show what patronictl shows", .timeLimit(.minutes(10)), .enabled(if: stock != nil))
     func reading() async throws {
         try await TestCluster.with(.zooKeeper) { cluster in
             let (stock, ours) = try Self.tools(cluster)
@@ -130,16 +130,16 @@ import Testing
                 guard let replica = cluster.members.last(where: { $0 !== old }) else { return }
                 let later = "2035-01-01T00:00:00+00:00"
                 try tool.run("restart", "demo", replica.name, "--scheduled", later, "--force")
-                try waitUntil("\(other.name) lists the scheduled restart", within: 20, every: 0.5) {
+                try waitUntil("\(other.name) lists the scheduled restart", within: 60, every: 0.5) {
                     try other.rows("list", "demo", "-f", "json").contains { $0["Scheduled restart"] != nil }
                 }
                 try other.run("flush", "demo", replica.name, "restart", "--force")
                 try tool.run("switchover", "demo", "--scheduled", later, "--force")
-                try waitUntil("\(other.name) shows the scheduled switchover", within: 20, every: 0.5) {
+                try waitUntil("\(other.name) shows the scheduled switchover", within: 60, every: 0.5) {
                     try other.run("list", "demo").contains("Switchover scheduled at: \(later)")
                 }
                 try other.run("flush", "demo", "switchover", "--force")
-                try waitUntil("\(tool.name) shows none", within: 20, every: 0.5) {
+                try waitUntil("\(tool.name) shows none", within: 60, every: 0.5) {
                     try !tool.run("list", "demo").contains("Switchover scheduled")
                 }
 
@@ -155,7 +155,7 @@ import Testing
         }
     }
 
-    @Test("Without any agent the store answers", .timeLimit(.minutes(5)), .enabled(if: stock != nil))
+    @Test("Without any agent the store answers", .timeLimit(.minutes(10)), .enabled(if: stock != nil))
     func withoutAgents() async throws {
         try await TestCluster.with(.zooKeeper) { cluster in
             let (stock, ours) = try Self.tools(cluster)

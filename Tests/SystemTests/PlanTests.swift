@@ -17,7 +17,7 @@ import Testing
         document[key]?.array?.compactMap(\.string) ?? []
     }
 
-    @Test("A switchover and a failover go as planned", .timeLimit(.minutes(5))) func asPlanned() async throws {
+    @Test("A switchover and a failover go as planned", .timeLimit(.minutes(10))) func asPlanned() async throws {
         var plan = ClusterPlan(.zooKeeper)
         plan.synchronousMode = "true"
         try await TestCluster.with(plan) { cluster in
@@ -29,7 +29,7 @@ import Testing
                 return found
             }
             let old = try cluster.leader()
-            var standby = try waitUntil("a standby is synchronous", within: 30) { try synchronous() }
+            var standby = try waitUntil("a standby is synchronous", within: 60) { try synchronous() }
 
             let planned = try Self.ask(cluster, "plan", "switchover")
             tell("plan switchover: \(JSONValue.object(planned).serialized())")
@@ -48,7 +48,7 @@ import Testing
 
             try cluster.waitUntilHealthy()
             let lost = standby
-            standby = try waitUntil("a standby is synchronous again", within: 30) { try synchronous() }
+            standby = try waitUntil("a standby is synchronous again", within: 60) { try synchronous() }
             let both = try Self.ask(cluster, "what-if", "--lose", lost.name, "--lose", standby.name)
             try check(both["takes_writes"] == false, "the last standby would lead: \(both)")
             let one = try Self.ask(cluster, "what-if", "--lose", lost.name)

@@ -5,15 +5,15 @@ import Testing
 
 /// Settings that must be at least as high on a standby as on its primary.
 @Suite(.serialized) struct RaisedSettingTests {
-    @Test("Standbys go on replaying although max_connections was raised on the primary first", .timeLimit(.minutes(4)))
+    @Test("Standbys go on replaying although max_connections was raised on the primary first", .timeLimit(.minutes(10)))
     func wrongOrder() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let leader = try cluster.leader()
             let settings: JSONValue = ["postgresql": ["parameters": ["max_connections": 150]]]
-            let answer = try LocalHTTP.call("PATCH", port: leader.restPort, "/config", body: settings, within: 15)
+            let answer = try LocalHTTP.call("PATCH", port: leader.restPort, "/config", body: settings, within: 60)
             try check(answer.status == 200, "PATCH /config: \(answer.status)")
-            try waitUntil("all members wait for a restart", within: 30) {
-                try cluster.list().allSatisfy { $0["pending_restart"]?.bool == true }
+            try waitUntil("all members wait for a restart", within: 60) {
+                try cluster.list().count { $0["pending_restart"]?.bool == true } == cluster.members.count
             }
             let restarted = try cluster.matriarch(["restart", leader.name, "--force"])
             try check(restarted.status == 0, "restart: \(restarted.output)")

@@ -60,7 +60,7 @@ import Testing
     }
 
     @Test(
-        "A failover returns to the former history although the restored timeline is archived", .timeLimit(.minutes(5)))
+        "A failover returns to the former history although the restored timeline is archived", .timeLimit(.minutes(10)))
     func restoringHostLost() async throws {
         let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"
         try makeDirectory(archive, account: try SystemEnvironment.read().account)
@@ -97,7 +97,7 @@ import Testing
                 return try cluster.isWritable(standby)
             }
             try check(try cluster.query(standby, "select count(*) from later") == "0", "it lacks the former history")
-            let status = try LocalHTTP.call("GET", port: standby.restPort, "/patroni", within: 10).body
+            let status = try LocalHTTP.call("GET", port: standby.restPort, "/patroni", within: 30).body
             try check(!"\(status)".contains("pending_restart"), "a restart is pending: \(status)")
             try cluster.set(["postgresql": ["basebackup": .null]])
             try cluster.start(leader)
@@ -106,7 +106,7 @@ import Testing
         }
     }
 
-    @Test("A bootstrap without a target fails at a damaged record", .timeLimit(.minutes(4)))
+    @Test("A bootstrap without a target fails at a damaged record", .timeLimit(.minutes(10)))
     func damagedArchive() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -132,7 +132,7 @@ import Testing
         }
     }
 
-    @Test("A standby whose hint bits pg_rewind would keep is reinitialized after a failover", .timeLimit(.minutes(5)))
+    @Test("A standby whose hint bits pg_rewind would keep is reinitialized after a failover", .timeLimit(.minutes(10)))
     func hintBits() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let old = try cluster.leader()
@@ -144,7 +144,7 @@ import Testing
             let session = try Session(cluster.connectionString(old))
             _ = try session.value("begin; delete from orders where number <= 1000; checkpoint")
             let end = try cluster.query(old, "select pg_current_wal_lsn()")
-            try waitUntil("\(heir.name) has the checkpoint", within: 30) {
+            try waitUntil("\(heir.name) has the checkpoint", within: 60) {
                 try cluster.query(heir, "select pg_last_wal_replay_lsn() >= '\(end)'") == "t"
             }
             let sender = try cluster.query(
@@ -153,13 +153,13 @@ import Testing
             _ = try session.value("commit")
             // Removing a file lets the standby set hint bits for the commit.
             _ = try cluster.query(old, "drop table scratch")
-            try waitUntil("\(ahead.name) has the commit", within: 30) {
+            try waitUntil("\(ahead.name) has the commit", within: 60) {
                 try cluster.query(ahead, "select count(*) from orders where to_regclass('scratch') is null") == "9000"
             }
             // It is shut down during the election, so that the standby with less WAL is promoted.
             try cluster.stop(ahead)
             try cluster.killAll(old)
-            try waitUntil("\(heir.name) is the primary", within: Double(cluster.ttl) * 3 + 15) {
+            try waitUntil("\(heir.name) is the primary", within: 90) {
                 try cluster.isWritable(heir)
             }
             try cluster.start(ahead)

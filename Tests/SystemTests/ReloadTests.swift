@@ -14,12 +14,12 @@ import Testing
     }
 
     private static func waitForLog(_ member: TestCluster.Member, _ words: String, count: Int = 1) throws {
-        try waitUntil("\(member.name) logs '\(words)'", within: 30) {
+        try waitUntil("\(member.name) logs '\(words)'", within: 60) {
             (readText(member.log) ?? "").split(separator: "\n").count { $0.contains(words) } >= count
         }
     }
 
-    @Test("A reload applies callbacks and the log format", .timeLimit(.minutes(5))) func reload() async throws {
+    @Test("A reload applies callbacks and the log format", .timeLimit(.minutes(10))) func reload() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
         try await TestCluster.with(plan) { cluster in
@@ -31,7 +31,7 @@ import Testing
                     + "\nlog: {format: 'agent|%(levelname)s|%(message)s', deduplicate_heartbeat_logs: true}\n"
             }
             member.agent?.send(SIGHUP)
-            try waitUntil("the new callback is called", within: 15) { access(told, F_OK) == 0 }
+            try waitUntil("the new callback is called", within: 60) { access(told, F_OK) == 0 }
             member.agent?.send(SIGHUP)
             try Self.waitForLog(member, "agent|INFO|configuration reloaded")
         }

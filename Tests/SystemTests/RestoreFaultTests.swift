@@ -12,7 +12,7 @@ import Testing
         ("kill -KILL $$", "ended by signal 9"),
         ("mkdir -p $data; echo 15 > $data/PG_VERSION", "there is no complete data directory in"),
         (
-            "mkdir -p $data; cp -a $backup/. $data; setsid sleep 60 > $data/more & sleep 0.2",
+            "mkdir -p $data; cp -a $backup/. $data; setsid sleep 600 > $data/more & sleep 0.2",
             "was still writing to"
         ),
     ]
@@ -47,7 +47,7 @@ import Testing
         try waitUntil("\(member.name) says: \(text)", within: seconds) { readText(member.log)?.contains(text) == true }
     }
 
-    @Test(.timeLimit(.minutes(4)))
+    @Test(.timeLimit(.minutes(10)))
     func `a bootstrap whose restore fails or is killed leaves nothing in the way of the next one`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -82,7 +82,7 @@ import Testing
                 member,
                 backup)
             try cluster.start(member)
-            try waitUntil("the restore runs", within: 30) { readText("\(member.dataDirectory)/PG_VERSION") != nil }
+            try waitUntil("the restore runs", within: 60) { readText("\(member.dataDirectory)/PG_VERSION") != nil }
             try cluster.killAgent(member)
             try Self.write(Self.goodScript, member, backup)
             try cluster.start(member)
@@ -101,7 +101,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(4)))
+    @Test(.timeLimit(.minutes(10)))
     func `a replica whose restore fails is made by a later attempt, and another cluster's backup by none`() async throws
     {
         var plan = ClusterPlan(.embedded)
@@ -141,7 +141,7 @@ import Testing
             try checkEnded()
             var before = Self.runs(member)
             try cluster.start(member)
-            try waitUntil("the script runs again", within: 30) { Self.runs(member) > before }
+            try waitUntil("the script runs again", within: 60) { Self.runs(member) > before }
             try Self.write(Self.goodScript, member, foreign)
             try cluster.killAgent(member)
 
@@ -174,7 +174,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(4)))
+    @Test(.timeLimit(.minutes(10)))
     func `a recovery that cannot reach its target is told and not repeated, and its data is kept`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1

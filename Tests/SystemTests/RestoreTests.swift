@@ -5,7 +5,7 @@ import Testing
 
 /// A new cluster from a backup and a WAL archive.
 @Suite(.serialized) struct RestoreTests {
-    @Test("A new cluster has the data of a backup, up to a chosen moment", .timeLimit(.minutes(4)))
+    @Test("A new cluster has the data of a backup, up to a chosen moment", .timeLimit(.minutes(10)))
     func pointInTime() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -33,7 +33,7 @@ import Testing
 
             try cluster.start(member)
             try waitUntil("\(member.name) leads", within: 60) { try cluster.leader() === member }
-            try waitUntil("it has the data of the chosen moment", within: 30) {
+            try waitUntil("it has the data of the chosen moment", within: 60) {
                 let found = try cluster.query(member, "select string_agg(what, ',') from seen")
                 if found != "good" { throw SystemFailure("it has \(found)") }
                 return true
@@ -47,7 +47,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(4)))
+    @Test(.timeLimit(.minutes(10)))
     func `a replica method with keep_data gets the old data to work on`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

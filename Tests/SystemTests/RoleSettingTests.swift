@@ -6,7 +6,7 @@ import Testing
 
 /// Settings that hold for one role only.
 @Suite(.serialized) struct RoleSettingTests {
-    @Test("Parameters and rules of access follow the role", .timeLimit(.minutes(5))) func roles() async throws {
+    @Test("Parameters and rules of access follow the role", .timeLimit(.minutes(10))) func roles() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
         plan.postgresqlLines = [
@@ -17,7 +17,7 @@ import Testing
         try await TestCluster.with(plan) { cluster in
             func requireRoles(_ leader: TestCluster.Member, _ replica: TestCluster.Member) throws {
                 for (member, memory, hasRule) in [(leader, "5MB", false), (replica, "6MB", true)] {
-                    try waitUntil("\(member.name) has the settings of its role", within: 20) {
+                    try waitUntil("\(member.name) has the settings of its role", within: 60) {
                         let found = try cluster.query(member, "show work_mem")
                         let rules = readText("\(member.dataDirectory)/pg_hba.conf") ?? ""
                         guard found == memory, rules.contains("nobody") == hasRule else {

@@ -28,7 +28,7 @@ final class RollingChange {
         for replica in replicas { try replace(replica, kind, start) }
         try switchover(leader, replicas[0])
         try requireAllStream("after the switchover from \(leader.name) to \(replicas[0].name)")
-        try writers.waitForWrite(after: clockNow(), on: replicas[0].name, within: 20)
+        try writers.waitForWrite(after: clockNow(), on: replicas[0].name, within: 60)
         try replace(leader, kind, start)
         for member in cluster.members where slots { try requireSlots(member) }
     }
@@ -67,7 +67,7 @@ final class RollingChange {
         let others = cluster.members.filter { $0 !== member }.map(\.name)
         let leader = try cluster.leader()
         let wanted = others.map { "\($0):\(member === leader)" }.joined(separator: " ")
-        try waitUntil("\(member.name) has the slots \(wanted)", within: 30, every: 0.3) {
+        try waitUntil("\(member.name) has the slots \(wanted)", within: 60, every: 0.3) {
             let found = try cluster.query(
                 member,
                 "select coalesce(string_agg(slot_name || ':' || active, ' ' order by slot_name), '') "

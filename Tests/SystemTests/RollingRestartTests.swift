@@ -4,7 +4,7 @@ import TestServers
 import Testing
 
 @Suite(.serialized) struct RollingRestartTests {
-    @Test("A rolling restart applies raised and lowered settings, and is not repeated", .timeLimit(.minutes(5)))
+    @Test("A rolling restart applies raised and lowered settings, and is not repeated", .timeLimit(.minutes(10)))
     func pendingSettings() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             @discardableResult func run(_ arguments: String...) throws -> String {
@@ -14,8 +14,8 @@ import Testing
             }
             func apply(_ connections: Int64) throws {
                 try cluster.set(["postgresql": ["parameters": ["max_connections": .integer(connections)]]])
-                try waitUntil("all members wait for a restart", within: 30) {
-                    try cluster.list().allSatisfy { $0["pending_restart"]?.bool == true }
+                try waitUntil("all members wait for a restart", within: 60) {
+                    try cluster.list().count { $0["pending_restart"]?.bool == true } == cluster.members.count
                 }
                 let output = try run("restart", "--switchover", "--force")
                 for member in cluster.members {

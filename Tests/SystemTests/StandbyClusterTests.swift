@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    @Test("Two sites change places and back, and lose nothing", .timeLimit(.minutes(8))) func twoSites() async throws {
+    @Test("Two sites change places and back, and lose nothing", .timeLimit(.minutes(10))) func twoSites() async throws {
         try await withSites { east, west in
             try Self.write(east, "1")
             try Self.waitForAll(west, 1)
@@ -152,7 +152,7 @@ import Testing
         try waitUntilFollowing(old)
     }
 
-    @Test("A standby cluster that reads only the archive gets the last write", .timeLimit(.minutes(8)))
+    @Test("A standby cluster that reads only the archive gets the last write", .timeLimit(.minutes(10)))
     func archive() async throws {
         try await withSites(archiving: true) { east, west in
             guard let command = east.plan.parameters["archive_command"] else { return }
@@ -164,12 +164,12 @@ import Testing
                 ]
             ]
             let leader = try Self.standbyLeader(west)
-            let answer = try LocalHTTP.call("PATCH", port: leader.restPort, "/config", body: settings, within: 15)
+            let answer = try LocalHTTP.call("PATCH", port: leader.restPort, "/config", body: settings, within: 60)
             try check(answer.status == 200, "PATCH /config: \(answer.status)")
-            try waitUntil("west no longer streams", within: 30) {
+            try waitUntil("west no longer streams", within: 60) {
                 try west.query(leader, "select count(*) from pg_stat_wal_receiver") == "0"
             }
-            try waitUntil("only the leader waits before it replays", within: 30) {
+            try waitUntil("only the leader waits before it replays", within: 60) {
                 try west.members.map { try west.query($0, "show recovery_min_apply_delay") }.sorted() == ["0", "1s"]
             }
             try Self.write(east, "1")

@@ -49,14 +49,14 @@ struct StockClientTests {
         }
 
         mutating func write(until member: TestCluster.Member) throws {
-            try waitUntil("writes reach \(member.name)", within: 30, every: 0) { write() == "\(member.postgresPort)" }
+            try waitUntil("writes reach \(member.name)", within: 60, every: 0) { write() == "\(member.postgresPort)" }
             tell("behind pgbouncer and HAProxy, no write was acknowledged for \(milliseconds(longest)) ms")
         }
     }
 
     @Test(
         "HAProxy, pgbouncer, libpq, vip-manager and check_patroni follow a switchover and a failover",
-        .timeLimit(.minutes(5)), .enabled(if: StockClients.checkPatroni != nil, "check_patroni is not installed"))
+        .timeLimit(.minutes(10)), .enabled(if: StockClients.checkPatroni != nil, "check_patroni is not installed"))
     func clients() async throws {
         var plan = ClusterPlan(.etcd)
         plan.hasNetwork = true
@@ -70,7 +70,7 @@ struct StockClientTests {
             try Self.checkHealthy(cluster, clients, first)
             try Self.checkChanges(cluster, clients, first)
 
-            try waitUntil("there is a table", within: 20) {
+            try waitUntil("there is a table", within: 60) {
                 try clients.psql("service=app", "create table if not exists writes (number int)")
             }
             var application = Application(
@@ -80,9 +80,9 @@ struct StockClientTests {
             let switchover = try cluster.startMatriarch(["switchover", "--force"])
             while switchover.isRunning { application.write() }
             try check(switchover.exitStatus == 0, readText("\(cluster.directory)/command.log") ?? "no output")
-            let second = try cluster.waitForLeader(otherThan: first, within: 30)
+            let second = try cluster.waitForLeader(otherThan: first, within: 60)
             try application.write(until: second)
-            let rows = try waitUntil("the rows can be read", within: 20) {
+            let rows = try waitUntil("the rows can be read", within: 60) {
                 try clients.psql("service=app", "select number from writes")
             }
             let lost = application.acknowledged.subtracting(rows.split(separator: "\n").map(String.init))
@@ -105,7 +105,7 @@ struct StockClientTests {
 
     /// Linux counts the time in which the peer reads nothing against `TCP_USER_TIMEOUT`. Each transfer has 40 MB, which
     /// is more than the buffers on its way hold.
-    @Test("A COPY survives on each way while the server or the client reads nothing", .timeLimit(.minutes(5)))
+    @Test("A COPY survives on each way while the server or the client reads nothing", .timeLimit(.minutes(10)))
     func waitingCopy() async throws {
         var plan = ClusterPlan(.etcd, ttl: 30)
         plan.hasNetwork = true
@@ -148,7 +148,7 @@ struct StockClientTests {
     /// `MATRIARCH_ROUNDS=5` freezes five leaders. Tells how much of the time is the cluster's, and how much the client's way.
     @Test("HAProxy and pgbouncer follow a leader that was replaced before its lease ended", .timeLimit(.minutes(10)))
     func takeover() async throws {
-        var plan = ClusterPlan(.etcd, ttl: 30)
+        var plan = ClusterPlan(.etcd, ttl: 120)
         plan.hasNetwork = true
         plan.synchronousMode = "quorum"
         plan.dynamicLines = ["    takeover_after: 1s"]
@@ -156,7 +156,7 @@ struct StockClientTests {
             _ = try cluster.query(cluster.leader(), "create database app")
             let clients = try StockClients(cluster)
             defer { clients.stop() }
-            try waitUntil("there is a table", within: 20) {
+            try waitUntil("there is a table", within: 60) {
                 try clients.psql("service=app", "create table if not exists writes (number int)")
             }
             for _ in 0..<cluster.environment.rounds {
@@ -166,7 +166,7 @@ struct StockClientTests {
                     try cluster.start(member)
                 }
                 try cluster.waitUntilHealthy()
-                try waitUntil("both others may lead", within: 30) {
+                try waitUntil("both others may lead", within: 60) {
                     try cluster.list().count { $0["role"]?.string == "quorum_standby" } == 2
                 }
                 let old = try cluster.leader()
@@ -179,7 +179,7 @@ struct StockClientTests {
                 }
                 for pid in frozen { kill(pid, SIGSTOP) }
                 let began = clockNow()
-                let next = try waitUntil("another member takes writes", within: 20, every: 0.01) {
+                let next = try waitUntil("another member takes writes", within: 60, every: 0.02) {
                     try cluster.members.first { member in
                         try member !== old && cluster.query(member, "select pg_is_in_recovery()") == "f"
                     }

@@ -94,14 +94,14 @@ final class StockClients {
             ("libpq with read-only", "service=app", "service=app target_session_attrs=read-only"),
         ]
         for (name, writes, reads) in ways {
-            try waitUntil("\(name) finds \(primary.name) for writes, and another member for reads", within: 20) {
+            try waitUntil("\(name) finds \(primary.name) for writes, and another member for reads", within: 60) {
                 let ports = try [writes, reads].map { try psql($0, "select inet_server_port()") }
                 let places = ports.map { port in cluster.members.first { "\($0.postgresPort)" == port }?.name ?? port }
                 if places[0] == primary.name, places[1] != primary.name { return true }
                 throw SystemFailure("it finds \(places)")
             }
         }
-        try waitUntil("the virtual address is at \(primary.name) alone", within: 20) {
+        try waitUntil("the virtual address is at \(primary.name) alone", within: 60) {
             let holders = try cluster.members.filter {
                 try VirtualAddressTests.addresses($0.host).contains(Self.address)
             }
@@ -117,7 +117,7 @@ final class StockClients {
         guard let program = Self.checkPatroni else { throw SystemFailure("there is no check_patroni") }
         let place = member.map { ["-e", "http://\($0.host.address):\($0.restPort)"] } ?? []
         let words = place + arguments
-        try waitUntil("check_patroni \(words.joined(separator: " ")): \(verdict)", within: 20, every: 0.2) {
+        try waitUntil("check_patroni \(words.joined(separator: " ")): \(verdict)", within: 60, every: 0.2) {
             let result = try CommandResult.run(
                 [program, "--config", "\(cluster.directory)/check_patroni.ini"] + words,
                 account: cluster.environment.account, directory: cluster.directory)

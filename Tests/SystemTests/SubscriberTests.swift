@@ -15,7 +15,8 @@ import Testing
         "A subscriber has the leader's rows after a switchover, failures of a standby and a cut",
         .timeLimit(.minutes(10)), arguments: modes)
     func follows(mode: String) async throws {
-        let plan = Subscriber.plan(.etcd, ttl: 6, synchronousMode: mode, manages: mode == "false" ? true : nil)
+        let plan = Subscriber.plan(
+            .etcd, ttl: ClusterPlan.usualTTL, synchronousMode: mode, manages: mode == "false" ? true : nil)
         try await TestCluster.with(plan) { cluster in
             let subscriber = try Subscriber(cluster)
             defer { subscriber.stop() }
@@ -27,7 +28,7 @@ import Testing
             var standby = try #require(cluster.members.first { $0 !== leader })
             let frozen = try cluster.everything(standby)
             for pid in frozen { kill(pid, SIGSTOP) }
-            var delay = try subscriber.waitUntilCurrent(with: leader, within: 30)
+            var delay = try subscriber.waitUntilCurrent(with: leader, within: 60)
             tell("synchronous_mode \(mode): a frozen standby delayed the subscriber by \(Int(delay * 1000)) ms")
             for pid in frozen { kill(pid, SIGCONT) }
 
@@ -35,7 +36,7 @@ import Testing
             standby = try #require(cluster.members.last { $0 !== leader })
             let began = clockNow()
             try subscriber.lose(standby)
-            try subscriber.waitUntilCurrent(with: leader, within: 30)
+            try subscriber.waitUntilCurrent(with: leader, within: 60)
             delay = clockNow() - began
             tell("synchronous_mode \(mode): a lost standby delayed the subscriber by \(Int(delay * 1000)) ms")
             try subscriber.repair(standby)
@@ -55,7 +56,7 @@ import Testing
         let cluster = subscriber.cluster
         let leader = try subscriber.waitUntilReady()
         let wanted = cluster.members.filter { $0 !== leader }.map(\.name).joined(separator: ",")
-        try waitUntil("synchronized_standby_slots of \(leader.name) is \(wanted)", within: 30, every: 0.2) {
+        try waitUntil("synchronized_standby_slots of \(leader.name) is \(wanted)", within: 60, every: 0.2) {
             let value = try cluster.query(leader, "show synchronized_standby_slots")
             try check(value == wanted, "it is '\(value)'")
             return true

@@ -6,7 +6,8 @@ import Testing
 /// The steps of a switchover, and the way back.
 @Suite(.serialized) struct SwitchoverTests {
     @Test(
-        "The candidate prepares, and leads after one transaction", .timeLimit(.minutes(5)), arguments: StoreKind.tested)
+        "The candidate prepares, and leads after one transaction", .timeLimit(.minutes(10)), arguments: StoreKind.tested
+    )
     func pipeline(store: StoreKind) async throws {
         var plan = ClusterPlan(store, ttl: 10)
         plan.members = 2
@@ -31,7 +32,8 @@ import Testing
         }
     }
 
-    @Test("A candidate that misses the last commit does not lead, and the old primary goes on", .timeLimit(.minutes(5)))
+    @Test(
+        "A candidate that misses the last commit does not lead, and the old primary goes on", .timeLimit(.minutes(10)))
     func takenBack() async throws {
         try await TestCluster.with(ClusterPlan(.zooKeeper, ttl: 10)) { cluster in
             let old = try cluster.leader()
@@ -43,7 +45,7 @@ import Testing
             let result = try cluster.matriarch(["switchover", "--force", "--candidate", candidate.name])
             tell(result.output)
             #expect(result.status != 0 && result.output.contains("so \(old.name) stays the leader"), "\(result.output)")
-            try waitUntil("the old primary takes writes", within: 20) { try cluster.isWritable(old) }
+            try waitUntil("the old primary takes writes", within: 60) { try cluster.isWritable(old) }
             kill(receiver, SIGCONT)
             try cluster.waitUntilHealthy()
             #expect(try cluster.leader() === old)

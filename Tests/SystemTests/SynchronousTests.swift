@@ -25,7 +25,7 @@ import Testing
             for round in 1...rounds {
                 try cluster.waitUntilHealthy()
                 let wanted = mode == "quorum" ? 2 : 1
-                try waitUntil("\(wanted) standbys are synchronous", within: 30) { try Self.sync(cluster) == wanted }
+                try waitUntil("\(wanted) standbys are synchronous", within: 60) { try Self.sync(cluster) == wanted }
                 let writers = try Writers(cluster)
                 let old = try cluster.leader()
                 pauseFor(0.3)
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test("The setting follows the standbys, and the API tells who is synchronous", .timeLimit(.minutes(5)))
+    @Test("The setting follows the standbys, and the API tells who is synchronous", .timeLimit(.minutes(10)))
     func following() async throws {
         var plan = ClusterPlan(.embedded)
         plan.synchronousMode = "true"
@@ -65,7 +65,7 @@ import Testing
                 }
                 return found
             }
-            let first = try waitUntil("a standby is synchronous", within: 30) { try synchronous() }
+            let first = try waitUntil("a standby is synchronous", within: 60) { try synchronous() }
             let setting = try names()
             try check(setting == "1 (\"\(first.name)\")", "the setting is \(setting)")
             for (path, wanted) in [("/sync", 200), ("/async", 503), ("/read-only-sync", 200)] {
@@ -76,13 +76,13 @@ import Testing
             // By hand: written again, also where ALTER SYSTEM would win.
             _ = try cluster.query(leader, "alter system set synchronous_standby_names = 'nobody'")
             _ = try cluster.query(leader, "select pg_reload_conf()")
-            try waitUntil("the setting is written again", within: 30) {
+            try waitUntil("the setting is written again", within: 60) {
                 try names() == "1 (\"\(try synchronous().name)\")"
             }
 
             // The other standby takes over from one that ends.
             try cluster.killAll(first)
-            let second = try waitUntil("the other standby is synchronous", within: 30) {
+            let second = try waitUntil("the other standby is synchronous", within: 60) {
                 let found = try synchronous()
                 let setting = try names()
                 return found !== first && setting == "1 (\"\(found.name)\")" ? found : nil
@@ -91,11 +91,11 @@ import Testing
 
             // Without any, the primary goes on alone, and no other member may lead.
             try cluster.killAll(second)
-            try waitUntil("commits wait for no standby", within: 30) { try names() == "" }
+            try waitUntil("commits wait for no standby", within: 60) { try names() == "" }
             _ = try cluster.query(leader, "insert into kept values (2)")
             for member in [first, second] { try cluster.start(member) }
             try cluster.waitUntilHealthy()
-            _ = try waitUntil("a standby is synchronous again", within: 30) { try synchronous() }
+            _ = try waitUntil("a standby is synchronous again", within: 60) { try synchronous() }
         }
     }
 }

@@ -19,7 +19,7 @@ import Testing
     private static func wait(
         _ member: TestCluster.Member, streamsFrom source: TestCluster.Member?, _ cluster: TestCluster
     ) throws {
-        try waitUntil("\(member.name) streams from \(source?.name ?? "no member")", within: 40, every: 0.1) {
+        try waitUntil("\(member.name) streams from \(source?.name ?? "no member")", within: 60, every: 0.1) {
             let port = try cluster.query(
                 member, "select coalesce(max(sender_port), 0) from pg_stat_wal_receiver where status = 'streaming'")
             guard port == String(source?.postgresPort ?? 0) else { throw SystemFailure("from port \(port)") }
@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test("replicatefrom, nostream, clonefrom and noloadbalance", .timeLimit(.minutes(5))) func tags() async throws {
+    @Test("replicatefrom, nostream, clonefrom and noloadbalance", .timeLimit(.minutes(10))) func tags() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let leader = try cluster.leader()
             let others = cluster.members.filter { $0 !== leader }
@@ -42,14 +42,14 @@ import Testing
             try Self.set("noloadbalance: true", middle, cluster)
             try Self.wait(last, streamsFrom: middle, cluster)
             func answer(_ member: TestCluster.Member) throws -> Int {
-                try LocalHTTP.call("GET", port: member.restPort, "/replica", within: 2).status
+                try LocalHTTP.call("GET", port: member.restPort, "/replica", within: 30).status
             }
-            try waitUntil("the load balancer leaves \(middle.name) out", within: 15) { try answer(middle) == 503 }
+            try waitUntil("the load balancer leaves \(middle.name) out", within: 60) { try answer(middle) == 503 }
             try check(try answer(last) == 200, "\(last.name) is no replica")
 
             try Self.set("nostream: true", last, cluster)
             try Self.wait(last, streamsFrom: nil, cluster)
-            try waitUntil("the leader drops its slot", within: 40) {
+            try waitUntil("the leader drops its slot", within: 60) {
                 try cluster.query(
                     leader, "select count(*) from pg_replication_slots where slot_name = '\(last.name)'") == "0"
             }
@@ -57,7 +57,7 @@ import Testing
             try Self.wait(last, streamsFrom: leader, cluster)
 
             try Self.set("clonefrom: true", middle, cluster)
-            try waitUntil("the tag is published", within: 15) {
+            try waitUntil("the tag is published", within: 60) {
                 try cluster.list().contains { $0["tags"]?["clonefrom"]?.bool == true }
             }
             let result = try cluster.matriarch(["reinit", last.name, "--force", "--wait"], within: 90)

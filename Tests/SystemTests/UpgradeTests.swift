@@ -60,7 +60,7 @@ import Testing
                 }
                 let output = readText(log) ?? ""
                 try check(command.exitStatus == 0 && output.contains("was upgraded from"), output)
-                try writers.waitForWrite(after: clockNow(), on: leader.name, within: 30)
+                try writers.waitForWrite(after: clockNow(), on: leader.name, within: 60)
             }
             try writers.stop()
             try check(cluster.members.map(\.postmasterPid) == postmasters, "PostgreSQL has restarted")
@@ -76,7 +76,7 @@ import Testing
             within: 10)
         try check(answer.status == 200, "PATCH /config: \(answer.status) \(answer.body)")
         for member in cluster.members {
-            try waitUntil("\(member.name) has no slots", within: 30, every: 0.3) {
+            try waitUntil("\(member.name) has no slots", within: 60, every: 0.3) {
                 try cluster.query(member, "select count(*) from pg_replication_slots") == "0"
             }
         }

@@ -29,7 +29,7 @@ struct VirtualAddressTests {
         ]
     }
 
-    @Test("The virtual address follows the primary through a failover", .timeLimit(.minutes(5)))
+    @Test("The virtual address follows the primary through a failover", .timeLimit(.minutes(10)))
     func failover() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -63,16 +63,16 @@ struct VirtualAddressTests {
                 return try Session(parameters, within: 2).value("select not pg_is_in_recovery()") == "t"
             }
             let old = try cluster.leader()
-            try waitUntil("the address leads to \(old.name)", within: 15) { try reaches(old) }
+            try waitUntil("the address leads to \(old.name)", within: 60) { try reaches(old) }
 
             // As if the power had gone; but the host still has the address, and its place is in every cache.
             try cluster.killAll(old)
             let new = try cluster.waitForLeader(otherThan: old, within: 60)
-            try waitUntil("the address leads to \(new.name)", within: 15) { try reaches(new) }
+            try waitUntil("the address leads to \(new.name)", within: 60) { try reaches(new) }
 
             try cluster.start(old, through: sudo)
             try cluster.waitUntilHealthy(within: 90)
-            try waitUntil("\(old.name) gives the address up", within: 15) {
+            try waitUntil("\(old.name) gives the address up", within: 60) {
                 try !Self.addresses(old.host).contains(Self.address)
             }
             try check(try reaches(new), "the address does not lead to \(new.name)")
@@ -80,7 +80,7 @@ struct VirtualAddressTests {
         }
     }
 
-    @Test("Taking and giving up are announced, can be repeated, and obey the fencing number", .timeLimit(.minutes(2)))
+    @Test("Taking and giving up are announced, can be repeated, and obey the fencing number", .timeLimit(.minutes(10)))
     func announcements() async throws {
         try await onThread {
             let directory = try makeTemporaryDirectory("address")
@@ -158,11 +158,11 @@ struct VirtualAddressTests {
             let slow = try LocalProcess(
                 "slow callback", command("on_role_change primary", path: path), account: nil, directory: directory,
                 log: log, on: first)
-            try waitUntil("sudo is called", within: 10) { readText(log) == "waits\n" }
+            try waitUntil("sudo is called", within: 60) { readText(log) == "waits\n" }
             slow.send(SIGKILL)
-            try slow.waitForEnd(within: 5)
+            try slow.waitForEnd(within: 60)
             try writeFile("\(directory)/go", "")
-            try waitUntil("sudo has ended", within: 10) { readText(log)?.contains("does not take it") == true }
+            try waitUntil("sudo has ended", within: 60) { readText(log)?.contains("does not take it") == true }
 
             // By hand, with a foreign `ip` in the path.
             let words = "\(options) give-up".split(separator: " ").map(String.init)

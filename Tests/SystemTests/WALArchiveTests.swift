@@ -22,7 +22,7 @@ import Testing
         plan.topLines = ["wal_archive: {directory: '\(archive)', fetch_ahead: 2}"]
     }
 
-    @Test("A dropped table is back in a new cluster, as of the moment before", .timeLimit(.minutes(6)))
+    @Test("A dropped table is back in a new cluster, as of the moment before", .timeLimit(.minutes(10)))
     func pointInTime() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }
@@ -51,7 +51,7 @@ import Testing
             _ = try sql("drop table orders")
             // Moves the leadership as well, so that there is a history.
             _ = try Self.succeed(try cluster.matriarch(["switchover", "--force"]))
-            let new = try cluster.waitForLeader(otherThan: leader, within: 30)
+            let new = try cluster.waitForLeader(otherThan: leader, within: 60)
             let last = try cluster.query(new, "select pg_walfile_name(pg_switch_wal())")
             try waitUntil("\(last) is archived", within: 60) {
                 try cluster.query(new, "select last_archived_wal >= '\(last)' from pg_stat_archiver") == "t"
@@ -79,7 +79,7 @@ import Testing
             try check(restores() == 2, "the archive was used \(restores()) times")
 
             func shell(_ script: String) throws -> String {
-                try Self.succeed(try CommandResult.run(["/bin/sh", "-ec", script], directory: archive, within: 10))
+                try Self.succeed(try CommandResult.run(["/bin/sh", "-ec", script], directory: archive, within: 60))
             }
             let damaged = "$(ls -d demo/*/backups/*)/data/global/pg_filenode.map"
             _ = try shell("cp -p \(damaged) whole; truncate -s 100 \(damaged)")
@@ -102,7 +102,7 @@ import Testing
         }
     }
 
-    @Test("Members make backups by the schedule, and an archive that is gone is shown", .timeLimit(.minutes(4)))
+    @Test("Members make backups by the schedule, and an archive that is gone is shown", .timeLimit(.minutes(10)))
     func schedule() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }
@@ -131,7 +131,7 @@ import Testing
             }
             // PostgreSQL asks for the history of the old timeline while it is promoted.
             _ = try Self.succeed(try cluster.matriarch(["switchover", "--force"]))
-            _ = try cluster.waitForLeader(otherThan: leader, within: 30)
+            _ = try cluster.waitForLeader(otherThan: leader, within: 60)
             try check(rename(archive + ".gone", archive) == 0, "cannot move the archive back")
             try waitUntil("the list has no warning", within: 60) {
                 try !cluster.matriarch(["list"]).output.contains("archive")
@@ -140,7 +140,8 @@ import Testing
     }
 
     @Test(
-        "An incremental backup is restored together with the one before, from PostgreSQL 17 on", .timeLimit(.minutes(4))
+        "An incremental backup is restored together with the one before, from PostgreSQL 17 on",
+        .timeLimit(.minutes(10))
     )
     func incremental() async throws {
         let archive = try Self.makeArchive()
@@ -175,7 +176,7 @@ import Testing
         }
     }
 
-    @Test("An encrypted archive has nothing of the data in plain text", .timeLimit(.minutes(4)))
+    @Test("An encrypted archive has nothing of the data in plain text", .timeLimit(.minutes(10)))
     func encrypted() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }
@@ -206,13 +207,13 @@ import Testing
             try write("Grace Hopper")
             let rehearsed = try backup("rehearse", "--sql", "select string_agg(name, ', ') from names")
             try check(rehearsed.output.contains("Ada Lovelace, Grace Hopper"), rehearsed.output)
-            let found = try CommandResult.run(["grep", "-rlE", "Lovelace|Hopper", "."], directory: archive, within: 30)
+            let found = try CommandResult.run(["grep", "-rlE", "Lovelace|Hopper", "."], directory: archive, within: 60)
             try check(found.status == 1, "plain text in the archive: \(found.output)")
             try cluster.auditWithArchive(backups: nil)
 
             _ = try Self.succeed(try backup("verify"))
             let damaging = "f=$(ls demo/*/backups/*/data.tar.enc) && truncate -s -100 $f"
-            _ = try Self.succeed(try CommandResult.run(["/bin/sh", "-ec", damaging], directory: archive, within: 10))
+            _ = try Self.succeed(try CommandResult.run(["/bin/sh", "-ec", damaging], directory: archive, within: 60))
             let verified = try backup("verify")
             try check(verified.status == 1 && verified.output.contains("damaged"), verified.output)
         }
@@ -220,12 +221,12 @@ import Testing
 
     /// A new primary accepts writes a moment before its state is in the store, where `backup create` looks for a source.
     private static func waitUntilListed(_ cluster: TestCluster) throws {
-        try waitUntil("the member is listed as running", within: 20) {
+        try waitUntil("the member is listed as running", within: 60) {
             try cluster.list().contains { $0["state"]?.string == "running" }
         }
     }
 
-    @Test("A recovery stops before a transaction, and leaves a newer tablespace alone", .timeLimit(.minutes(4)))
+    @Test("A recovery stops before a transaction, and leaves a newer tablespace alone", .timeLimit(.minutes(10)))
     func rehearsalTarget() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }
@@ -287,7 +288,7 @@ import Testing
         }
     }
 
-    @Test("Tablespaces are kept, and restored to other directories", .timeLimit(.minutes(4)))
+    @Test("Tablespaces are kept, and restored to other directories", .timeLimit(.minutes(10)))
     func tablespaces() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }

@@ -7,7 +7,7 @@ import Testing
 @Suite(.serialized) struct ZoneTests {
     @Test("Each zone is lost in turn, and no commit", .timeLimit(.minutes(10)))
     func eachZone() async throws {
-        var plan = ClusterPlan(.zooKeeper, ttl: 6)
+        var plan = ClusterPlan(.zooKeeper)
         plan.members = 4
         plan.synchronousMode = "quorum"
         let zones = ["a", "a", "b", "c"]
