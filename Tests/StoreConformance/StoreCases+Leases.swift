@@ -79,6 +79,8 @@
         static func clockOfLeases(_ test: StoreUnderTest) async throws {
             let client = try await StoreClient.open("pg1", on: test)
             #expect(await client.acquireLeader().isCommitted)
+            _ = try await client.proveLease(holding: true)
+            var proofs = 0
             for _ in 0..<5 {
                 var before = SystemClock.now()
                 let snapshot = try await client.read()
@@ -89,10 +91,12 @@
                     // The wall clock cannot be used: if someone sets it, it shows any time.
                     #expect(sent >= before && sent <= SystemClock.now())
                     #expect(expiry <= SystemClock.now() + client.session.granted)
+                    proofs += 1
                 case .unknown: break
                 case .gone(let why): throw CaseFailure("the session is gone: \(why)")
                 }
             }
+            #expect(proofs > 0)
             await client.close()
         }
 

@@ -54,11 +54,13 @@
                     }
                 }
                 group.addTask {
-                    for _ in 0..<30 {
+                    var cuts = 0
+                    while cuts < 30 {
                         let snapshot = try await watcher.read()
                         guard snapshot.isCut else { continue }
                         let sum = try number(#require(snapshot["config"])) + number(#require(snapshot["status"]))
                         #expect(sum == 200)
+                        cuts += 1
                     }
                 }
                 try await group.waitForAll()

@@ -31,12 +31,13 @@
                 let policy: JSONValue = ["Name": .string(name), "Rules": .string(rules)]
                 var answer: String?
                 // The master token is known a moment after the leader is.
-                _ = await eventually(within: .seconds(20)) {
+                let isCreated = await eventually(within: .seconds(20)) {
                     answer = ConsulRequests.request(
                         "PUT", "/v1/acl/policy", body: policy.serialized(), port: server.ports.http,
                         token: Self.master)
                     return answer?.hasPrefix("HTTP/1.1 200") ?? false
                 }
+                try #require(isCreated, "\(answer ?? "no answer")")
                 let token: JSONValue = ["Policies": [["Name": .string(name)]]]
                 let made = try #require(
                     ConsulRequests.request(

@@ -70,7 +70,7 @@
             let session = try await store.openSession(
                 SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(10))
             func services() throws -> JSONValue {
-                try JSONValue.parse(ConsulRequests.get("/v1/agent/services", port: server.ports.http) ?? "{}")
+                try JSONValue.parse(#require(ConsulRequests.get("/v1/agent/services", port: server.ports.http)))
             }
             func publish(_ state: String, _ role: String) async {
                 let value = bytes(member(state, role).serialized())

@@ -93,7 +93,7 @@
             if fault != .freezeAll {
                 #expect(
                     await eventually(within: .seconds(20)) {
-                        proofs.withLock { $0 } > before + 3 || renewing.isCancelled
+                        proofs.withLock { $0 } > before + 3
                     }, "\(fault)")
             }
             // A leader that runs on after it was replaced may revoke the lease at once (etcd issue 15247). So it stays

@@ -137,10 +137,6 @@
             // No certificate of our own.
             let nobody = try await attempt { $0.caPath = certificates.path("ca.crt") }
             #expect(nobody.code == .unreachable, "\(nobody)")
-            // A name that the certificate does not have.
-            var elsewhere = server.endpoint
-            elsewhere.host = "127.0.0.2"
-            #expect(elsewhere.url == "https://127.0.0.2:\(server.place.clientPort)")
             // No TLS at all.
             let store = try openEtcd(
                 [Endpoint(isSecure: false, host: "127.0.0.1", port: server.place.clientPort)], root: "/service/x/")

@@ -309,7 +309,7 @@
                     await eventually(within: .seconds(2)) {
                         lines.withLock { $0 }.contains { $0.contains("another process") }
                     })
-                #expect(await session.renew(holding: false, within: .seconds(5)) != .gone(""))
+                #expect(await session.isProvable(holding: false))
                 await store.close()
                 // The port is gone with the store.
                 #expect(
@@ -329,7 +329,7 @@
                 }
                 let session = try await session(owner)
                 #expect(await commit(owner, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-                #expect(await session.renew(holding: true, within: .seconds(5)) != .gone(""))
+                #expect(await session.isProvable(holding: true))
                 let stranger = try encrypted.open(address, root: root) {
                     $0.certificateFile = other.certificate
                     $0.keyFile = other.key

@@ -180,7 +180,7 @@
             let start = SystemClock.now()
             let session = try await session(store, lifetime: .seconds(4))
             #expect(SystemClock.now() - start < .milliseconds(1500))
-            #expect(await session.renew(holding: false, within: .seconds(2)) != .gone(""))
+            #expect(await session.isProvable(holding: false))
             victim.thaw()
             await store.close()
         }

@@ -84,6 +84,7 @@
                 }
             }
             await writes
+            #expect(await session.isProvable(holding: true))
             await store.close()
         }
 
@@ -196,17 +197,22 @@
             async let writes: Void = {
                 for number in 0..<40 {
                     let value = bytes(String(number))
-                    _ = await self.commit(
+                    let outcome = await self.commit(
                         writer, .put("config", value, .permanent), .put("members/a", value, .permanent),
                         .put("sync", value, .permanent))
+                    #expect(outcome.isCommitted, "\(outcome)")
                     if number % 4 == 3 {
-                        _ = await self.commit(writer, .delete("config"), .delete("members/a"), .delete("sync"))
+                        #expect(
+                            await self.commit(writer, .delete("config"), .delete("members/a"), .delete("sync"))
+                                .isCommitted)
                     }
                 }
             }()
+            var cuts = 0
             for _ in 0..<100 {
                 let snapshot = try await reader.read(.all, .linearizable, within: .seconds(5))
                 guard snapshot.isCut else { continue }
+                cuts += 1
                 #expect(snapshot.text("config") == snapshot.text("sync"))
                 #expect(snapshot.text("config") == snapshot.text("members/a"))
                 let some = try await reader.read(
@@ -214,6 +220,7 @@
                 if some.isCut { #expect(some.text("config") == some.text("sync")) }
             }
             await writes
+            #expect(cuts > 0)
             let last = try await reader.read(.all, .linearizable, within: .seconds(5))
             #expect(last.isCut)
             await writer.close()

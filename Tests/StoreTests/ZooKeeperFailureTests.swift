@@ -218,7 +218,7 @@
             let session = try await session(owner)
             #expect(await commit(owner, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
             #expect(await commit(owner, .put("config", bytes("{}"), .permanent)).isCommitted)
-            #expect(await session.renew(holding: true, within: .seconds(5)) != .gone(""))
+            #expect(await session.isProvable(holding: true))
             let viewer = open("viewer:looking")
             #expect(try await viewer.read(.all, .linearizable, within: .seconds(5)).text("config") == "{}")
             for write: StoreWrite in [.put("config", bytes("x"), .permanent), .delete("leader")] {
@@ -228,9 +228,10 @@
                 #expect(error.code == .notAuthorized)
             }
             let nobody = open(nil)
-            await #expect(throws: StoreError.self) {
+            let denied = await #expect(throws: StoreError.self) {
                 try await nobody.read(.all, .linearizable, within: .seconds(5))
             }
+            #expect(denied?.code == .notAuthorized)
             #expect(try await owner.read(.all, .linearizable, within: .seconds(5)).text("config") == "{}")
             for store in [owner, viewer, nobody] { await store.close() }
         }

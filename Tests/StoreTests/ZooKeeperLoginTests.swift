@@ -59,10 +59,11 @@
                 let member = open(address, root, as: "pg", "s3cret")
                 _ = try await member.openSession(
                     SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(20))
-                _ = await member.commit(
+                let outcome = await member.commit(
                     StoreTransaction(
                         id: TransactionID(nextNumber()), compares: [], writes: [.put("config", [0x31], .permanent)]),
                     within: .seconds(20))
+                #expect(outcome.isCommitted, "\(outcome)")
                 let findings = await member.findings(within: .seconds(20)).map(\.text)
                 await member.close()
                 #expect(findings.contains("authenticated to \(address) as pg"), "\(findings)")

@@ -123,7 +123,10 @@
                 let store = open("old", [.world])
                 let session = try await store.openSession(
                     SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(20))
-                #expect(await !commit(store, .put("config", bytes("1"), .permanent)).isCommitted)
+                guard case .notSent(let denied) = await commit(store, .put("config", bytes("1"), .permanent)) else {
+                    throw CaseFailure("not refused with the old password")
+                }
+                #expect(denied.code == .notAuthorized)
                 let digest = section(["digest": "pg:new"])
                 let text = try warnings(
                     await store.reconfigure(section(["hosts": server.address]).setting("auth_data", to: digest)))
