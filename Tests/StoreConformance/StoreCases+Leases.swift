@@ -71,7 +71,7 @@
                 promised = max(promised, expiry)
                 try await Task.sleep(for: one.session.renewalInterval)
             }
-            #expect(promised > end)
+            #expect(try await one.proveLease(holding: true).notExpiredBefore > end)
             #expect(try await one.read()["leader"] == entry)
             await one.close()
         }
@@ -136,7 +136,7 @@
             }
             for number in 1...rounds { try await writer.writeAgain("config", number) }
             let patience = Task {
-                try await Task.sleep(for: test.signalLateness + .seconds(5))
+                try await Task.sleep(for: test.signalLateness + StoreClient.limit)
                 following.cancel()
             }
             #expect(try await following.value == rounds)

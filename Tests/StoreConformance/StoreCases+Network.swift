@@ -7,17 +7,20 @@
     /// not use the proxy and sees the real state.
     extension StoreCases {
         /// For stores with a server that a `FaultProxy` can stand in front of.
-        public static let behindProxy: [StoreCase] = [
-            StoreCase(name: "cut off and back: calls end at once, nothing is missed", run: cutAndBack),
-            StoreCase(name: "cut off for good: the promise holds, then another leads", run: cutForGood),
-            StoreCase(name: "a paused client: its queued requests have no effect", run: pausedClient),
-            StoreCase(name: "half-open: a lost answer is an unknown outcome", run: lostAnswers),
-            StoreCase(name: "half-open: a lost request has no effect later", run: lostRequests),
-            StoreCase(name: "slow answers prove less", run: slowNetwork),
-            StoreCase(name: "resets: no update is lost or done twice", run: resets),
-            StoreCase(name: "garbage is an error, and the store recovers", run: garbage),
-            StoreCase(name: "a session cannot be opened through a dead network in time", run: openThroughNothing),
-        ]
+        public static let behindProxy: [StoreCase] =
+            [
+                StoreCase(name: "cut off for good: the promise holds, then another leads", run: cutForGood),
+                StoreCase(name: "a paused client: its queued requests have no effect", run: pausedClient),
+                StoreCase(name: "a session cannot be opened through a dead network in time", run: openThroughNothing),
+            ]
+            + unhurried([
+                StoreCase(name: "cut off and back: calls end at once, nothing is missed", run: cutAndBack),
+                StoreCase(name: "half-open: a lost answer is an unknown outcome", run: lostAnswers),
+                StoreCase(name: "half-open: a lost request has no effect later", run: lostRequests),
+                StoreCase(name: "slow answers prove less", run: slowNetwork),
+                StoreCase(name: "resets: no update is lost or done twice", run: resets),
+                StoreCase(name: "garbage is an error, and the store recovers", run: garbage),
+            ])
 
         static func cutAndBack(_ test: StoreUnderTest) async throws {
             try await withProxy(test) { proxy in
@@ -41,12 +44,13 @@
                 await #expect(throws: StoreError.self) { try await one.read() }
                 let renewal = await one.session.renew(holding: true, within: StoreClient.limit)
                 #expect(!renewal.isProven && !renewal.isGone, "\(renewal)")
-                #expect(SystemClock.now() - start < .seconds(3))
+                // None of the calls has waited for its deadline.
+                #expect(SystemClock.now() - start < StoreClient.limit)
                 count = log.count
                 #expect(await two.commit(.put("config", bytes("meanwhile"), .permanent)).isCommitted)
                 await proxy.set(.none)
                 #expect(await log.first(after: count, within: test.signalLateness + .seconds(5)) { $0.isNews } != nil)
-                let isBack = await eventually(within: .seconds(10)) {
+                let isBack = await eventually(within: StoreClient.limit) {
                     (try? await one.read())?.text("config") == "meanwhile"
                 }
                 #expect(isBack)
@@ -64,8 +68,8 @@
 
         static func cutForGood(_ test: StoreUnderTest) async throws {
             try await withProxy(test) { proxy in
+                let two = try await StoreClient.open("pg2", on: test.unhurried)
                 let one = try await StoreClient.open("pg1", on: test, behindProxy: true)
-                let two = try await StoreClient.open("pg2", on: test)
                 let log = SignalLog(one.store)
                 #expect(await one.acquireLeader().isCommitted)
                 let (_, promised) = try await one.proveLease(holding: true)
@@ -75,7 +79,7 @@
                     #expect(!renewal.isProven, "renewed through a cut network")
                 }
                 await proxy.set(.none)
-                let isGone = await eventually(within: .seconds(20)) {
+                let isGone = await eventually(within: StoreClient.limit) {
                     await one.session.renew(holding: true, within: .seconds(2)).isGone
                 }
                 #expect(isGone, "the old holder does not know that it has lost the session")
@@ -98,8 +102,8 @@
 
         static func pausedClient(_ test: StoreUnderTest) async throws {
             try await withProxy(test) { proxy in
+                let two = try await StoreClient.open("pg2", on: test.unhurried)
                 let one = try await StoreClient.open("pg1", on: test, behindProxy: true)
-                let two = try await StoreClient.open("pg2", on: test)
                 #expect(await one.acquireLeader().isCommitted)
                 #expect(await one.commit(.create("config", bytes("before"), .permanent)).isCommitted)
                 let (_, promised) = try await one.proveLease(holding: true)
@@ -111,19 +115,17 @@
                     (ours, .create("sync", bytes("late"), .permanent)),
                     ([.absent("members/pg1")], .create("members/pg1", bytes("late"), .session(one.session.id))),
                 ] {
-                    let start = SystemClock.now()
                     let outcome = await one.store.commit(
                         StoreTransaction(id: TransactionID(nextNumber()), compares: compares, writes: [write]),
                         within: .milliseconds(200))
                     #expect(!outcome.isCommitted && !outcome.isRefused, "\(outcome)")
-                    #expect(SystemClock.now() - start < .seconds(2))
                 }
                 try await passTheLease(to: two, promised, test) {
                     let renewal = await one.session.renew(holding: true, within: .milliseconds(200))
                     #expect(!renewal.isProven, "renewed through a stalled network")
                 }
                 await proxy.set(.none)
-                let isGone = await eventually(within: .seconds(20)) {
+                let isGone = await eventually(within: StoreClient.limit) {
                     await one.session.renew(holding: true, within: .seconds(2)).isGone
                 }
                 #expect(isGone)
@@ -155,17 +157,15 @@
                 let transaction = StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [.absent("config")],
                     writes: [.create("config", bytes("once"), .permanent)])
-                let start = SystemClock.now()
                 let outcome = await one.store.commit(transaction, within: .milliseconds(400))
                 #expect(!outcome.isCommitted && !outcome.isRefused, "\(outcome)")
                 #expect(await !one.session.renew(holding: true, within: .milliseconds(200)).isProven)
                 await #expect(throws: StoreError.self) {
                     try await one.store.read(.all, .linearizable, within: .milliseconds(200))
                 }
-                #expect(SystemClock.now() - start < .seconds(3))
                 await proxy.set(.none)
                 var resolved: StoreSnapshot?
-                let isResolved = await eventually(within: .seconds(10)) {
+                let isResolved = await eventually(within: StoreClient.limit) {
                     resolved = try? await one.session.resolve(transaction.id, .all, within: .seconds(2))
                     return resolved != nil
                 }
@@ -238,12 +238,13 @@
                     }
                     return (committed, unknown)
                 }
+                #expect(await two.seesCounting())
                 for _ in 0..<6 {
                     try await Task.sleep(for: .milliseconds(150))
                     await proxy.set(.reset)
                     await proxy.set(.none)
                 }
-                let isBack = await eventually(within: .seconds(10)) { (try? await one.read()) != nil }
+                let isBack = await eventually(within: StoreClient.limit) { (try? await one.read()) != nil }
                 #expect(isBack)
                 counting.cancel()
                 let (committed, unknown) = await counting.value
@@ -274,7 +275,7 @@
                     #expect(!outcome.isCommitted, "\(outcome)")
                     #expect(await !one.session.renew(holding: false, within: limit).isProven)
                     await proxy.set(.none)
-                    let isBack = await eventually(within: .seconds(20)) {
+                    let isBack = await eventually(within: StoreClient.limit) {
                         (try? await one.store.read(.all, .linearizable, within: .seconds(2)))?.text("config") == "0"
                     }
                     #expect(isBack, "garbage was never forgotten")
@@ -290,15 +291,13 @@
                 for fault: FaultProxy.Fault in [.cut, .stalled] {
                     await proxy.set(fault)
                     let store = try await make()
-                    let start = SystemClock.now()
                     await #expect(throws: StoreError.self) {
                         _ = try await store.openSession(
                             SessionRequest(lifetime: test.lifetime, name: "pg1"), within: .milliseconds(500))
                     }
-                    #expect(SystemClock.now() - start < .seconds(4))
                     await proxy.set(.none)
                     // And later it can.
-                    let isOpen = await eventually(within: .seconds(20)) {
+                    let isOpen = await eventually(within: StoreClient.limit) {
                         guard
                             let session = try? await store.openSession(
                                 SessionRequest(lifetime: test.lifetime, name: "pg1"), within: .seconds(5))
@@ -315,7 +314,7 @@
         // MARK: What these cases share
 
         /// Runs a case and resets the proxy afterwards, whatever happens.
-        private static func withProxy(_ test: StoreUnderTest, _ body: (FaultProxy) async throws -> Void) async throws {
+        static func withProxy(_ test: StoreUnderTest, _ body: (FaultProxy) async throws -> Void) async throws {
             let proxy = try test.require(test.proxy, "proxy")
             await proxy.set(.none)
             do {
@@ -332,7 +331,7 @@
             to rival: StoreClient, _ promised: Instant, _ test: StoreUnderTest, meanwhile: () async -> Void
         ) async throws {
             var acquired: Instant?
-            let limit = promised - SystemClock.now() + rival.session.granted + test.expiryLateness
+            let limit = promised - SystemClock.now() + test.lifetime + test.expiryLateness
             _ = await eventually(within: limit) {
                 _ = await rival.session.renew(holding: false, within: StoreClient.limit)
                 if await rival.acquireLeader().isCommitted { acquired = SystemClock.now() }

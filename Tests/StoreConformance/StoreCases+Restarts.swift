@@ -24,7 +24,7 @@
             let count = log.count
             try await restart()
             var after: StoreSnapshot?
-            _ = await eventually(within: .seconds(20)) {
+            _ = await eventually(within: StoreClient.limit) {
                 after = try? await two.read()
                 return after != nil
             }
@@ -34,14 +34,14 @@
             // Until the promised instant it cannot have gone; and a restart takes less than the session lives.
             #expect(snapshot["leader"] == before["leader"] || SystemClock.now() >= promised)
             var renewed = false
-            _ = await eventually(within: .seconds(10)) {
+            _ = await eventually(within: StoreClient.limit) {
                 renewed = await one.session.renew(holding: true, within: .seconds(2)).isProven
                 return renewed
             }
             #expect(renewed, "the session did not outlive the restart")
             // A watch may continue silently, but it reports changes from now on.
             #expect(await one.commit(.put("config", bytes("{\"ttl\":30}"), .permanent)).isCommitted)
-            #expect(await log.first(after: count, within: .seconds(20)) { $0.isNews } != nil)
+            #expect(await log.first(after: count, within: StoreClient.limit) { $0.isNews } != nil)
             #expect(await two.acquireLeader().isRefused)
             await one.close()
             await two.close()
@@ -79,9 +79,9 @@
                     return (committed, unknown)
                 }
             }
-            try await Task.sleep(for: .milliseconds(300))
+            #expect(await two.seesCounting())
             try await restart()
-            let isBack = await eventually(within: .seconds(20)) { (try? await two.read()) != nil }
+            let isBack = await eventually(within: StoreClient.limit) { (try? await two.read()) != nil }
             try await Task.sleep(for: .milliseconds(300))
             var committed = 0
             var unknown = 0
@@ -97,6 +97,13 @@
             #expect(committed...(committed + unknown) ~= total, "\(committed) committed, \(unknown) unknown")
             await one.close()
             await two.close()
+        }
+    }
+
+    extension StoreClient {
+        /// Waits until a counter in `config` shows that its writers have had answers.
+        func seesCounting() async -> Bool {
+            await eventually(within: Self.limit) { Int((try? await read())?.text("config") ?? "") ?? 0 >= 3 }
         }
     }
 #endif

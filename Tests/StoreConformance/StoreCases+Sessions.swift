@@ -5,8 +5,8 @@
 
     extension StoreCases {
         static func expiry(_ test: StoreUnderTest) async throws {
+            let two = try await StoreClient.open("pg2", on: test.unhurried)
             let one = try await StoreClient.open("pg1", on: test)
-            let two = try await StoreClient.open("pg2", on: test)
             #expect(await one.acquireLeader().isCommitted)
             #expect(await one.commit(.create("members/pg1", bytes("{}"), .session(one.session.id))).isCommitted)
             #expect(await one.commit(.put("config", bytes("{}"), .permanent)).isCommitted)

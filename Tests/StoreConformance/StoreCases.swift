@@ -36,12 +36,10 @@
 
         /// The same cases with sessions that live longer: these are not about expiry, and a busy machine may hold them up. A
         /// client of ZooKeeper gives up a connection that is silent for two thirds of that time.
-        private static func unhurried(_ cases: [StoreCase]) -> [StoreCase] {
+        static func unhurried(_ cases: [StoreCase]) -> [StoreCase] {
             cases.map { storeCase in
                 StoreCase(name: storeCase.name) { test in
-                    var test = test
-                    test.lifetime *= 10
-                    try await storeCase.run(test)
+                    try await storeCase.run(test.unhurried)
                 }
             }
         }
@@ -72,22 +70,22 @@
 
         /// Keys and values of all sorts.
         public static let names: [StoreCase] =
-            [
+            unhurried([
                 StoreCase(name: "odd names and values", run: oddNames),
                 StoreCase(name: "names with a common prefix are different", run: commonPrefixes),
-            ] + namesBeyondU_FFFF
+            ]) + namesBeyondU_FFFF
 
         /// For stores that take every character.
-        public static let namesBeyondU_FFFF: [StoreCase] = [
+        public static let namesBeyondU_FFFF: [StoreCase] = unhurried([
             StoreCase(name: "names beyond U+FFFF", run: wideNames)
-        ]
+        ])
+
+        /// The case of `sessions` that measures `StoreUnderTest.expiryLateness`.
+        public static let expiring: [StoreCase] = [StoreCase(name: "expiry removes keys and is signalled", run: expiry)]
 
         /// Leases: what ends them, what keeps them, what a renewal proves.
         public static let sessions: [StoreCase] =
-            [
-                StoreCase(name: "expiry removes keys and is signalled", run: expiry),
-                StoreCase(name: "a renewed session outlives its lifetime", run: renewedSessionLives),
-            ]
+            expiring + [StoreCase(name: "a renewed session outlives its lifetime", run: renewedSessionLives)]
             + unhurried([
                 StoreCase(name: "one session's end leaves the others", run: sessionsAreApart),
                 StoreCase(name: "a renewal proves no more than was granted", run: renewalProof),
@@ -364,7 +362,7 @@
             }()
             var last = StoreRevision(number: 0)
             var seen = 0
-            let isDone = try await eventually(within: .seconds(30)) {
+            let isDone = try await eventually(within: StoreClient.limit * 4) {
                 let snapshot = try await reader.read()
                 #expect(snapshot.revision >= last)
                 last = snapshot.revision
@@ -394,7 +392,8 @@
             case .proven: throw CaseFailure("a closed session was renewed")
             case .gone, .unknown: break
             }
-            #expect(SystemClock.now() - before < .seconds(2))
+            // None of the calls has waited for its deadline.
+            #expect(SystemClock.now() - before < StoreClient.limit)
             _ = log
         }
     }

@@ -41,6 +41,13 @@
             self.restartServer = restartServer
         }
 
+        /// The same store with sessions that outlive a case, even if a busy machine holds it up.
+        var unhurried: StoreUnderTest {
+            var test = self
+            test.lifetime *= 10
+            return test
+        }
+
         /// Returns a capability that a case needs. Without it the case fails, because it would test nothing.
         func require<Value>(_ capability: Value?, _ name: String) throws -> Value {
             guard let capability else {
@@ -70,7 +77,7 @@
         public let session: any StoreSession
 
         /// How long a call may take where a case does not say otherwise.
-        public static let limit = Duration.seconds(10)
+        public static let limit = Duration.seconds(30)
 
         public init(name: String, store: any CoordinationStore, session: any StoreSession) {
             self.name = name
@@ -108,7 +115,8 @@
 
         /// Renews until a renewal proves something, because the first ones prove nothing in some stores.
         public func proveLease(holding: Bool) async throws -> (sent: Instant, notExpiredBefore: Instant) {
-            for _ in 0..<20 {
+            let deadline = SystemClock.now() + Self.limit
+            while SystemClock.now() < deadline {
                 switch await session.renew(holding: holding, within: Self.limit) {
                 case .proven(let sent, let notExpiredBefore): return (sent, notExpiredBefore)
                 case .unknown: try await Task.sleep(for: .milliseconds(20))

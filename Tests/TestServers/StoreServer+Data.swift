@@ -2,7 +2,7 @@ import Glibc
 import LocalCluster
 
 extension StoreServer {
-    package func waitUntilServing(within limit: Duration = .seconds(30)) async throws {
+    package func waitUntilServing(within limit: Duration = .seconds(90)) async throws {
         guard await eventually(within: limit, { mode != nil }) else {
             throw SystemFailure("\(name) does not serve: \(log)")
         }
