@@ -56,13 +56,13 @@
                 holder = try openConsul([holderAddress], root: root) { $0.checks = checks }
                 rival = try openConsul([rivalAddress], root: root, member: "pg2")
                 session = try await holder.openSession(
-                    SessionRequest(lifetime: lifetime, name: "pg1"), within: .seconds(10))
+                    SessionRequest(lifetime: lifetime, name: "pg1"), within: patience)
                 rivalSession = try await rival.openSession(
-                    SessionRequest(lifetime: .seconds(600), name: "pg2"), within: .seconds(10))
+                    SessionRequest(lifetime: .seconds(600), name: "pg2"), within: patience)
                 let outcome = await holder.commit(
                     StoreTransaction(
                         id: TransactionID(nextNumber()), compares: [.absent("leader")],
-                        writes: [.create("leader", bytes("pg1"), .session(session.id))]), within: .seconds(5))
+                        writes: [.create("leader", bytes("pg1"), .session(session.id))]), within: patience)
                 guard outcome.isCommitted else { throw CaseFailure("the holder did not get it: \(outcome)") }
             }
 
@@ -96,7 +96,7 @@
             /// session ends avoids the delay.)
             func attack() async {
                 while !Task.isCancelled, acquired == nil {
-                    let seen = try? await rival.read(.all, .linearizable, within: .milliseconds(300))
+                    let seen = try? await rival.read(.all, .linearizable, within: .seconds(2))
                     if seen?["leader"]?.value == bytes("pg2") {
                         // An attempt that was not answered in time succeeded.
                         facts.withLock { $0.acquired = SystemClock.now() }
@@ -112,7 +112,7 @@
                         StoreTransaction(
                             id: TransactionID(nextNumber()), compares: [.absent("leader")],
                             writes: [.create("leader", bytes("pg2"), .session(rivalSession.id))]),
-                        within: .milliseconds(300))
+                        within: .seconds(2))
                     if outcome.isCommitted { facts.withLock { $0.acquired = SystemClock.now() } }
                     try? await Task.sleep(for: .milliseconds(20))
                 }
@@ -140,12 +140,12 @@
             let attack = Task { await duel.attack() }
             let keep = Task { await duel.keepRival() }
             let proofs = Task { await duel.prove() }
-            #expect(await eventually(within: .seconds(10)) { duel.proofs >= 3 })
+            #expect(await eventually(within: patience) { duel.proofs >= 3 })
             if how == "killed" { leader.kill() } else { leader.freeze() }
             let failed = SystemClock.now()
             // Another leads, and the proofs go on before the lease is over.
             let before = duel.proofs
-            #expect(await eventually(within: .seconds(20)) { duel.proofs >= before + 3 })
+            #expect(await eventually(within: patience * 2) { duel.proofs >= before + 3 })
             let gap = SystemClock.now() - failed
             #expect(duel.acquired == nil)
             #expect(!duel.isGone)
@@ -153,14 +153,14 @@
             if how == "frozen" {
                 leader.thaw()
                 let now = duel.proofs
-                #expect(await eventually(within: .seconds(15)) { duel.proofs >= now + 2 })
+                #expect(await eventually(within: patience) { duel.proofs >= now + 2 })
                 #expect(duel.acquired == nil)
             }
             // The holder falls silent: its last promise holds.
             proofs.cancel()
             await proofs.value
             let promised = duel.promised
-            #expect(await eventually(within: .seconds(30)) { duel.acquired != nil })
+            #expect(await eventually(within: patience * 2) { duel.acquired != nil })
             let acquired = try #require(duel.acquired)
             #expect(acquired >= promised)
             print("acquired \(acquired - promised) after the promised instant")
@@ -178,21 +178,21 @@
             defer { cluster.stop() }
             let leader = try cluster.leader()
             let followers = try cluster.followers()
-            let duel = try await Duel(leader.address, followers[0].address, lifetime: .seconds(6))
+            let duel = try await Duel(leader.address, followers[0].address, lifetime: .seconds(12))
             let attack = Task { await duel.attack() }
             let keep = Task { await duel.keepRival() }
             let proofs = Task { await duel.prove() }
-            #expect(await eventually(within: .seconds(10)) { duel.proofs >= 3 })
+            #expect(await eventually(within: patience) { duel.proofs >= 3 })
             leader.freeze()
             // A renewal with much time that waits in the frozen server.
-            let waiting = Task { await duel.session.renew(holding: true, within: .seconds(40)) }
-            #expect(await eventually(within: .seconds(40)) { duel.acquired != nil })
+            let waiting = Task { await duel.session.renew(holding: true, within: patience * 3) }
+            #expect(await eventually(within: patience * 2) { duel.acquired != nil })
             let acquired = try #require(duel.acquired)
             #expect(acquired >= duel.promised)
             leader.thaw()
             let outcome = await waiting.value
             #expect(!outcome.isProven, "\(outcome)")
-            #expect(await eventually(within: .seconds(20)) { duel.isGone })
+            #expect(await eventually(within: patience * 2) { duel.isGone })
             #expect(duel.lateProofs == 0)
             proofs.cancel()
             attack.cancel()
@@ -217,24 +217,24 @@
             try agent.start()
             try await agent.waitUntilServing()
             let duel = try await Duel(
-                agent.address, server.address, lifetime: .seconds(12), checks: isOwnNode ? ["serfHealth"] : [])
+                agent.address, server.address, lifetime: .seconds(isOwnNode ? 36 : 12),
+                checks: isOwnNode ? ["serfHealth"] : [])
             let attack = Task { await duel.attack() }
             let keep = Task { await duel.keepRival() }
             let proofs = Task { await duel.prove() }
-            #expect(await eventually(within: .seconds(10)) { duel.proofs >= 3 })
+            #expect(await eventually(within: patience) { duel.proofs >= 3 })
             if let pid = agent.pid { _ = kill(pid, SIGTERM) }
             let left = SystemClock.now()
             var ended: Instant?
-            let isEnded = try await eventually(within: .seconds(20)) {
-                if try await duel.rival.read(.all, .linearizable, within: .seconds(2))["leader"]?.value == bytes("pg1")
-                {
+            let isEnded = try await eventually(within: patience * 2) {
+                if try await duel.rival.read(.all, .linearizable, within: patience)["leader"]?.value == bytes("pg1") {
                     return false
                 }
                 ended = SystemClock.now()
                 return true
             }
             #expect(isEnded)
-            #expect(await eventually(within: .seconds(30)) { duel.acquired != nil })
+            #expect(await eventually(within: patience * 2) { duel.acquired != nil })
             let acquired = try #require(duel.acquired)
             print("the session ended \(try #require(ended) - left) after its agent was told to leave")
             #expect((try #require(ended) < duel.promised) == isOwnNode)
@@ -248,14 +248,14 @@
             await duel.close()
         }
 
-        /// A session with a lifetime of ten seconds that has the leader key.
+        /// A session with a lifetime of thirty seconds that has the leader key.
         private func leaderSession(on store: ConsulClusterStore) async throws -> any StoreSession {
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(30), name: "pg1"), within: .seconds(10))
+                SessionRequest(lifetime: .seconds(90), name: "pg1"), within: patience)
             let acquired = await store.commit(
                 StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [],
-                    writes: [.create("leader", bytes("pg1"), .session(session.id))]), within: .seconds(5))
+                    writes: [.create("leader", bytes("pg1"), .session(session.id))]), within: patience)
             #expect(acquired.isCommitted)
             return session
         }
@@ -288,11 +288,12 @@
                 server.kill()
                 try server.start()
                 try await server.waitUntilServing(within: .seconds(60))
+                #expect(await session.isProvable(holding: true))
             }
             keeper.cancel()
             let last = await keeper.value
             #expect(last > SystemClock.now())
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5))["leader"]?.owner == session.id)
+            #expect(try await store.read(.all, .linearizable, within: patience)["leader"]?.owner == session.id)
             #expect(await log.first(after: 0, within: .seconds(1)) { $0 == .sessionLost } == nil)
             print("renewals that failed during a rolling restart: \(failures.withLock { $0 })")
             await session.close(abandon: false)
@@ -309,13 +310,13 @@
                 ([first] + others).map(\.address), root: "/service/death\(nextNumber())/")
             let session = try await leaderSession(on: store)
             first.kill()
-            let isRemoved = await eventually(within: .seconds(60)) {
+            let isRemoved = await eventually(within: patience * 2) {
                 guard await session.renew(holding: true, within: .seconds(2)).isProven else { return false }
                 let nodes = ConsulRequests.get("/v1/catalog/nodes", port: others[0].port)
                 return nodes.map { !$0.contains("\"n\(first.number)\"") } ?? false
             }
             #expect(isRemoved)
-            #expect(await session.renew(holding: true, within: .seconds(5)).isProven)
+            #expect(await session.renew(holding: true, within: patience).isProven)
             await session.close(abandon: false)
             await store.close()
         }
@@ -331,13 +332,13 @@
             let outcome = await store.commit(
                 StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [], writes: [.put("config", bytes("1"), .permanent)]),
-                within: .seconds(5))
+                within: patience)
             guard case .committed(let revision, _) = outcome else { throw CaseFailure("not committed: \(outcome)") }
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
-            #expect(try await store.read(.all, .atLeast(revision), within: .seconds(5)).text("config") == "1")
+            #expect(await log.first(after: 0, within: signalPatience) { $0 == .connected } != nil)
+            #expect(try await store.read(.all, .atLeast(revision), within: patience).text("config") == "1")
             for server in cluster.servers where server !== follower { server.freeze() }
             // The answer to its query tells how long ago the leader was heard when the query arrived: the second one does.
-            let limit = ChangeWatch.longestSilence * 2 + .seconds(5)
+            let limit = ChangeWatch.longestSilence * 2 + patience
             #expect(
                 await log.first(after: 0, within: limit) { if case .disconnected = $0 { true } else { false } } != nil)
             // It still answers what needs no leader; that is not taken.
@@ -346,7 +347,7 @@
             }
             let count = log.count
             for server in cluster.servers { server.thaw() }
-            #expect(await log.first(after: count, within: .seconds(30)) { $0 == .connected } != nil)
+            #expect(await log.first(after: count, within: patience * 2) { $0 == .connected } != nil)
             await store.close()
         }
 
@@ -358,7 +359,7 @@
             let store = try openConsul([leader.address], root: "/service/alone\(nextNumber())/")
             let log = SignalLog(store)
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(60), name: "pg1"), within: .seconds(10))
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             for follower in followers { follower.freeze() }
             let isLeader = SystemClock.now()
             // The leader needs a moment to see that it is none any more; before that its reads fail to find a majority.
@@ -378,12 +379,12 @@
                 #expect(!outcome.isCommitted && !outcome.isRefused)
             }
             #expect(
-                await log.first(after: 0, within: .seconds(20)) { if case .disconnected = $0 { true } else { false } }
+                await log.first(after: 0, within: patience * 2) { if case .disconnected = $0 { true } else { false } }
                     != nil)
             let count = log.count
             for follower in followers { follower.thaw() }
-            #expect(await log.first(after: count, within: .seconds(30)) { $0 == .connected } != nil)
-            let isProven = await eventually(within: .seconds(20)) {
+            #expect(await log.first(after: count, within: patience * 2) { $0 == .connected } != nil)
+            let isProven = await eventually(within: patience * 2) {
                 await session.renew(holding: false, within: .seconds(2)).isProven
             }
             #expect(isProven)

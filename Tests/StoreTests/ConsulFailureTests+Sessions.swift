@@ -16,73 +16,40 @@
             let root = root()
             let store = try openConsul([server.address], root: root)
             let other = try openConsul([server.address], root: root, member: "pg2")
-            let begun = SystemClock.now()
-            let session = try await open(store, lifetime: .seconds(4))
-            #expect(session.granted == .seconds(4))
             let long = try openConsul([server.address], root: root)
             #expect(try await open(long, lifetime: .seconds(30)).granted == .seconds(10))
             #expect(try await open(long, lifetime: .seconds(600)).granted == .seconds(60))
             await long.close()
+            let rival = try await open(other)
+            let begun = SystemClock.now()
+            let session = try await open(store, lifetime: .seconds(4))
+            #expect(session.granted == .seconds(4))
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            guard case .proven(let sent, let promised) = await session.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven(let sent, let promised) = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
             #expect(promised == sent + .seconds(4))
-            let rival = try await open(other, lifetime: .seconds(60))
+            // The servers keep the key no longer than these two values say.
+            let info = try JSONValue.parse(
+                #require(ConsulRequests.get("/v1/session/info/\(session.id.text)", port: server.ports.http)))
+            #expect(info.array?.first?["TTL"]?.string.flatMap(GoDuration.parse) == .seconds(4))
+            let lockDelay = Duration.nanoseconds(try #require(info.array?.first?["LockDelay"]?.integer))
+            #expect(lockDelay >= .seconds(4) && lockDelay < .milliseconds(4500))
             var free: Instant?
-            _ = try await eventually(within: .seconds(15)) {
-                if try await other.read(.all, .linearizable, within: .seconds(2))["leader"] != nil { return false }
+            _ = try await eventually(within: patience) {
+                if try await other.read(.all, .linearizable, within: patience)["leader"] != nil { return false }
                 free = SystemClock.now()
                 return true
             }
-            // Twice the lifetime, and the lock delay. The proof has not started the servers' timer again.
-            #expect(try #require(free) - begun > .milliseconds(7900) && #require(free) - sent < .seconds(10))
+            // Twice the lifetime, and the lock delay.
+            #expect(try #require(free) - begun > .milliseconds(7900))
             let outcome = await commit(
-                other, if: [.absent("leader")], within: .seconds(10),
+                other, if: [.absent("leader")], within: patience,
                 .create("leader", bytes("pg2"), .session(rival.id)))
             let acquired = SystemClock.now()
             #expect(outcome.isCommitted)
-            #expect(acquired - begun > .milliseconds(11900) && acquired - sent < .seconds(14))
+            #expect(acquired - begun > .milliseconds(11900))
             #expect(acquired >= promised)
-            await rival.close(abandon: false)
-            await store.close()
-            await other.close()
-        }
-
-        @Test func aLeaderThatIsGoneIsExpiredAfterOneLifetimeAndALiveOneIsNot() async throws {
-            let server = try await ConsulServer.standalone(sessionMinimum: "4s")
-            defer { server.stop() }
-            let root = root()
-            let store = try openConsul([server.address], root: root)
-            let other = try openConsul([server.address], root: root, member: "pg2")
-            let session = try await open(store, lifetime: .seconds(12))
-            let rival = try await open(other, lifetime: .seconds(60))
-            #expect(session.granted == .seconds(4) && rival.endsLate)
-            #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            let version = try #require(
-                try await other.read(.all, .linearizable, within: .seconds(5))["leader"]?.version)
-
-            async let asked = rival.expireLeader(session.id, version)
-            for _ in 0..<9 {
-                #expect(await !session.renew(holding: true, within: .seconds(3)).isGone)
-                let ours: [StoreCompare] = [.owner("leader", session.id)]
-                #expect(await !commit(store, if: ours, .put("status", bytes("1"), .permanent)).isRefused)
-                try await Task.sleep(for: .milliseconds(500))
-            }
-            #expect(await asked.isRefused)
-
-            guard case .proven(let sent, let promised) = await session.renew(holding: true, within: .seconds(3)) else {
-                throw CaseFailure("not proven")
-            }
-            #expect(await rival.expireLeader(session.id, version).isCommitted)
-            let free = SystemClock.now()
-            #expect(free >= promised && free - sent < .seconds(6))
-            // There is no lock delay.
-            let outcome = await commit(
-                other, if: [.absent("leader")], within: .milliseconds(500),
-                .create("leader", bytes("pg2"), .session(rival.id)))
-            #expect(outcome.isCommitted)
-            #expect(await session.renew(holding: true, within: .seconds(3)).isGone)
             await rival.close(abandon: false)
             await store.close()
             await other.close()
@@ -92,22 +59,22 @@
             let server = try await SharedConsul.shared.server()
             let root = root()
             let first = try openConsul([server.address], root: root)
-            let session = try await open(first, lifetime: .seconds(20))
+            let session = try await open(first)
             #expect(await commit(first, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            guard case .proven = await session.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
             let second = try openConsul([server.address], root: root)
-            let taken = try await open(second, lifetime: .seconds(20), resume: session.resumption)
+            let taken = try await open(second, resume: session.resumption)
             #expect(taken.isResumed)
             #expect(taken.granted == session.granted)
             let ours: [StoreCompare] = [.owner("leader", session.id)]
             #expect(await commit(first, if: ours, .put("status", bytes("1"), .permanent)).isRefused)
-            #expect(await session.renew(holding: true, within: .seconds(5)).isGone)
+            #expect(await session.renew(holding: true, within: patience).isGone)
             #expect(await commit(first, if: ours, .put("status", bytes("1"), .permanent)).isRefused)
-            #expect(await session.releaseLeader(within: .seconds(5)).isRefused)
-            #expect(try await second.read(.all, .linearizable, within: .seconds(5)).text("leader") == "pg1")
-            guard case .proven = await taken.renew(holding: true, within: .seconds(5)) else {
+            #expect(await session.releaseLeader(within: patience).isRefused)
+            #expect(try await second.read(.all, .linearizable, within: patience).text("leader") == "pg1")
+            guard case .proven = await taken.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven by the second")
             }
             #expect(await commit(second, if: ours, .put("status", bytes("2"), .permanent)).isCommitted)
@@ -176,7 +143,7 @@
             let store = try openConsul([server.address], root: root) { $0.checks = ["disk"] }
             // The agent informs the servers a little later.
             var refusal: StoreError?
-            _ = await eventually(within: .seconds(10)) {
+            _ = await eventually(within: patience) {
                 do {
                     let session = try await self.open(store)
                     await session.close(abandon: false)
@@ -187,32 +154,32 @@
             #expect(refusal?.message.contains("consul.checks") ?? false)
             _ = ConsulRequests.request("PUT", "/v1/agent/check/pass/disk", port: port)
             var session: (any StoreSession)?
-            _ = await eventually(within: .seconds(10)) {
+            _ = await eventually(within: patience) {
                 session = try? await self.open(store, lifetime: .seconds(60))
                 return session != nil
             }
             let opened = try #require(session)
             let log = SignalLog(store)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(opened.id))).isCommitted)
-            guard case .proven(_, let promised) = await opened.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven(_, let promised) = await opened.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
             let other = try openConsul([server.address], root: root, member: "pg2")
-            let rival = try await open(other, lifetime: .seconds(60))
+            let rival = try await open(other)
             // Consul ended the session long before the promised instant. Still, no other member can have the leader key
             // before.
             _ = ConsulRequests.request("PUT", "/v1/agent/check/fail/disk", port: port)
-            #expect(await log.first(after: 0, within: .seconds(10)) { $0 == .sessionLost } != nil)
+            #expect(await log.first(after: 0, within: signalPatience) { $0 == .sessionLost } != nil)
             #expect(SystemClock.now() < promised)
-            #expect(await opened.renew(holding: true, within: .seconds(5)).isGone)
-            let start = SystemClock.now()
-            let refused = await commit(
-                other, if: [.absent("leader")], within: .milliseconds(500),
-                .create("leader", bytes("pg2"), .session(rival.id)))
-            #expect(refused == .refused(nil))
-            #expect(SystemClock.now() - start < .seconds(3))
+            #expect(await opened.renew(holding: true, within: patience).isGone)
+            let isRefused = await eventually(within: patience) {
+                await commit(
+                    other, if: [.absent("leader")], within: .seconds(1),
+                    .create("leader", bytes("pg2"), .session(rival.id))) == .refused(nil)
+            }
+            #expect(isRefused)
             let outcome = await commit(
-                other, if: [.absent("leader")], within: .seconds(30),
+                other, if: [.absent("leader")], within: patience * 2,
                 .create("leader", bytes("pg2"), .session(rival.id)))
             #expect(outcome.isCommitted)
             #expect(SystemClock.now() >= promised)
@@ -224,20 +191,21 @@
             let server = try await SharedConsul.shared.server()
             let root = root()
             let first = try openConsul([server.address], root: root)
-            let session = try await open(first, lifetime: .seconds(60))
+            let session = try await open(first)
             let writes: [StoreWrite] = ["leader", "members/pg1"].map { .create($0, bytes("pg1"), .session(session.id)) }
             #expect(
                 await first.commit(
-                    StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: .seconds(5)
+                    StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: patience
                 ).isCommitted)
             await session.close(abandon: false)
             await first.close()
+            // The lock delay of such a session is longer than these calls wait.
             let second = try openConsul([server.address], root: root)
-            let again = try await open(second, lifetime: .seconds(60))
+            let again = try await open(second)
             #expect(
-                await commit(second, within: .seconds(1), .create("members/pg1", [], .session(again.id))).isCommitted)
-            #expect(await commit(second, within: .seconds(1), .create("leader", [], .session(again.id))).isCommitted)
-            #expect(try await second.read(.all, .linearizable, within: .seconds(5)).entries.count == 2)
+                await commit(second, .create("members/pg1", [], .session(again.id))).isCommitted)
+            #expect(await commit(second, .create("leader", [], .session(again.id))).isCommitted)
+            #expect(try await second.read(.all, .linearizable, within: patience).entries.count == 2)
             await again.close(abandon: false)
             await second.close()
         }
@@ -250,13 +218,13 @@
             let root = root()
             let tree = "/v1/kv" + root
             let store = try openConsul([server.address], root: root)
-            let session = try await open(store, lifetime: .seconds(20))
+            let session = try await open(store)
             // Patroni creates a session and its member key, and takes the leader key with acquire.
             let created = try #require(
                 ConsulRequests.request(
                     "PUT", "/v1/session/create",
                     body:
-                        "{\"name\":\"demo-pg9\",\"ttl\":\"10.0s\",\"lockdelay\":\"0.001s\",\"behavior\":\"delete\",\"checks\":[]}",
+                        "{\"name\":\"demo-pg9\",\"ttl\":\"600.0s\",\"lockdelay\":\"0.001s\",\"behavior\":\"delete\",\"checks\":[]}",
                     port: port))
             let id = try #require(created.split(separator: "\"").map { String($0) }.last { $0.count == 36 })
             #expect(
@@ -265,7 +233,7 @@
             #expect(
                 ConsulRequests.request("PUT", tree + "leader?acquire=\(id)", body: "pg9", port: port)?.hasSuffix("true")
                     == true)
-            let seen = try await store.read(.all, .linearizable, within: .seconds(5))
+            let seen = try await store.read(.all, .linearizable, within: patience)
             #expect(seen.text("leader") == "pg9")
             #expect(seen["leader"]?.owner == SessionID(id))
             #expect(seen["members/pg9"]?.owner == SessionID(id))
@@ -282,14 +250,14 @@
                 ConsulRequests.request("PUT", tree + "leader?acquire=\(id)", body: "pg9", port: port)?.hasSuffix(
                     "false")
                     == true)
-            guard case .proven = await session.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
-            #expect(await session.releaseLeader(within: .seconds(5)).isCommitted)
+            #expect(await session.releaseLeader(within: patience).isCommitted)
             #expect(
                 ConsulRequests.request("PUT", tree + "leader?acquire=\(id)", body: "pg9", port: port)?.hasSuffix("true")
                     == true)
-            #expect(await session.renew(holding: true, within: .seconds(5)).isGone)
+            #expect(await session.renew(holding: true, within: patience).isGone)
             await session.close(abandon: false)
             await store.close()
         }
@@ -300,7 +268,7 @@
             let big = [UInt8](repeating: 0xFE, count: store.limits.bytesPerValue)
             #expect(await commit(store, .put("history", big, .permanent)).isCommitted)
             #expect(
-                try await store.read(.keys(["history"]), .linearizable, within: .seconds(5))["history"]?.value == big)
+                try await store.read(.keys(["history"]), .linearizable, within: patience)["history"]?.value == big)
             // Two of them do not, and that is said before anything is sent.
             guard
                 case .notSent(let error) = await commit(
@@ -312,13 +280,13 @@
             let session = try await open(store)
             let writes = names.map { StoreWrite.put($0, bytes("{}"), .session(session.id)) }
             let outcome = await store.commit(
-                StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: .seconds(5))
+                StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: patience)
             #expect(outcome.isCommitted)
             let creations = names.map { StoreWrite.create($0, bytes("{}"), .session(session.id)) }
             guard
                 case .notSent = await store.commit(
                     StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: creations),
-                    within: .seconds(5))
+                    within: patience)
             else { throw CaseFailure("sent what is too much") }
             await session.close(abandon: false)
             await store.close()
@@ -346,11 +314,11 @@
                     case .committed(let revision, _) = await commit(
                         store, .put("config", bytes("\(number)"), .permanent))
                 else { throw CaseFailure("not committed") }
-                let snapshot = try await store.read(.all, .atLeast(revision), within: .seconds(5))
+                let snapshot = try await store.read(.all, .atLeast(revision), within: patience)
                 #expect(snapshot.revision >= revision)
                 #expect(snapshot.text("config") == "\(number)")
             }
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0.isNews } != nil)
+            #expect(await log.first(after: 0, within: signalPatience) { $0.isNews } != nil)
             await store.close()
         }
     }

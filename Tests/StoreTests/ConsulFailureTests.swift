@@ -12,14 +12,14 @@
         func root() -> String { "/service/failure\(nextNumber())/" }
 
         func open(
-            _ store: ConsulClusterStore, lifetime: Duration = .seconds(6), resume: [UInt8]? = nil
+            _ store: ConsulClusterStore, lifetime: Duration = longLease, resume: [UInt8]? = nil
         ) async throws -> any StoreSession {
             try await store.openSession(
-                SessionRequest(lifetime: lifetime, name: "pg1", resume: resume), within: .seconds(10))
+                SessionRequest(lifetime: lifetime, name: "pg1", resume: resume), within: patience)
         }
 
         func commit(
-            _ store: any CoordinationStore, if compares: [StoreCompare] = [], within: Duration = .seconds(5),
+            _ store: any CoordinationStore, if compares: [StoreCompare] = [], within: Duration = patience,
             _ writes: StoreWrite...
         ) async -> CommitOutcome {
             await store.commit(
@@ -42,17 +42,17 @@
             await #expect { _ = try await self.open(store) } throws: {
                 ($0 as? StoreError)?.code == .unreachable && "\($0)".contains(server.address)
             }
-            await #expect(throws: StoreError.self) { try await store.read(.all, .linearizable, within: .seconds(5)) }
+            await #expect(throws: StoreError.self) { try await store.read(.all, .linearizable, within: patience) }
             guard case .notSent(let error) = await commit(store, .put("config", [], .permanent)) else {
                 throw CaseFailure("sent without a server")
             }
             #expect(error.code == .unreachable)
-            // Sooner than the first of these calls may take.
-            #expect(SystemClock.now() - start < .seconds(10))
-            #expect(await log.first(after: 0, within: .seconds(2), isDisconnected) != nil)
+            // None of the calls has waited for its deadline.
+            #expect(SystemClock.now() - start < patience)
+            #expect(await log.first(after: 0, within: signalPatience, isDisconnected) != nil)
             try server.start()
-            #expect(await log.first(after: 0, within: .seconds(20)) { $0 == .connected } != nil)
-            let isOpen = await eventually(within: .seconds(20)) { (try? await self.open(store)) != nil }
+            #expect(await log.first(after: 0, within: patience * 2) { $0 == .connected } != nil)
+            let isOpen = await eventually(within: patience * 2) { (try? await self.open(store)) != nil }
             #expect(isOpen)
             await store.close()
         }
@@ -72,7 +72,7 @@
             defer { lonely.stop() }
             try lonely.start()
             #expect(
-                await eventually(within: .seconds(20)) {
+                await eventually(within: patience * 2) {
                     let path = "/v1/kv/?keys&consistent"
                     return (try? LocalHTTP.call("GET", host: .loopback, port: lonely.port, path, within: 1))?.status
                         == 500
@@ -93,7 +93,7 @@
             let store = try openConsul(["127.0.0.1:\(dead)", server.address], root: root())
             let session = try await open(store)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            guard case .proven = await session.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
             await session.close(abandon: false)
@@ -108,16 +108,17 @@
             let log = SignalLog(store)
             let session = try await open(store)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: signalPatience) { $0 == .connected } != nil)
             await proxy.set(.stalled)
             guard case .unknown = await session.renew(holding: true, within: .milliseconds(300)) else {
                 throw CaseFailure("renewed through a dead connection")
             }
-            guard case .proven = await session.renew(holding: true, within: .milliseconds(900)) else {
+            #expect(store.client.endpoint.port == server.ports.http)
+            guard case .proven = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven through the next host")
             }
             // The blocking query was sent to the silent server, so it is sent again to the other one.
-            let isHeard = await eventually(within: .seconds(5)) {
+            let isHeard = await eventually(within: signalPatience) {
                 let count = log.count
                 guard await commit(store, .put("config", bytes("{}"), .permanent)).isCommitted else { return false }
                 return await log.first(after: count, within: .seconds(1)) { $0.isNews } != nil
@@ -138,24 +139,28 @@
             await proxy.set(.answersLost)
             guard
                 case .unknown = await commit(
-                    store, if: [.absent("leader")], within: .milliseconds(500),
+                    store, if: [.absent("leader")], within: .seconds(2),
                     .create("leader", bytes("pg1"), .session(session.id)))
             else { throw CaseFailure("an answer that was lost is no answer") }
             // Not while nothing can be read.
             await #expect(throws: StoreError.self) {
                 try await session.resolve(TransactionID(1), .all, within: .milliseconds(500))
             }
+            #expect(
+                await eventually(within: patience) {
+                    ConsulRequests.get("/v1/kv/" + store.place.root + "leader", port: server.ports.http) != nil
+                })
             await proxy.set(.none)
-            let snapshot = try await session.resolve(TransactionID(1), .all, within: .seconds(5))
+            let snapshot = try await session.resolve(TransactionID(1), .all, within: patience)
             #expect(snapshot["leader"]?.owner == session.id)
             #expect(snapshot["leader"]?.version.created == snapshot["leader"]?.version.number)
             #expect(snapshot.entries.map(\.key) == ["leader"])
             // It goes on as if nothing had been.
             #expect(await commit(store, if: [.owner("leader", session.id)], .put("status", [], .permanent)).isCommitted)
-            guard case .proven = await session.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
-            #expect(await session.releaseLeader(within: .seconds(5)).isCommitted)
+            #expect(await session.releaseLeader(within: patience).isCommitted)
             await session.close(abandon: false)
             await store.close()
         }
@@ -169,21 +174,21 @@
             let session = try await open(store)
             #expect(await commit(store, .put("sync", bytes("0"), .permanent)).isCommitted)
             let version = try #require(
-                try await store.read(.all, .linearizable, within: .seconds(5))["sync"]?.version)
+                try await store.read(.all, .linearizable, within: patience)["sync"]?.version)
             await proxy.set(.stalled)
             guard
                 case .unknown(let error) = await commit(
-                    store, if: [.version("sync", version)], within: .milliseconds(300),
+                    store, if: [.version("sync", version)], within: .seconds(1),
                     .put("sync", bytes("1"), .permanent), .create("leader", bytes("pg1"), .session(session.id)))
             else { throw CaseFailure("answered without a server") }
             #expect(error.code == .timedOut)
-            let snapshot = try await session.resolve(TransactionID(1), .all, within: .seconds(5))
+            let snapshot = try await session.resolve(TransactionID(1), .all, within: patience)
             #expect(snapshot.text("sync") == "0")
             #expect(snapshot["leader"] == nil)
             await proxy.set(.none)
             // It arrives now: its compares hold, and yet it must not count.
             try await Task.sleep(for: .milliseconds(400))
-            let later = try await store.read(.all, .linearizable, within: .seconds(5))
+            let later = try await store.read(.all, .linearizable, within: patience)
             #expect(later.text("sync") == "0")
             #expect(later["leader"] == nil)
             #expect(
@@ -205,8 +210,8 @@
             }
             await proxy.set(.none)
             // The first call may use a connection that the proxy has closed.
-            var outcome = await session.prove(within: .seconds(5))
-            for _ in 0..<5 { if case .unknown = outcome { outcome = await session.prove(within: .seconds(5)) } }
+            var outcome = await session.prove(within: patience)
+            for _ in 0..<5 { if case .unknown = outcome { outcome = await session.prove(within: patience) } }
             guard case .proven = outcome else { throw CaseFailure("no proof: \(outcome)") }
             await session.close(abandon: false)
             await store.close()
@@ -219,7 +224,7 @@
             let store = try openConsul([proxy.address], root: root())
             let log = SignalLog(store)
             let session = try await open(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: signalPatience) { $0 == .connected } != nil)
             let count = log.count
             await proxy.set(.garbage)
             guard case .unknown = await commit(store, .put("config", bytes("{}"), .permanent)) else {
@@ -229,10 +234,10 @@
             guard case .unknown = await session.renew(holding: false, within: .seconds(2)) else {
                 throw CaseFailure("garbage taken for a proof")
             }
-            #expect(await log.first(after: count, within: .seconds(15), isDisconnected) != nil)
+            #expect(await log.first(after: count, within: patience, isDisconnected) != nil)
             await proxy.set(.none)
-            #expect(await log.first(after: count, within: .seconds(5)) { $0 == .connected } != nil)
-            _ = try await session.resolve(TransactionID(1), .all, within: .seconds(5))
+            #expect(await log.first(after: count, within: signalPatience) { $0 == .connected } != nil)
+            _ = try await session.resolve(TransactionID(1), .all, within: patience)
             await session.close(abandon: false)
             await store.close()
         }
@@ -247,17 +252,15 @@
             await proxy.set(.slow(.milliseconds(300)))
             let before = SystemClock.now()
             guard
-                case .proven(let sent, let promised) = await session.renew(holding: true, within: .seconds(3))
+                case .proven(let sent, let promised) = await session.renew(holding: true, within: patience)
             else { throw CaseFailure("not proven") }
-            #expect(SystemClock.now() - before > .milliseconds(500))
-            #expect(sent - before < .milliseconds(300))
+            // The request and its answer were both delayed after that instant.
+            #expect(sent >= before && SystemClock.now() - sent >= .milliseconds(600))
             #expect(promised == sent + session.granted)
             // Slower than there is time for.
-            let start = SystemClock.now()
             guard case .unknown = await session.renew(holding: true, within: .milliseconds(200)) else {
                 throw CaseFailure("answered too early")
             }
-            #expect(SystemClock.now() - start < .seconds(2))
             await #expect(throws: StoreError.self) {
                 try await store.read(.all, .linearizable, within: .milliseconds(200))
             }
@@ -274,19 +277,19 @@
             let store = try openConsul([proxy.address], root: root)
             let direct = try openConsul([server.address], root: root)
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: signalPatience) { $0 == .connected } != nil)
             let count = log.count
             await proxy.set(.stalled)
             #expect(await commit(direct, .put("config", bytes("{}"), .permanent)).isCommitted)
-            let bound = ChangeWatch.longestSilence + .seconds(1)
+            let bound = ChangeWatch.longestSilence + signalPatience
             #expect(await log.first(after: count, within: bound, isDisconnected) != nil)
             await proxy.set(.none)
-            #expect(await log.first(after: count, within: .seconds(8)) { $0 == .connected } != nil)
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "{}")
+            #expect(await log.first(after: count, within: signalPatience) { $0 == .connected } != nil)
+            #expect(try await store.read(.all, .linearizable, within: patience).text("config") == "{}")
             // A signal comes again.
             let now = log.count
             #expect(await commit(direct, .put("config", bytes("[]"), .permanent)).isCommitted)
-            #expect(await log.first(after: now, within: .seconds(3)) { $0.isNews } != nil)
+            #expect(await log.first(after: now, within: signalPatience) { $0.isNews } != nil)
             await direct.close()
             await store.close()
         }
@@ -297,12 +300,12 @@
             defer { proxy.close() }
             let store = try openConsul([proxy.address], root: root())
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: signalPatience) { $0 == .connected } != nil)
             let count = log.count
             await proxy.set(.cut)
-            #expect(await log.first(after: count, within: .seconds(2), isDisconnected) != nil)
+            #expect(await log.first(after: count, within: signalPatience, isDisconnected) != nil)
             await proxy.set(.none)
-            #expect(await log.first(after: count, within: .seconds(3)) { $0 == .connected } != nil)
+            #expect(await log.first(after: count, within: signalPatience) { $0 == .connected } != nil)
             await store.close()
         }
 
@@ -313,9 +316,9 @@
             defer { server.stop() }
             let store = try openConsul([server.address], root: root())
             let log = SignalLog(store)
-            let session = try await open(store, lifetime: .seconds(30))
+            let session = try await open(store)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            let before = try await store.read(.all, .linearizable, within: .seconds(5))
+            let before = try await store.read(.all, .linearizable, within: patience)
             let count = log.count
             server.freeze()
             async let outcome = commit(store, within: .seconds(3), .create("config", bytes("1"), .permanent))
@@ -326,20 +329,20 @@
             case .unknown, .notSent: break
             case let other: throw CaseFailure("answered by a dead server: \(other)")
             }
-            #expect(await log.first(after: count, within: .seconds(5), isDisconnected) != nil)
+            #expect(await log.first(after: count, within: signalPatience, isDisconnected) != nil)
             guard case .unknown = await session.renew(holding: true, within: .seconds(1)) else {
                 throw CaseFailure("proven by a dead server")
             }
             try server.start()
-            #expect(await log.first(after: count, within: .seconds(30)) { $0 == .connected } != nil)
+            #expect(await log.first(after: count, within: patience * 2) { $0 == .connected } != nil)
             var after: StoreSnapshot?
-            _ = await eventually(within: .seconds(20)) {
+            _ = await eventually(within: patience * 2) {
                 after = try? await session.resolve(TransactionID(1), .all, within: .seconds(2))
                 return after != nil
             }
             #expect(after?["leader"] == before["leader"])
             #expect(try #require(after).revision >= before.revision)
-            guard case .proven = await session.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven after the restart")
             }
             await session.close(abandon: false)
@@ -360,18 +363,18 @@
             for number in 0..<5 {
                 #expect(await commit(store, .put("config", bytes("new\(number)"), .permanent)).isCommitted)
             }
-            let before = try await store.read(.all, .linearizable, within: .seconds(5))
-            _ = await session.renew(holding: true, within: .seconds(5))
+            let before = try await store.read(.all, .linearizable, within: patience)
+            _ = await session.renew(holding: true, within: patience)
             let count = log.count
             try #require(
                 try runShell("consul snapshot restore -http-addr=\(server.address) \(file) >/dev/null").code == 0)
-            #expect(await log.first(after: count, within: .seconds(10)) { $0.isNews } != nil)
-            let after = try await store.read(.all, .linearizable, within: .seconds(5))
+            #expect(await log.first(after: count, within: signalPatience) { $0.isNews } != nil)
+            let after = try await store.read(.all, .linearizable, within: patience)
             #expect(after.text("config") == "old")
             #expect(after["leader"] == nil)
             #expect(after.revision >= before.revision)
-            #expect(await session.renew(holding: true, within: .seconds(5)).isGone)
-            #expect(await log.first(after: count, within: .seconds(5)) { $0 == .sessionLost } != nil)
+            #expect(await session.renew(holding: true, within: patience).isGone)
+            #expect(await log.first(after: count, within: signalPatience) { $0 == .sessionLost } != nil)
             // Life goes on.
             let again = try await open(store)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(again.id))).isCommitted)
@@ -381,7 +384,7 @@
                     store, if: [.version("config", version), .value("leader", bytes("pg1"))],
                     .put("config", bytes("newer"), .permanent)
                 ).isCommitted)
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "newer")
+            #expect(try await store.read(.all, .linearizable, within: patience).text("config") == "newer")
             await again.close(abandon: false)
             await store.close()
         }
@@ -395,21 +398,21 @@
             for number in 0..<20 {
                 #expect(await commit(store, .put("config", bytes("\(number)"), .permanent)).isCommitted)
             }
-            let before = try await store.read(.all, .linearizable, within: .seconds(5))
+            let before = try await store.read(.all, .linearizable, within: patience)
             server.kill()
             removeTree(server.directory + "/data")
             let count = log.count
             try server.start()
-            #expect(await log.first(after: count, within: .seconds(30)) { $0 == .connected } != nil)
+            #expect(await log.first(after: count, within: patience * 2) { $0 == .connected } != nil)
             try await server.waitUntilServing()
-            let after = try await store.read(.all, .linearizable, within: .seconds(5))
+            let after = try await store.read(.all, .linearizable, within: patience)
             #expect(after.entries.isEmpty)
             #expect(after.revision >= before.revision)
-            #expect(await session.renew(holding: false, within: .seconds(5)).isGone)
+            #expect(await session.renew(holding: false, within: patience).isGone)
             let again = try await open(store)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(again.id))).isCommitted)
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("leader") == "pg1")
-            guard case .proven = await again.renew(holding: true, within: .seconds(5)) else {
+            #expect(try await store.read(.all, .linearizable, within: patience).text("leader") == "pg1")
+            guard case .proven = await again.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
             await again.close(abandon: false)

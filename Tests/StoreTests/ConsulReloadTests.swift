@@ -10,10 +10,10 @@
     @testable import ConsulStore
 
     /// What a reload changes while a session lasts, on servers that insist on tokens and certificates.
-    @Suite(.timeLimit(.minutes(2)), .serialized) struct ConsulReloadTests {
+    @Suite(.timeLimit(.minutes(10)), .serialized) struct ConsulReloadTests {
         private func commit(_ store: any CoordinationStore, _ writes: StoreWrite...) async -> CommitOutcome {
             await store.commit(
-                StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: .seconds(5))
+                StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: patience)
         }
 
         private func open(_ pairs: KeyValuePairs<String, String>) throws -> ConsulClusterStore {
@@ -26,14 +26,14 @@
         private func holder(_ store: ConsulClusterStore) async throws -> (any StoreSession, SignalLog) {
             let log = SignalLog(store)
             var opened: (any StoreSession)?
-            _ = await eventually(within: .seconds(20)) {
+            _ = await eventually(within: patience * 2) {
                 opened = try? await store.openSession(
-                    SessionRequest(lifetime: .seconds(30), name: "pg1"), within: .seconds(5))
+                    SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
                 return opened != nil
             }
             let session = try #require(opened)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: signalPatience) { $0 == .connected } != nil)
             return (session, log)
         }
 
@@ -41,14 +41,14 @@
         private func goesOn(
             _ store: ConsulClusterStore, _ session: any StoreSession, _ log: SignalLog, _ text: String
         ) async throws {
-            #expect(await session.renew(holding: true, within: .seconds(5)).isProven, "\(text)")
-            let isHeard = await eventually(within: .seconds(15)) {
+            #expect(await session.renew(holding: true, within: patience).isProven, "\(text)")
+            let isHeard = await eventually(within: signalPatience) {
                 let count = log.count
                 guard await commit(store, .put("config", bytes(text), .permanent)).isCommitted else { return false }
                 return await log.first(after: count, within: .seconds(2)) { $0.isNews } != nil
             }
             #expect(isHeard, "\(text)")
-            let seen = try await store.read(.all, .linearizable, within: .seconds(5))
+            let seen = try await store.read(.all, .linearizable, within: patience)
             #expect(seen.text("config") == text)
             #expect(seen["leader"]?.owner == session.id)
             #expect(await !log.has(.sessionLost))

@@ -16,7 +16,7 @@
 
     /// Plain requests to a server.
     enum ConsulRequests {
-        /// The body of a 200; two seconds at most.
+        /// The body of a 200; 30 seconds at most.
         static func get(_ path: String, port: Int) -> String? {
             guard let answer = request("GET", path, port: port), answer.hasPrefix("HTTP/1.1 200"),
                 let end = answer.firstRange(of: "\r\n\r\n")
@@ -24,7 +24,7 @@
             return String(answer[end.upperBound...])
         }
 
-        /// The whole answer; two seconds at most.
+        /// The whole answer; 30 seconds at most.
         static func request(
             _ method: String, _ path: String, body: String = "", port: Int, token: String? = nil
         ) -> String? {
@@ -32,7 +32,7 @@
             let text =
                 "\(method) \(path) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\(head)"
                 + "Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
-            guard let answer = try? LocalConnection(port: port, within: 2).exchange(text), !answer.isEmpty else {
+            guard let answer = try? LocalConnection(port: port, within: 30).exchange(text), !answer.isEmpty else {
                 return nil
             }
             return String(decoding: answer, as: UTF8.self)

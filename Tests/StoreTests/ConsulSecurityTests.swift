@@ -31,7 +31,7 @@
                 let policy: JSONValue = ["Name": .string(name), "Rules": .string(rules)]
                 var answer: String?
                 // The master token is known a moment after the leader is.
-                let isCreated = await eventually(within: .seconds(20)) {
+                let isCreated = await eventually(within: patience * 2) {
                     answer = ConsulRequests.request(
                         "PUT", "/v1/acl/policy", body: policy.serialized(), port: server.ports.http,
                         token: Self.master)
@@ -96,7 +96,7 @@
         }
 
         private func session(_ store: ConsulClusterStore) async throws -> any StoreSession {
-            try await store.openSession(SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(10))
+            try await store.openSession(SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
         }
 
         private func commit(
@@ -104,11 +104,11 @@
         ) async -> CommitOutcome {
             await store.commit(
                 StoreTransaction(id: TransactionID(nextNumber()), compares: compares, writes: writes),
-                within: .seconds(5))
+                within: patience)
         }
 
         private func access(_ store: ConsulClusterStore) async -> String {
-            await store.findings(within: .seconds(10)).first { $0.text.contains("the keys below") }?.text ?? ""
+            await store.findings(within: patience).first { $0.text.contains("the keys below") }?.text ?? ""
         }
 
         @Test(arguments: [("allow", "every client"), ("deny", "unauthenticated clients cannot")])
@@ -119,7 +119,7 @@
             let store = try open(guarded.server, "/service/x/", token: token)
             let text = await access(store)
             #expect(text.hasPrefix(start), "\(text)")
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).entries.isEmpty)
+            #expect(try await store.read(.all, .linearizable, within: patience).entries.isEmpty)
             await store.close()
         }
 
@@ -135,11 +135,11 @@
             let log = SignalLog(store)
             let ours = try await session(store)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(ours.id))).isCommitted)
-            guard case .proven = await ours.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven = await ours.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("leader") == "pg1")
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0.isNews } != nil)
+            #expect(try await store.read(.all, .linearizable, within: patience).text("leader") == "pg1")
+            #expect(await log.first(after: 0, within: signalPatience) { $0.isNews } != nil)
 
             // The least that the documentation names.
             let least = try await guarded.token(
@@ -150,7 +150,7 @@
                 """)
             let narrow = try open(server, root, token: least)
             let theirs = try await session(narrow)
-            guard case .proven = await theirs.renew(holding: false, within: .seconds(5)) else {
+            guard case .proven = await theirs.renew(holding: false, within: patience) else {
                 throw CaseFailure("not proven")
             }
             await theirs.close(abandon: false)
@@ -177,10 +177,10 @@
             // A refused write is certainly not applied, and keys that may not be read do not look like an empty
             // cluster.
             let blind = try open(server, root, token: keysOnly)
-            _ = try await blind.read(.all, .linearizable, within: .seconds(5))
+            _ = try await blind.read(.all, .linearizable, within: patience)
             await blind.close()
             let stranger = try open(server, root, token: elsewhere)
-            await #expect { _ = try await stranger.read(.all, .linearizable, within: .seconds(5)) } throws: {
+            await #expect { _ = try await stranger.read(.all, .linearizable, within: patience) } throws: {
                 ($0 as? StoreError)?.code == .notAuthorized
             }
             await stranger.close()
@@ -206,7 +206,7 @@
             _ = ConsulRequests.request(
                 "PUT", "/v1/acl/policy/\(id)", body: rules.serialized(), port: server.ports.http, token: Guarded.master)
             var outcome: RenewOutcome?
-            _ = await eventually(within: .seconds(8)) {
+            _ = await eventually(within: patience) {
                 outcome = await ours.renew(holding: true, within: .seconds(2))
                 return outcome?.isProven == false
             }
@@ -232,7 +232,7 @@
             let store = try open("/service/tls/") { _ in }
             let log = SignalLog(store)
             var opened: (any StoreSession)?
-            _ = await eventually(within: .seconds(20)) {
+            _ = await eventually(within: patience * 2) {
                 opened = try? await session(store)
                 return opened != nil
             }
@@ -240,10 +240,10 @@
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(ours.id))).isCommitted)
             let text = await access(store)
             #expect(text.hasPrefix("only clients with a trusted certificate"), "\(text)")
-            guard case .proven = await ours.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven = await ours.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0.isNews } != nil)
+            #expect(await log.first(after: 0, within: signalPatience) { $0.isNews } != nil)
             await ours.close(abandon: false)
             await store.close()
 
@@ -263,7 +263,7 @@
                 await other.close()
             }
             let lax = try open("/service/tls/") { ($0.authorityPath, $0.verifies) = (nil, false) }
-            #expect(try await lax.read(.all, .linearizable, within: .seconds(5)).entries.isEmpty)
+            #expect(try await lax.read(.all, .linearizable, within: patience).entries.isEmpty)
             await lax.close()
 
             // Files that cannot be read are reported with the section, before anything is started.

@@ -68,7 +68,7 @@
                 $0.service = ConsulServiceSettings(tags: ["blue"])
             }
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(10))
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             func services() throws -> JSONValue {
                 try JSONValue.parse(#require(ConsulRequests.get("/v1/agent/services", port: server.ports.http)))
             }
@@ -79,20 +79,20 @@
                         id: TransactionID(nextNumber()), compares: [],
                         writes: [
                             .put("members/pg1", value, .session(session.id)), .put("members/pg2", [], .permanent),
-                        ]), within: .seconds(5))
+                        ]), within: patience)
                 #expect(outcome.isCommitted)
             }
             await publish("starting", "replica")
             await publish("running", "replica")
             #expect(
-                try await eventually(within: .seconds(20)) {
+                try await eventually(within: patience * 2) {
                     try services()["demo/pg1"]?["Tags"] == ["blue", "replica"]
                 })
             #expect(try services()["demo/pg1"]?["Service"]?.string == "demo")
             #expect(try services()["demo/pg1"]?["Port"]?.integer == 5432)
             await publish("running", "primary")
             #expect(
-                try await eventually(within: .seconds(20)) {
+                try await eventually(within: patience * 2) {
                     try services()["demo/pg1"]?["Tags"] == ["blue", "primary", "master"]
                 })
             let checks = try JSONValue.parse(ConsulRequests.get("/v1/agent/checks", port: server.ports.http) ?? "{}")
@@ -101,7 +101,7 @@
             await publish("stopping", "demoted")
             #expect(try services()["demo/pg1"] != nil)
             await publish("stopped", "demoted")
-            #expect(try await eventually(within: .seconds(20)) { try services()["demo/pg1"] == nil })
+            #expect(try await eventually(within: patience * 2) { try services()["demo/pg1"] == nil })
             await session.close(abandon: false)
             await store.close()
         }
@@ -115,19 +115,19 @@
                 $0.service = ConsulServiceSettings()
             }
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(10))
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             // The answer to the commit gets through, what comes after it does not.
             await proxy.set(.slow(.milliseconds(200)))
             async let outcome = store.commit(
                 StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [],
                     writes: [.put("members/pg1", bytes(member().serialized()), .session(session.id))]),
-                within: .seconds(5))
+                within: patience)
             #expect(await outcome.isCommitted)
             await proxy.set(.cut)
             try await Task.sleep(for: .milliseconds(500))
             await proxy.set(.none)
-            let isThere = await eventually(within: .seconds(8)) {
+            let isThere = await eventually(within: patience) {
                 ConsulRequests.get("/v1/agent/services", port: server.ports.http)?.contains("demo/pg1") ?? false
             }
             #expect(isThere)

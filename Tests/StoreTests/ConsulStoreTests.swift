@@ -29,13 +29,13 @@
             try await storeCase.run(Self.underTest([server.address], root))
         }
 
-        /// Sessions of two seconds, which Consul ends after four, with a lock delay of two more.
+        /// Sessions of three seconds, which Consul ends after six, with a lock delay of three more.
         static func underTest(
-            _ addresses: [String], _ root: String, lifetime: Duration = .seconds(6)
+            _ addresses: [String], _ root: String, lifetime: Duration = .seconds(9)
         ) -> StoreUnderTest {
             StoreUnderTest(
                 makeStore: { try openConsul(addresses, root: root) }, lifetime: lifetime,
-                expiryLateness: lifetime / 3 + .milliseconds(1500), signalLateness: .seconds(3),
+                expiryLateness: patience, signalLateness: signalPatience,
                 endsWithoutRenewal: true)
         }
     }
@@ -56,7 +56,7 @@
         @Test(arguments: StoreCases.restarts) func conformsAcrossRestarts(_ storeCase: StoreCase) async throws {
             let server = try await ConsulServer.standalone()
             defer { server.stop() }
-            var test = ConsulStoreConformance.underTest([server.address], "/service/demo/", lifetime: .seconds(30))
+            var test = ConsulStoreConformance.underTest([server.address], "/service/demo/", lifetime: longLease)
             test.restartServer = {
                 server.kill()
                 try server.start()

@@ -93,7 +93,7 @@ import Testing
         #expect(complaints?.complaints.count == 2)
         try await withTemporaryDirectory { directory in
             let store = try factory.makeStore(section(("path", text(directory + "/s.db", 5))), context)
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).entries.isEmpty)
+            #expect(try await store.read(.all, .linearizable, within: patience).entries.isEmpty)
             await store.close()
         }
     }

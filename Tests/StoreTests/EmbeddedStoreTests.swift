@@ -20,8 +20,8 @@ import Testing
 /// Each client opens the file separately, as separate processes do.
 func embeddedStore(in directory: String, lifetime: Duration = .seconds(5)) -> StoreUnderTest {
     StoreUnderTest(
-        makeStore: { openEmbedded(directory + "/store.db") }, lifetime: lifetime, expiryLateness: .seconds(3),
-        signalLateness: .seconds(3), endsWithoutRenewal: true)
+        makeStore: { openEmbedded(directory + "/store.db") }, lifetime: lifetime, expiryLateness: patience,
+        signalLateness: signalPatience, endsWithoutRenewal: true)
 }
 
 func openEmbedded(

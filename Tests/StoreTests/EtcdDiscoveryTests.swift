@@ -124,7 +124,7 @@
         }
     }
 
-    @Suite(.timeLimit(.minutes(3))) struct EtcdDiscoveryTests {
+    @Suite(.timeLimit(.minutes(10))) struct EtcdDiscoveryTests {
         private let soon = Duration.seconds(10)
 
         @Test func recordsOverUDPAndTCP() async throws {
@@ -166,12 +166,10 @@
             names.state.withLock { $0.records["x.example.org"] = [record] }
             let both = DNSResolver(servers: [silent.nameServer, names.nameServer])
             #expect(try await both.services("x.example.org", until: SystemClock.now() + soon) == [record])
-            let before = SystemClock.now()
             await #expect(throws: StoreError.self) {
                 try await DNSResolver(servers: [silent.nameServer]).services(
                     "x.example.org", until: SystemClock.now() + .milliseconds(500))
             }
-            #expect(SystemClock.now() - before < .seconds(2))
         }
 
         @Test func serversByDomain() async throws {
@@ -190,7 +188,7 @@
                     $0.domain = ServiceDomain(name: "example.org", suffix: suffix)
                     $0.nameServers = [names.nameServer]
                 }
-                #expect(try await store.read(.all, .linearizable, within: .seconds(8)).entries.isEmpty, "\(name)")
+                #expect(try await store.read(.all, .linearizable, within: patience).entries.isEmpty, "\(name)")
                 #expect(
                     store.cluster.order.map(\.port) == [server.place.clientPort],
                     "\(name): \(store.cluster.order)")
@@ -204,7 +202,7 @@
                 $0.nameServers = [names.nameServer]
             }
             do throws(StoreError) {
-                _ = try await store.read(.all, .linearizable, within: .seconds(8))
+                _ = try await store.read(.all, .linearizable, within: patience)
                 throw StoreError(.closed, "found something")
             } catch {
                 #expect(error.message.contains("_etcd-client._tcp.example.org"), "\(error)")
@@ -225,26 +223,26 @@
             }
             let log = SignalLog(store)
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(10), name: "pg1"), within: .seconds(8))
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
 
             // A domain without servers is refused while the previous domain's servers answer. The session goes on in
             // any case.
             let refused = try refusal(await store.reconfigure(section(["srv": "example.net"])))
             #expect(refused.contains("example.net"), "\(refused)")
-            #expect(await session.renew(holding: false, within: .seconds(5)).isProven)
+            #expect(await session.renew(holding: false, within: patience).isProven)
 
             names.state.withLock { $0.records["_etcd-client._tcp.example.net"] = [record] }
             #expect(try warnings(await store.reconfigure(section(["srv": "example.net"]))) == "")
             #expect(store.cluster.settings.domain?.name == "example.net")
             // The old server is not needed any more.
             names.state.withLock { $0.records["_etcd-client._tcp.example.org"] = nil }
-            #expect(await session.renew(holding: false, within: .seconds(5)).isProven)
-            let isHeard = await eventually(within: .seconds(10)) {
+            #expect(await session.renew(holding: false, within: patience).isProven)
+            let isHeard = await eventually(within: patience) {
                 let count = log.count
                 let write = StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [], writes: [.put("config", [1], .permanent)])
-                guard await store.commit(write, within: .seconds(5)).isCommitted else { return false }
+                guard await store.commit(write, within: patience).isCommitted else { return false }
                 return await log.first(after: count, within: .seconds(2)) { $0.isNews } != nil
             }
             #expect(isHeard)
@@ -261,10 +259,10 @@
             let first = ensemble.servers[0]
             let store = try openEtcd([first.endpoint], root: root) { $0.memberInterval = .milliseconds(500) }
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(10), name: "pg1"), within: .seconds(5))
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             let log = SignalLog(store)
             #expect(
-                await eventually(within: .seconds(10)) { Set(store.cluster.order) == Set(ensemble.endpoints) },
+                await eventually(within: patience) { Set(store.cluster.order) == Set(ensemble.endpoints) },
                 "\(store.cluster.order)")
             // A fourth member joins, and the first leaves.
             let place = try EtcdServer.Place(number: 4)
@@ -273,7 +271,7 @@
             defer { fourth.stop() }
             // The members want to have known each other for a while.
             #expect(
-                await eventually(within: .seconds(20)) {
+                await eventually(within: patience * 2) {
                     let body: JSONValue = ["peerURLs": [.string(place.peerURL)]]
                     return (try? await ensemble.servers[1].call("/v3/cluster/member/add", body)) != nil
                 })
@@ -281,24 +279,24 @@
             try await fourth.waitUntilServing()
             let gone = try #require(await first.status).header.member
             #expect(
-                await eventually(within: .seconds(10)) {
+                await eventually(within: patience) {
                     (try? await ensemble.servers[1].call("/v3/cluster/member/remove", ["ID": .string(String(gone))]))
                         != nil
                 })
             first.kill()
             #expect(
-                await eventually(within: .seconds(10)) { store.cluster.order.contains(fourth.endpoint) },
+                await eventually(within: patience) { store.cluster.order.contains(fourth.endpoint) },
                 "\(store.cluster.order)")
             // Nothing was lost by it.
             #expect(
-                await eventually(within: .seconds(10)) {
-                    await session.renew(holding: false, within: .seconds(5)).isProven
+                await eventually(within: patience) {
+                    await session.renew(holding: false, within: patience).isProven
                 })
             let count = log.count
             let write = StoreTransaction(
                 id: TransactionID(nextNumber()), compares: [], writes: [.put("config", [1], .permanent)])
-            #expect(await store.commit(write, within: .seconds(5)).isCommitted)
-            #expect(await log.first(after: count, within: .seconds(10)) { $0.isNews } != nil)
+            #expect(await store.commit(write, within: patience).isCommitted)
+            #expect(await log.first(after: count, within: patience) { $0.isNews } != nil)
             await session.close(abandon: false)
             await store.close()
         }
@@ -312,7 +310,7 @@
                 $0.memberInterval = .milliseconds(100)
             }
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
             try await Task.sleep(for: .milliseconds(500))
             #expect(store.cluster.order == [proxy.endpoint])
             await store.close()

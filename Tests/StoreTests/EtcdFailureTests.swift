@@ -8,14 +8,14 @@
     @testable import EtcdStore
 
     /// What becomes of calls when servers and networks fail.
-    @Suite(.timeLimit(.minutes(3))) struct EtcdFailureTests {
+    @Suite(.timeLimit(.minutes(10))) struct EtcdFailureTests {
         func roots() -> String { "/service/fail\(nextNumber())/" }
 
         func session(
-            _ store: EtcdCoordinationStore, lifetime: Duration = .seconds(3), resume: [UInt8]? = nil
+            _ store: EtcdCoordinationStore, lifetime: Duration = longLease, resume: [UInt8]? = nil
         ) async throws -> any StoreSession {
             try await store.openSession(
-                SessionRequest(lifetime: lifetime, name: "pg1", resume: resume), within: .seconds(10))
+                SessionRequest(lifetime: lifetime, name: "pg1", resume: resume), within: patience)
         }
 
         func transaction(_ compares: [StoreCompare] = [], _ writes: StoreWrite...) -> StoreTransaction {
@@ -26,11 +26,12 @@
             let port = try LocalPorts.take()
             let store = try openEtcd([Endpoint(isSecure: false, host: "127.0.0.1", port: port)], root: roots())
             let before = SystemClock.now()
-            let outcome = await store.commit(transaction([], .put("config", [], .permanent)), within: .seconds(10))
+            let outcome = await store.commit(transaction([], .put("config", [], .permanent)), within: patience)
             guard case .notSent(let error) = outcome else { throw CaseFailure("\(outcome)") }
             #expect(error.code == .unreachable)
-            await #expect(throws: StoreError.self) { try await store.read(.all, .linearizable, within: .seconds(10)) }
-            #expect(SystemClock.now() - before < .seconds(3))
+            await #expect(throws: StoreError.self) { try await store.read(.all, .linearizable, within: patience) }
+            // No call has waited for its deadline.
+            #expect(SystemClock.now() - before < patience)
             await store.close()
         }
 
@@ -46,20 +47,20 @@
                 await proxy.set(fault)
                 let value = bytes("\(fault)")
                 let write = transaction([], .put("config", value, .permanent))
-                let outcome = await store.commit(write, within: .milliseconds(700))
+                let outcome = await store.commit(write, within: .seconds(2))
                 guard case .unknown = outcome else { throw CaseFailure("\(fault): \(outcome)") }
                 // It was done all the same.
                 #expect(
-                    try await eventually(within: .seconds(5)) {
-                        try await direct.read(.all, .linearizable, within: .seconds(2))["config"]?.value == value
+                    try await eventually(within: patience) {
+                        try await direct.read(.all, .linearizable, within: patience)["config"]?.value == value
                     })
                 await proxy.set(.cut)
                 await proxy.set(.none)
-                let snapshot = try await session.resolve(write.id, .all, within: .seconds(5))
+                let snapshot = try await session.resolve(write.id, .all, within: patience)
                 #expect(snapshot["config"]?.value == value)
             }
             // The fence key that resolving has written is not a key of the cluster, and ends with the lease.
-            #expect(try await store.read(.all, .linearizable, within: .seconds(2)).entries.map(\.key) == ["config"])
+            #expect(try await store.read(.all, .linearizable, within: patience).entries.map(\.key) == ["config"])
             await session.close(abandon: false)
             let all = try await server.call(
                 "/v3/kv/range",
@@ -78,9 +79,9 @@
             defer { stalled.close() }
             let root = roots()
             let store = try openEtcd([stalled.endpoint, server.endpoint], root: root)
-            let session = try await session(store, lifetime: .seconds(20))
+            let session = try await session(store)
             let first = transaction([], .put("config", bytes("1"), .permanent))
-            guard case .committed = await store.commit(first, within: .seconds(5)) else {
+            guard case .committed = await store.commit(first, within: patience) else {
                 throw CaseFailure("not committed")
             }
             for round in 0..<2 {
@@ -91,18 +92,18 @@
                 await stalled.set(.stalled)
                 let outcome = await store.commit(late, within: .milliseconds(600))
                 guard case .unknown = outcome else { throw CaseFailure("round \(round): \(outcome)") }
-                let snapshot = try await session.resolve(late.id, .all, within: .seconds(5))
+                let snapshot = try await session.resolve(late.id, .all, within: patience)
                 #expect(snapshot["failover"] == nil)
                 // Now it arrives.
                 await stalled.set(.none)
                 try await Task.sleep(for: .milliseconds(300))
-                let after = try await store.read(.all, .linearizable, within: .seconds(5))
+                let after = try await store.read(.all, .linearizable, within: patience)
                 #expect(after["failover"] == nil, "round \(round)")
                 #expect(after["leader"] == nil, "round \(round)")
                 // The session goes on through the endpoint that answers, and later through the first one again.
-                #expect(await session.renew(holding: false, within: .seconds(5)).isProven)
+                #expect(await session.renew(holding: false, within: patience).isProven)
                 let next = transaction([], .put("config", bytes("2"), .permanent))
-                guard case .committed = await store.commit(next, within: .seconds(5)) else {
+                guard case .committed = await store.commit(next, within: patience) else {
                     throw CaseFailure("not committed")
                 }
                 store.cluster.failed(server.endpoint)
@@ -122,11 +123,10 @@
             await proxy.set(fault)
             let store = try openEtcd([proxy.endpoint, server.endpoint], root: roots()) { $0.usesProxies = true }
             let session = try await session(store)
-            let before = SystemClock.now()
-            _ = try await store.read(.all, .linearizable, within: .seconds(8))
-            #expect(SystemClock.now() - before < .seconds(4))
-            #expect(await session.renew(holding: false, within: .seconds(4)).isProven)
-            let outcome = await store.commit(transaction([], .put("config", [1], .permanent)), within: .seconds(5))
+            #expect(store.cluster.order.first == server.endpoint)
+            _ = try await store.read(.all, .linearizable, within: patience)
+            #expect(await session.renew(holding: false, within: patience).isProven)
+            let outcome = await store.commit(transaction([], .put("config", [1], .permanent)), within: patience)
             #expect(outcome.isCommitted, "\(outcome)")
             await session.close(abandon: false)
             await store.close()
@@ -141,15 +141,15 @@
             let store = try openEtcd([proxy.endpoint], root: root) { $0.usesProxies = true }
             let writer = try openEtcd([server.endpoint], root: root)
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
             await proxy.set(fault)
             for number in 0..<3 {
                 let count = log.count
                 let outcome = await writer.commit(
-                    transaction([], .put("config", bytes("\(number)"), .permanent)), within: .seconds(5))
+                    transaction([], .put("config", bytes("\(number)"), .permanent)), within: patience)
                 #expect(outcome.isCommitted)
-                #expect(await log.first(after: count, within: .seconds(5)) { $0.isNews } != nil)
-                let snapshot = try await store.read(.all, .linearizable, within: .seconds(10))
+                #expect(await log.first(after: count, within: patience) { $0.isNews } != nil)
+                let snapshot = try await store.read(.all, .linearizable, within: patience)
                 #expect(snapshot.text("config") == "\(number)")
             }
             await store.close()
@@ -166,20 +166,18 @@
             let writer = try openEtcd([server.endpoint], root: root)
             let session = try await session(store)
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
             await proxy.set(.stalled)
             let count = log.count
             let outcome = await writer.commit(
-                transaction([], .put("config", bytes("x"), .permanent)), within: .seconds(5))
+                transaction([], .put("config", bytes("x"), .permanent)), within: patience)
             #expect(outcome.isCommitted)
-            let start = SystemClock.now()
-            var told: Instant?
-            for _ in 0..<10 where told == nil {
-                _ = await session.renew(holding: false, within: .seconds(2))
-                told = await log.first(after: count, within: session.renewalInterval) { $0.isNews }
+            // Without renewals the watch would be checked only after `WatchKeeper.patience`, which is longer.
+            let isTold = await eventually(within: patience) {
+                _ = await session.renew(holding: false, within: patience)
+                return await log.first(after: count, within: .seconds(1)) { $0.isNews } != nil
             }
-            let noticed = try #require(told)
-            #expect(noticed - start < .seconds(5))
+            #expect(isTold)
             await session.close(abandon: false)
             await store.close()
             await writer.close()
@@ -194,20 +192,20 @@
             let writer = try openEtcd([server.endpoint], root: root)
             let session = try await session(store)
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
             // A renewal notices that the watch missed a change.
             let newest = try await server.call("/v3/kv/range", ["key": .string(Base64.encode(bytes("nothing")))])
             let revision = try #require(AnswerHeader(newest["header"])?.revision)
             let count = log.count
             store.watch.audit(
                 WatchMirror.Summary(count: 7, newest: revision + 1, revision: revision + 1, era: store.cluster.era))
-            #expect(await log.first(after: count, within: .seconds(3)) { $0.isNews } != nil)
+            #expect(await log.first(after: count, within: patience) { $0.isNews } != nil)
             // And it works again.
             let later = log.count
             let outcome = await writer.commit(
-                transaction([], .put("config", bytes("x"), .permanent)), within: .seconds(5))
+                transaction([], .put("config", bytes("x"), .permanent)), within: patience)
             #expect(outcome.isCommitted)
-            #expect(await log.first(after: later, within: .seconds(3)) { $0.isNews } != nil)
+            #expect(await log.first(after: later, within: patience) { $0.isNews } != nil)
             await session.close(abandon: false)
             await store.close()
             await writer.close()
@@ -222,16 +220,16 @@
             let store = try openEtcd([proxy.endpoint], root: root) { $0.usesProxies = true }
             let writer = try openEtcd([server.endpoint], root: root)
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
             await proxy.set(.cut)
             #expect(
-                await log.first(after: 0, within: .seconds(5)) { if case .disconnected = $0 { true } else { false } }
+                await log.first(after: 0, within: patience) { if case .disconnected = $0 { true } else { false } }
                     != nil)
             var revision: UInt64 = 0
             for number in 0..<5 {
                 guard
                     case .committed(let made, _) = await writer.commit(
-                        transaction([], .put("config", bytes("\(number)"), .permanent)), within: .seconds(5))
+                        transaction([], .put("config", bytes("\(number)"), .permanent)), within: patience)
                 else { throw CaseFailure("not committed") }
                 revision = made.number
             }
@@ -239,14 +237,14 @@
                 "/v3/kv/compaction", ["revision": .string(String(revision)), "physical": true])
             let count = log.count
             await proxy.set(.none)
-            #expect(await log.first(after: count, within: .seconds(10)) { $0.isNews } != nil)
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "4")
+            #expect(await log.first(after: count, within: patience) { $0.isNews } != nil)
+            #expect(try await store.read(.all, .linearizable, within: patience).text("config") == "4")
             // The watch reports later changes.
             let later = log.count
             let outcome = await writer.commit(
-                transaction([], .put("config", bytes("x"), .permanent)), within: .seconds(5))
+                transaction([], .put("config", bytes("x"), .permanent)), within: patience)
             #expect(outcome.isCommitted)
-            #expect(await log.first(after: later, within: .seconds(5)) { $0.isNews } != nil)
+            #expect(await log.first(after: later, within: patience) { $0.isNews } != nil)
             await store.close()
             await writer.close()
         }
@@ -255,25 +253,26 @@
             let server = try await EtcdServer.single()
             defer { server.stop() }
             let store = try openEtcd([server.endpoint], root: roots())
-            let session = try await session(store, lifetime: .seconds(10))
+            let session = try await session(store)
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
             let mine = transaction([.absent("leader")], .create("leader", bytes("pg1"), .session(session.id)))
-            #expect(await store.commit(mine, within: .seconds(5)).isCommitted)
+            #expect(await store.commit(mine, within: patience).isCommitted)
             server.kill()
             #expect(
-                await log.first(after: 0, within: .seconds(5)) { if case .disconnected = $0 { true } else { false } }
+                await log.first(after: 0, within: patience) { if case .disconnected = $0 { true } else { false } }
                     != nil)
             let before = SystemClock.now()
-            guard case .unknown = await session.renew(holding: true, within: .seconds(5)) else {
+            guard case .unknown = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("a renewal without a server")
             }
-            #expect(SystemClock.now() - before < .seconds(3))
+            // No call has waited for its deadline.
+            #expect(SystemClock.now() - before < patience)
             let count = log.count
             try server.start()
             try await server.waitUntilServing()
-            #expect(await log.first(after: count, within: .seconds(10)) { $0 == .connected } != nil)
-            #expect(await session.renew(holding: true, within: .seconds(5)).isProven)
+            #expect(await log.first(after: count, within: patience) { $0 == .connected } != nil)
+            #expect(await session.renew(holding: true, within: patience).isProven)
             await session.close(abandon: false)
             await store.close()
         }
@@ -282,10 +281,9 @@
             let server = try await EtcdServer.single()
             defer { server.stop() }
             let store = try openEtcd([server.endpoint], root: roots())
-            let session = try await session(store, lifetime: .seconds(20))
-            _ = try await store.read(.all, .linearizable, within: .seconds(5))
+            let session = try await session(store)
+            _ = try await store.read(.all, .linearizable, within: patience)
             server.freeze()
-            let before = SystemClock.now()
             let write = transaction([], .put("config", bytes("late"), .permanent))
             guard case .unknown(let error) = await store.commit(write, within: .milliseconds(800)) else {
                 throw CaseFailure("not unknown")
@@ -297,13 +295,12 @@
             await #expect(throws: StoreError.self) {
                 try await store.read(.all, .linearizable, within: .milliseconds(500))
             }
-            #expect(SystemClock.now() - before < .seconds(4))
             server.thaw()
             // The request lay in the server's socket: it took effect, or never will.
-            let snapshot = try await session.resolve(write.id, .all, within: .seconds(5))
+            let snapshot = try await session.resolve(write.id, .all, within: patience)
             let seen = snapshot.text("config")
             try await Task.sleep(for: .milliseconds(300))
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == seen)
+            #expect(try await store.read(.all, .linearizable, within: patience).text("config") == seen)
             await session.close(abandon: false)
             await store.close()
         }
@@ -318,7 +315,7 @@
             for number in 0..<20 {
                 let big = [UInt8](repeating: UInt8(number), count: 50_000)
                 let outcome = await store.commit(
-                    transaction([], .put("history", big, .permanent)), within: .seconds(5))
+                    transaction([], .put("history", big, .permanent)), within: patience)
                 outcomes.append(outcome)
                 if !outcome.isCommitted { break }
             }

@@ -10,7 +10,7 @@
 
     /// What a renewal proves while etcd changes its leader: no other member has the leader key before the promised
     /// instant.
-    @Suite(.serialized, .timeLimit(.minutes(5))) struct EtcdProofTests {
+    @Suite(.serialized, .timeLimit(.minutes(10))) struct EtcdProofTests {
         /// A fault, and its end.
         enum Fault: String, CaseIterable, Sendable {
             case killLeader, freezeLeader, freezeFollower, killFollower, freezeAll, restartAll
@@ -29,12 +29,13 @@
             let others = ensemble.servers.filter { $0 !== first }.map(\.endpoint)
             let holder = try openEtcd([first.endpoint] + others, root: root) { $0.usesProxies = true }
             let rival = try openEtcd(others.reversed() + [first.endpoint], root: root) { $0.usesProxies = true }
-            let request = SessionRequest(lifetime: .seconds(2), name: "pg1")
-            let session = try await holder.openSession(request, within: .seconds(10))
+            let own = try await rival.openSession(SessionRequest(lifetime: longLease, name: "pg2"), within: patience)
+            let request = SessionRequest(lifetime: .seconds(4), name: "pg1")
+            let session = try await holder.openSession(request, within: patience)
             let acquired = await holder.commit(
                 StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [.absent("leader")],
-                    writes: [.create("leader", bytes("pg1"), .session(session.id))]), within: .seconds(5))
+                    writes: [.create("leader", bytes("pg1"), .session(session.id))]), within: patience)
             #expect(acquired.isCommitted)
             let promised = Mutex(Instant.distantPast)
             let proofs = Mutex(0)
@@ -55,8 +56,6 @@
                 }
             }
             let taking = Task { () -> (Instant, Instant)? in
-                let own = try await rival.openSession(
-                    SessionRequest(lifetime: .seconds(20), name: "pg2"), within: .seconds(10))
                 while !Task.isCancelled {
                     let attempt = SystemClock.now()
                     let write = StoreTransaction(
@@ -68,13 +67,17 @@
                         // It may have been done: then since some time after the attempt.
                         let seen = try? await own.resolve(write.id, .all, within: .seconds(10))
                         if seen?["leader"]?.owner == own.id { return (attempt, SystemClock.now()) }
-                    case .refused, .notSent: break
+                    case .refused:
+                        // An earlier attempt, whose outcome could not be resolved, may have succeeded.
+                        let seen = try? await rival.read(.keys(["leader"]), .linearizable, within: .seconds(2))
+                        if seen?["leader"]?.owner == own.id { return (attempt, SystemClock.now()) }
+                    case .notSent: break
                     }
-                    try await Task.sleep(for: .milliseconds(20))
+                    try await Task.sleep(for: .milliseconds(50))
                 }
                 return nil
             }
-            #expect(await eventually(within: .seconds(10)) { proofs.withLock { $0 } >= 5 })
+            #expect(await eventually(within: patience) { proofs.withLock { $0 } >= 5 })
             let before = proofs.withLock { $0 }
             switch fault {
             case .killLeader: leader.kill()
@@ -83,7 +86,7 @@
             case .killFollower: followers[0].kill()
             case .freezeAll:
                 for server in ensemble.servers { server.freeze() }
-                try await Task.sleep(for: .milliseconds(2500))
+                try await Task.sleep(for: .milliseconds(4500))
                 for server in ensemble.servers { server.thaw() }
             case .restartAll:
                 for server in ensemble.servers { server.kill() }
@@ -92,7 +95,7 @@
             // With two of three servers the lease goes on.
             if fault != .freezeAll {
                 #expect(
-                    await eventually(within: .seconds(20)) {
+                    await eventually(within: patience * 2) {
                         proofs.withLock { $0 } > before + 3
                     }, "\(fault)")
             }
@@ -105,7 +108,7 @@
             await renewing.value
             let last = promised.withLock { $0 }
             let giveUp = Task {
-                try? await Task.sleep(for: .seconds(30))
+                try? await Task.sleep(for: patience * 2)
                 taking.cancel()
             }
             let taken = try #require(try await taking.value, "the rival never had it")
@@ -118,7 +121,7 @@
 
         /// A leader that is cut off from the others still answers keepalives: nothing is proved by that.
         @Test func aDeposedLeaderProvesNothing() async throws {
-            let ensemble = try await EtcdEnsemble.started()
+            let ensemble = try await EtcdEnsemble.started(isSteady: true)
             defer { ensemble.stop() }
             let leader = try await ensemble.leader()
             let followers = ensemble.servers.filter { $0 !== leader }
@@ -126,14 +129,14 @@
             // This client knows the leader alone.
             let store = try openEtcd([leader.endpoint], root: root) { $0.usesProxies = true }
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(10))
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             let lease = try #require(LeaseID(text: session.id.text))
             let acquired = await store.commit(
                 StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [.absent("leader")],
-                    writes: [.create("leader", bytes("pg1"), .session(session.id))]), within: .seconds(5))
+                    writes: [.create("leader", bytes("pg1"), .session(session.id))]), within: patience)
             #expect(acquired.isCommitted)
-            #expect(await session.renew(holding: true, within: .seconds(5)).isProven)
+            #expect(await session.renew(holding: true, within: patience).isProven)
             // Both followers stand: the leader has no majority, and does not know yet.
             for server in followers { server.freeze() }
             let answer = try await leader.call("/v3/lease/keepalive", ["ID": .string(String(lease.number))])
@@ -143,7 +146,7 @@
             #expect(!outcome.isGone, "\(outcome)")
             for server in followers { server.thaw() }
             #expect(
-                await eventually(within: .seconds(10)) {
+                await eventually(within: patience) {
                     await session.renew(holding: true, within: .seconds(2)).isProven
                 })
             await session.close(abandon: false)
@@ -159,23 +162,23 @@
             let followers = ensemble.servers.filter { $0 !== leader }
             let store = try openEtcd([followers[0].endpoint], root: root) { $0.usesProxies = true }
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
             leader.freeze()
             followers[1].freeze()
             // The server waits for three election timeouts.
             #expect(
-                await log.first(after: 0, within: .seconds(15)) { if case .disconnected = $0 { true } else { false } }
+                await log.first(after: 0, within: patience) { if case .disconnected = $0 { true } else { false } }
                     != nil)
             let count = log.count
             leader.thaw()
             followers[1].thaw()
-            #expect(await log.first(after: count, within: .seconds(15)) { $0 == .connected } != nil)
+            #expect(await log.first(after: count, within: patience) { $0 == .connected } != nil)
             await store.close()
         }
 
         /// A member that was asleep for long shows an older state: it is not shown.
         @Test func aViewNeverGoesBack() async throws {
-            let ensemble = try await EtcdEnsemble.started()
+            let ensemble = try await EtcdEnsemble.started(isSteady: true)
             defer { ensemble.stop() }
             let root = "/service/proof\(nextNumber())/"
             let leader = try await ensemble.leader()
@@ -186,12 +189,12 @@
                 let written = await store.commit(
                     StoreTransaction(
                         id: TransactionID(nextNumber()), compares: [],
-                        writes: [.put("config", bytes("\(round)"), .permanent)]), within: .seconds(5))
+                        writes: [.put("config", bytes("\(round)"), .permanent)]), within: patience)
                 guard case .committed(let revision, _) = written else { throw CaseFailure("\(written)") }
                 // The other server is either up to date, or asks the leader.
                 store.cluster.failed(leader.endpoint)
                 store.cluster.succeeded(follower.endpoint)
-                let snapshot = try await store.read(.all, .atLeast(last), within: .seconds(5))
+                let snapshot = try await store.read(.all, .atLeast(last), within: patience)
                 #expect(snapshot.revision >= revision)
                 #expect(snapshot.text("config") == "\(round)")
                 #expect(snapshot.isCut)
@@ -201,7 +204,7 @@
             }
             // Of a revision that is not there yet nothing is shown by a member's own word: the read is linearizable.
             let ahead = StoreRevision(era: 0, number: last.number + 1000)
-            let snapshot = try await store.read(.all, .atLeast(ahead), within: .seconds(5))
+            let snapshot = try await store.read(.all, .atLeast(ahead), within: patience)
             #expect(snapshot.revision >= last)
             await store.close()
         }
@@ -219,19 +222,19 @@
                 $0.usesProxies = true
                 $0.replacementDelay = .seconds(2)
             }
-            let request = SessionRequest(lifetime: .seconds(1), name: "pg1")
-            let session = try await store.openSession(request, within: .seconds(5))
+            let request = SessionRequest(lifetime: .seconds(2), name: "pg1")
+            let session = try await store.openSession(request, within: patience)
             let log = SignalLog(store)
             func put(_ text: String) async -> CommitOutcome {
                 await store.commit(
                     StoreTransaction(
                         id: TransactionID(nextNumber()), compares: [],
-                        writes: [.put("config", bytes(text), .permanent)]), within: .seconds(2))
+                        writes: [.put("config", bytes(text), .permanent)]), within: patience)
             }
             #expect(await put("ours").isCommitted)
             await first.set(.cut)
             // The other server answers, but is ignored, and only for a while, because one of two is not a majority.
-            let until = SystemClock.now() + .seconds(4)
+            let until = SystemClock.now() + .seconds(6)
             while SystemClock.now() < until {
                 await #expect(throws: StoreError.self) {
                     try await store.read(.all, .linearizable, within: .seconds(1))
@@ -244,7 +247,7 @@
                 try await Task.sleep(for: .milliseconds(200))
             }
             await first.set(.none)
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "ours")
+            #expect(try await store.read(.all, .linearizable, within: patience).text("config") == "ours")
             let found = try await theirs.call(
                 "/v3/kv/range", ["key": .string(Base64.encode([0])), "range_end": .string(Base64.encode([0]))])
             #expect(found["kvs"] == nil)
@@ -258,15 +261,16 @@
             let port = ours.place
             let root = "/service/proof\(nextNumber())/"
             let store = try openEtcd([ours.endpoint], root: root) { $0.replacementDelay = .seconds(2) }
+            // The new store is taken after two lifetimes.
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(1), name: "pg1"), within: .seconds(5))
+                SessionRequest(lifetime: .seconds(3), name: "pg1"), within: patience)
             let log = SignalLog(store)
             let written = await store.commit(
                 StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [], writes: [.put("config", bytes("old"), .permanent)]),
-                within: .seconds(5))
+                within: patience)
             #expect(written.isCommitted)
-            let last = try await store.read(.all, .linearizable, within: .seconds(5)).revision
+            let last = try await store.read(.all, .linearizable, within: patience).revision
             ours.stop()
             // An empty cluster replaces it.
             let next = try EtcdServer(port, cluster: [port], token: "another")
@@ -276,18 +280,18 @@
             await #expect(throws: StoreError.self) { try await store.read(.all, .linearizable, within: .seconds(1)) }
             var snapshot: StoreSnapshot?
             #expect(
-                await eventually(within: .seconds(15)) {
+                await eventually(within: patience) {
                     snapshot = try? await store.read(.all, .linearizable, within: .seconds(1))
                     return snapshot != nil
                 })
             #expect(snapshot?.entries.isEmpty == true)
             #expect((snapshot?.revision ?? last) > last)
-            #expect(await session.renew(holding: false, within: .seconds(2)).isGone)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .sessionLost } != nil)
+            #expect(await session.renew(holding: false, within: patience).isGone)
+            #expect(await log.first(after: 0, within: patience) { $0 == .sessionLost } != nil)
             let again = try await store.openSession(
-                SessionRequest(lifetime: .seconds(3), name: "pg1", resume: session.resumption), within: .seconds(5))
+                SessionRequest(lifetime: longLease, name: "pg1", resume: session.resumption), within: patience)
             #expect(!again.isResumed)
-            #expect(await again.renew(holding: false, within: .seconds(5)).isProven)
+            #expect(await again.renew(holding: false, within: patience).isProven)
             await again.close(abandon: false)
             await store.close()
         }

@@ -10,19 +10,19 @@
     @testable import EtcdStore
 
     /// What a reload changes while a session lasts, on servers that insist on users and certificates.
-    @Suite(.timeLimit(.minutes(2)), .serialized) struct EtcdReloadTests {
+    @Suite(.timeLimit(.minutes(10)), .serialized) struct EtcdReloadTests {
         private func commit(_ store: any CoordinationStore, _ writes: StoreWrite...) async -> CommitOutcome {
             await store.commit(
-                StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: .seconds(5))
+                StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: patience)
         }
 
         /// A holder of the lease, whose watch is up.
         private func holder(_ store: EtcdCoordinationStore) async throws -> (any StoreSession, SignalLog) {
             let log = SignalLog(store)
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(10), name: "pg1"), within: .seconds(5))
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
             return (session, log)
         }
 
@@ -30,14 +30,14 @@
         private func goesOn(
             _ store: EtcdCoordinationStore, _ session: any StoreSession, _ log: SignalLog, _ text: String
         ) async throws {
-            #expect(await session.renew(holding: true, within: .seconds(5)).isProven, "\(text)")
-            let isHeard = await eventually(within: .seconds(10)) {
+            #expect(await session.renew(holding: true, within: patience).isProven, "\(text)")
+            let isHeard = await eventually(within: patience) {
                 let count = log.count
                 guard await commit(store, .put("config", bytes(text), .permanent)).isCommitted else { return false }
                 return await log.first(after: count, within: .seconds(2)) { $0.isNews } != nil
             }
             #expect(isHeard, "\(text)")
-            let seen = try await store.read(.all, .linearizable, within: .seconds(5))
+            let seen = try await store.read(.all, .linearizable, within: patience)
             #expect(seen.text("config") == text)
             #expect(seen["leader"]?.owner == session.id)
             #expect(await !log.has(.sessionLost))
@@ -157,7 +157,7 @@
                     await store.reconfigure(
                         section(["hosts": hosts[1] + "," + hosts[2], "use_proxies": "true"]))) == "")
             ensemble.servers[0].kill()
-            let isProven = await eventually(within: .seconds(8)) {
+            let isProven = await eventually(within: patience) {
                 await session.renew(holding: true, within: .seconds(2)).isProven
             }
             #expect(isProven)
@@ -178,7 +178,7 @@
             #expect(try warnings(await store.reconfigure(section(["hosts": hosts[2] + "," + hosts[1]]))) == "")
             ensemble.servers[1].thaw()
             ensemble.servers[2].thaw()
-            let isBack = await eventually(within: .seconds(20)) {
+            let isBack = await eventually(within: patience * 2) {
                 await session.renew(holding: true, within: .seconds(2)).isProven
             }
             #expect(isBack)

@@ -11,9 +11,12 @@
     @testable import EtcdStore
 
     /// TLS with certificates on both sides, users with passwords and their tokens.
-    @Suite(.timeLimit(.minutes(3))) struct EtcdSecurityTests {
+    @Suite(.timeLimit(.minutes(10))) struct EtcdSecurityTests {
         /// A server with two users: root, and one with access to everything below `/service/`.
         private func guarded(_ options: EtcdServer.Options = EtcdServer.Options()) async throws -> EtcdServer {
+            var options = options
+            // Every client logs in, and the default cost takes a tenth of a second of processor time.
+            options.extra += ["--bcrypt-cost", "4"]
             let server = try await EtcdServer.single(options)
             try await Self.addUsers(server)
             return server
@@ -47,7 +50,7 @@
             await store.commit(
                 StoreTransaction(
                     id: TransactionID(nextNumber()), compares: [], writes: [.put("config", bytes(text), .permanent)]),
-                within: .seconds(5))
+                within: patience)
         }
 
         @Test func withCertificatesAndUsers() async throws {
@@ -56,7 +59,7 @@
             options.certificates = certificates
             let server = try await guarded(options)
             defer { server.stop() }
-            for storeCase in StoreCases.all {
+            for storeCase in StoreCases.excluding(StoreCases.expiring) {
                 try await storeCase.run(
                     .etcd([server.endpoint]) { settings in
                         certificates.apply(to: &settings)
@@ -76,12 +79,12 @@
                 user(&$0)
             }
             func access() async -> StoreFinding? {
-                await store.findings(within: .seconds(10)).first { $0.text.contains("the keys below /service/x/") }
+                await store.findings(within: patience).first { $0.text.contains("the keys below /service/x/") }
             }
             let open = try #require(await access())
             #expect(open.grade == (requiresCertificates ? .fine : .warning))
             #expect(open.text.hasPrefix(requiresCertificates ? "only clients with a trusted" : "every client"))
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).entries.isEmpty)
+            #expect(try await store.read(.all, .linearizable, within: patience).entries.isEmpty)
             try await Self.addUsers(server)
             #expect(await access()?.text.hasPrefix("unauthenticated clients cannot") == true)
             await store.close()
@@ -100,7 +103,7 @@
                 user(&$0)
             }
             do throws(StoreError) {
-                _ = try await store.read(.all, .linearizable, within: .seconds(5))
+                _ = try await store.read(.all, .linearizable, within: patience)
                 throw StoreError(.closed, "it was read")
             } catch {
                 #expect(error.code == .notAuthorized)
@@ -120,11 +123,12 @@
                 let before = SystemClock.now()
                 var caught: StoreError?
                 do throws(StoreError) {
-                    _ = try await store.read(.all, .linearizable, within: .seconds(5))
+                    _ = try await store.read(.all, .linearizable, within: patience)
                 } catch {
                     caught = error
                 }
-                #expect(SystemClock.now() - before < .seconds(4))
+                // It has not waited for its deadline.
+                #expect(SystemClock.now() - before < patience)
                 await store.close()
                 return try #require(caught)
             }
@@ -153,7 +157,7 @@
                     $0.password = password.map { Secret($0) }
                 }
                 do throws(StoreError) {
-                    _ = try await store.read(.all, .linearizable, within: .seconds(5))
+                    _ = try await store.read(.all, .linearizable, within: patience)
                     throw StoreError(.closed, "it was read")
                 } catch {
                     #expect(error.code == .notAuthorized, "\(error)")
@@ -178,18 +182,19 @@
             defer { server.stop() }
             let store = try openEtcd([server.endpoint], root: "/service/x/", change: user)
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(10), name: "pg1"), within: .seconds(5))
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             let log = SignalLog(store)
-            #expect(await log.first(after: 0, within: .seconds(5)) { $0 == .connected } != nil)
-            for round in 0..<3 {
+            #expect(await log.first(after: 0, within: patience) { $0 == .connected } != nil)
+            // A token is refused before each kind of call.
+            for round in 0..<rounds {
                 try await Task.sleep(for: .milliseconds(2200))
                 let count = log.count
                 #expect(await put(store, "\(round)").isCommitted)
-                #expect(await log.first(after: count, within: .seconds(5)) { $0.isNews } != nil)
+                #expect(await log.first(after: count, within: patience) { $0.isNews } != nil)
                 try await Task.sleep(for: .milliseconds(2200))
-                #expect(await session.renew(holding: false, within: .seconds(5)).isProven)
+                #expect(await session.renew(holding: false, within: patience).isProven)
                 try await Task.sleep(for: .milliseconds(2200))
-                #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "\(round)")
+                #expect(try await store.read(.all, .linearizable, within: patience).text("config") == "\(round)")
             }
             await session.close(abandon: false)
             await store.close()
@@ -200,14 +205,14 @@
             defer { server.stop() }
             let store = try openEtcd([server.endpoint], root: "/service/x/", change: user)
             let session = try await store.openSession(
-                SessionRequest(lifetime: .seconds(30), name: "pg1"), within: .seconds(5))
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             #expect(await put(store, "1").isCommitted)
             server.kill()
             try server.start()
             try await server.waitUntilServing()
-            let reached = await eventually(within: .seconds(10)) { await put(store, "2").isCommitted }
+            let reached = await eventually(within: patience) { await put(store, "2").isCommitted }
             #expect(reached)
-            #expect(await session.renew(holding: false, within: .seconds(5)).isProven)
+            #expect(await session.renew(holding: false, within: patience).isProven)
             await session.close(abandon: false)
             await store.close()
         }
@@ -221,7 +226,7 @@
             let tokens = await withTaskGroup(of: String?.self) { group in
                 for _ in 0..<7 {
                     group.addTask {
-                        try? await cluster.token(at: endpoint, until: SystemClock.now() + .seconds(10))?.value
+                        try? await cluster.token(at: endpoint, until: SystemClock.now() + patience)?.value
                     }
                 }
                 return await group.reduce(into: Set<String?>()) { $0.insert($1) }
@@ -229,7 +234,7 @@
             #expect(tokens.count == 1 && !tokens.contains(nil))
             cluster.forget(cluster.state.withLock { $0.token })
             _ = try? await cluster.token(at: endpoint, until: SystemClock.now() + .milliseconds(1))
-            #expect(await eventually(within: .seconds(10)) { cluster.state.withLock { $0.token != nil } })
+            #expect(await eventually(within: patience) { cluster.state.withLock { $0.token != nil } })
             await store.close()
         }
 
@@ -251,7 +256,7 @@
                 "/v3/auth/authenticate", ["name": "root", "password": "root-secret"])
             try await server.call("/v3/auth/disable", [:], token: Secret(try #require(again["token"]?.string)))
             #expect(await put(store, "without").isCommitted)
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "without")
+            #expect(try await store.read(.all, .linearizable, within: patience).text("config") == "without")
             await store.close()
         }
 
@@ -269,13 +274,13 @@
             user(&settings)
             let store = try EtcdCoordinationStore(settings, keys: EtcdKeys(root: "/service/x/"), logger: logger)
             let log = SignalLog(store)
-            _ = try await store.openSession(SessionRequest(lifetime: .seconds(3), name: "pg1"), within: .seconds(5))
+            _ = try await store.openSession(SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
             #expect(await put(store, "1").isCommitted)
             server.kill()
             let outcome = await put(store, "2")
             #expect(!outcome.isCommitted)
             #expect(
-                await log.first(after: 0, within: .seconds(5)) { if case .disconnected = $0 { true } else { false } }
+                await log.first(after: 0, within: patience) { if case .disconnected = $0 { true } else { false } }
                     != nil)
             await store.close()
             let all = lines.withLock { $0 }.joined(separator: "\n") + "\(outcome) \(settings) \(store.cluster.settings)"

@@ -24,6 +24,7 @@
 
         var settings: EtcdSettings {
             var settings = EtcdSettings(endpoints: [endpoint])
+            settings.connectTimeout = patience
             options.certificates?.apply(to: &settings)
             return settings
         }
@@ -33,7 +34,7 @@
         func call(_ path: String, _ body: JSONValue, token: Secret? = nil) async throws -> JSONObject {
             let http = try GatewayClient(settings)
             return try await http.post(
-                path, body, at: endpoint, token: token, until: SystemClock.now() + .seconds(5))
+                path, body, at: endpoint, token: token, until: SystemClock.now() + patience)
         }
 
         struct Status: Sendable {
@@ -51,7 +52,7 @@
             }
         }
 
-        func waitUntilServing(within limit: Duration = .seconds(30)) async throws {
+        func waitUntilServing(within limit: Duration = .seconds(90)) async throws {
             let isServing = await eventually(within: limit) { await (status?.leader ?? 0) != 0 }
             guard isServing else {
                 throw CaseFailure("etcd does not serve: " + log)
@@ -65,8 +66,12 @@
 
         private init(_ servers: [EtcdServer]) { self.servers = servers }
 
-        static func started() async throws -> EtcdEnsemble {
-            let ensemble = EtcdEnsemble(try EtcdServer.cluster(3))
+        /// - Parameter isSteady: the leader stays for two seconds without hearing from the others, so that a busy machine causes
+        ///   no election.
+        static func started(isSteady: Bool = false) async throws -> EtcdEnsemble {
+            var options = EtcdServer.Options()
+            if isSteady { options.election = 2000 }
+            let ensemble = EtcdEnsemble(try EtcdServer.cluster(3, options: options))
             for server in ensemble.servers { try server.start() }
             for server in ensemble.servers { try await server.waitUntilServing() }
             return ensemble
@@ -77,7 +82,7 @@
         /// The leader, as the others see it.
         func leader() async throws -> EtcdServer {
             var found: EtcdServer?
-            _ = await eventually(within: .seconds(10)) {
+            _ = await eventually(within: patience) {
                 for server in servers where await server.status?.isLeader == true { found = server }
                 return found != nil
             }
@@ -112,6 +117,7 @@
         _ endpoints: [Endpoint], root: String, change: (inout EtcdSettings) -> Void = { _ in }
     ) throws -> EtcdCoordinationStore {
         var settings = EtcdSettings(endpoints: endpoints)
+        settings.connectTimeout = patience
         change(&settings)
         return try EtcdCoordinationStore(
             settings, keys: EtcdKeys(root: root), logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })

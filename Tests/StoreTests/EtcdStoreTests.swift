@@ -25,7 +25,7 @@
         private var starting: Task<EtcdEnsemble, any Error>?
 
         func ensemble() async throws -> EtcdEnsemble {
-            let task = starting ?? Task { try await EtcdEnsemble.started() }
+            let task = starting ?? Task { try await EtcdEnsemble.started(isSteady: true) }
             starting = task
             return try await task.value
         }
@@ -39,8 +39,7 @@
             let root = "/service/case\(nextNumber())/"
             return StoreUnderTest(
                 makeStore: { try openEtcd(endpoints, root: root, change: change) }, lifetime: .seconds(6),
-                // Leases are looked through twice a second.
-                expiryLateness: .milliseconds(2500), signalLateness: .seconds(3), endsWithoutRenewal: true)
+                expiryLateness: patience, signalLateness: signalPatience, endsWithoutRenewal: true)
         }
     }
 
@@ -86,7 +85,7 @@
             let server = try await EtcdServer.single()
             defer { server.stop() }
             var test = StoreUnderTest.etcd([server.endpoint])
-            test.lifetime = .seconds(30)
+            test.lifetime = longLease
             test.restartServer = {
                 server.kill()
                 try server.start()

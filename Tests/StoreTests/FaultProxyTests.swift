@@ -12,13 +12,19 @@ import Testing
 
         init(_ descriptor: Int32) {
             self.descriptor = descriptor
-            var limit = timeval(tv_sec: 0, tv_usec: 300_000)
+            var limit = timeval(tv_sec: 30, tv_usec: 0)
             setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
         }
 
         deinit { close(descriptor) }
 
         func say(_ text: String) { _ = send(descriptor, text, text.utf8.count, Int32(MSG_NOSIGNAL)) }
+
+        /// Whether nothing comes for a while.
+        func hearsNothing() -> Bool {
+            var wanted = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+            return poll(&wanted, 1, 300) == 0
+        }
 
         /// What comes next; nil when nothing does in time, "" at the end, "RST" for a reset.
         func hear() -> String? {
@@ -79,7 +85,7 @@ import Testing
 
         await proxy.set(.stalled)
         client.say("later")
-        #expect(server.hear() == nil)
+        #expect(server.hearsNothing() == true)
         await proxy.set(.none)
         #expect(server.hear() == "later")
 
@@ -93,7 +99,7 @@ import Testing
         client.say("heard")
         #expect(server.hear() == "heard")
         server.say("lost")
-        #expect(client.hear() == nil)
+        #expect(client.hearsNothing() == true)
         await proxy.set(.none)
         #expect(client.hear() == "RST")
 
@@ -101,7 +107,7 @@ import Testing
         server = Plug(accept(listening, nil, nil))
         await proxy.set(.requestsLost)
         client.say("lost")
-        #expect(server.hear() == nil)
+        #expect(server.hearsNothing() == true)
         server.say("heard")
         #expect(client.hear() == "heard")
         await proxy.set(.none)

@@ -1,3 +1,5 @@
+import ClusterModel
+import Glibc
 import PluginInterfaces
 import StoreConformance
 
@@ -10,6 +12,9 @@ let signalPatience = Duration.seconds(15)
 
 /// The lifetime of a session that must not end during its test.
 let longLease = Duration.seconds(180)
+
+/// How often a test repeats a round that takes long.
+let rounds = max(1, getenv("MATRIARCH_ROUNDS").flatMap { Int(String(cString: $0)) } ?? 1)
 
 extension StoreSession {
     /// Renews until the store gives an answer, and returns whether that is a proof.

@@ -20,13 +20,13 @@
                     if isProtected { $0.accessList = [.creator] }
                 }
                 _ = try await store.openSession(
-                    SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(20))
+                    SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
                 if let key {
                     let write = StoreTransaction(
                         id: TransactionID(nextNumber()), compares: [], writes: [.put(key, [0x31], .permanent)])
-                    #expect(await store.commit(write, within: .seconds(20)).isCommitted)
+                    #expect(await store.commit(write, within: patience).isCommitted)
                 }
-                let findings = await store.accessFindings(within: .seconds(20))
+                let findings = await store.accessFindings(within: patience)
                 await store.close()
                 return findings.filter { $0.grade != .fine }.map { String($0.text.prefix { $0 != "," }) }
             }

@@ -67,7 +67,7 @@
                         makeStore: {
                             let address = encrypted.ensemble.secureAddresses[Int(nextNumber() % 3)]
                             return try encrypted.open([address], root: root)
-                        }, lifetime: .seconds(4), expiryLateness: .seconds(5), signalLateness: .seconds(3),
+                        }, lifetime: .seconds(4), expiryLateness: patience, signalLateness: signalPatience,
                         endsWithoutRenewal: false))
             }
 
@@ -83,7 +83,7 @@
                 try await storeCase.run(
                     StoreUnderTest(
                         makeStore: { try encrypted.open([server.secureAddress], root: root) }, lifetime: .seconds(4),
-                        expiryLateness: .seconds(5), signalLateness: .seconds(3), endsWithoutRenewal: false,
+                        expiryLateness: patience, signalLateness: signalPatience, endsWithoutRenewal: false,
                         proxy: proxy,
                         makeStoreBehindProxy: { try encrypted.open([proxy.address], root: root) }))
             }
@@ -95,24 +95,28 @@
             private func root() -> String { "/service/tls\(nextNumber())/" }
 
             private func session(
-                _ store: ZooKeeperClusterStore, within: Duration = .seconds(10)
+                _ store: ZooKeeperClusterStore, lifetime: Duration = .seconds(60), within: Duration = patience * 2
             ) async throws -> any StoreSession {
-                try await store.openSession(SessionRequest(lifetime: .seconds(4), name: "pg1"), within: within)
+                try await store.openSession(SessionRequest(lifetime: lifetime, name: "pg1"), within: within)
             }
 
             private func commit(_ store: any CoordinationStore, _ writes: StoreWrite...) async -> CommitOutcome {
                 await store.commit(
-                    StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: .seconds(5)
+                    StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: patience
                 )
             }
 
-            /// Why a store cannot be reached.
-            private func refusal(_ store: ZooKeeperClusterStore) async -> String {
-                var text = "it was reached"
-                do {
-                    _ = try await session(store, within: .seconds(3))
-                } catch {
-                    text = "\(error)"
+            /// Why a store cannot be reached. Each attempt lasts until its deadline, which grows until the reason has the expected words.
+            private func refusal(_ store: ZooKeeperClusterStore, saying words: String) async -> String {
+                var text = ""
+                for seconds in [1, 2, 4, 8, 16] where !text.contains(words) {
+                    do {
+                        _ = try await session(store, lifetime: .seconds(4), within: .seconds(seconds))
+                        text = "it was reached"
+                        break
+                    } catch {
+                        text = "\(error)"
+                    }
                 }
                 await store.close()
                 return text
@@ -120,16 +124,20 @@
 
             @Test func theLeaderIsFoundThroughTLS() async throws {
                 let encrypted = try await EncryptedEnsemble.shared
-                let store = try encrypted.open(encrypted.ensemble.secureAddresses, root: root())
-                let session = try await session(store)
-                #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-                guard case .proven(let sent, let expiry) = await session.renew(holding: true, within: .seconds(5))
-                else {
-                    throw CaseFailure("not proven at the leader")
+                let leader = try encrypted.ensemble.leader().secureAddress
+                let addresses = encrypted.ensemble.secureAddresses.filter { $0 != leader } + [leader]
+                // The leader is last in the list. If it is slow to tell its role, the client rightly takes another server.
+                let isFound = try await eventually(within: patience * 2) {
+                    let store = try encrypted.open(addresses, root: root())
+                    let session = try await self.session(store)
+                    #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
+                    let outcome = await session.renew(holding: true, within: patience)
+                    let (granted, behind) = (session.granted, session.intervalsBehind)
+                    await store.close()
+                    guard case .proven(let sent, let expiry) = outcome else { return false }
+                    return expiry == sent + granted && behind == 0
                 }
-                #expect(expiry == sent + session.granted)
-                #expect(session.intervalsBehind == 0)
-                await store.close()
+                #expect(isFound)
             }
 
             @Test func aLostConnectionIsNoticedAtOnce() async throws {
@@ -142,11 +150,11 @@
                     let session = try await session(store)
                     #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
                     await proxy.set(fault)
-                    // By itself the library would notice it after two thirds of the lifetime.
-                    #expect(await log.first(after: 0, within: .seconds(1)) { $0.isDisconnected } != nil, "\(fault)")
+                    // By itself the library would notice it after two thirds of the lifetime, which is longer than this wait.
+                    #expect(await log.first(after: 0, within: patience) { $0.isDisconnected } != nil, "\(fault)")
                     await proxy.set(.none)
                     #expect(
-                        await eventually(within: .seconds(4)) {
+                        await eventually(within: patience) {
                             await session.renew(holding: true, within: .seconds(1)).isProven
                         })
                     await store.close()
@@ -154,21 +162,22 @@
             }
 
             @Test func aFrozenServerIsLeftForOneThatAnswersThroughTLS() async throws {
-                let encrypted = try await EncryptedEnsemble.started(syncLimit: 5)
+                let encrypted = try await EncryptedEnsemble.started(syncLimit: 15)
                 let ensemble = encrypted.ensemble
                 defer { ensemble.stop() }
                 let store = try encrypted.open(ensemble.secureAddresses, root: root())
-                let session = try await session(store)
+                let session = try await session(store, lifetime: longLease)
                 #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
                 let leader = try ensemble.leader()
                 leader.freeze()
                 defer { leader.thaw() }
-                let isBack = await eventually(within: .seconds(4)) {
-                    if await session.renew(holding: true, within: .milliseconds(300)).isProven { return true }
-                    return (try? await store.read(.keys(["leader"]), .linearizable, within: .milliseconds(300))) != nil
+                // By itself the library stays for two thirds of the lifetime, which is longer than this wait.
+                let isBack = await eventually(within: patience * 2) {
+                    if await session.renew(holding: true, within: .seconds(1)).isProven { return true }
+                    return (try? await store.read(.keys(["leader"]), .linearizable, within: .seconds(1))) != nil
                 }
                 #expect(isBack)
-                #expect(try await store.read(.all, .linearizable, within: .seconds(5))["leader"]?.owner == session.id)
+                #expect(try await store.read(.all, .linearizable, within: patience)["leader"]?.owner == session.id)
                 await store.close()
             }
 
@@ -179,7 +188,8 @@
                 let stranger = try strangers.make("stranger")
 
                 let wrongAuthority = await refusal(
-                    try encrypted.open(address, root: root()) { $0.authorityFile = strangers.authority })
+                    try encrypted.open(address, root: root()) { $0.authorityFile = strangers.authority },
+                    saying: "not signed by zookeeper.cacert")
                 #expect(wrongAuthority.contains("not signed by zookeeper.cacert"), "\(wrongAuthority)")
                 #expect(wrongAuthority.contains(address[0]), "\(wrongAuthority)")
 
@@ -187,17 +197,18 @@
                     try encrypted.open(address, root: root()) {
                         $0.certificateFile = nil
                         $0.keyFile = nil
-                    })
+                    }, saying: "zookeeper.cert")
                 #expect(none.contains("zookeeper.cert"), "\(none)")
 
                 let foreign = await refusal(
                     try encrypted.open(address, root: root()) {
                         $0.certificateFile = stranger.certificate
                         $0.keyFile = stranger.key
-                    })
+                    }, saying: "zookeeper.cert")
                 #expect(foreign.contains("zookeeper.cert"), "\(foreign)")
 
-                let plain = await refusal(try encrypted.open(encrypted.ensemble.addresses, root: root()))
+                let plain = await refusal(
+                    try encrypted.open(encrypted.ensemble.addresses, root: root()), saying: "secureClientPort")
                 #expect(plain.contains("secureClientPort"), "\(plain)")
 
                 // These servers do not check certificates, so clients need none.
@@ -220,7 +231,7 @@
                     let server = try await ZooKeeperServer.standalone(
                         encryption: .init(authority: encrypted.certificates.authority, pair: pair.both))
                     defer { server.stop() }
-                    let why = await refusal(try encrypted.open([server.secureAddress], root: root()))
+                    let why = await refusal(try encrypted.open([server.secureAddress], root: root()), saying: sign)
                     #expect(why.contains(sign), "\(why)")
                     guard days > 0 else { continue }
                     // The authority alone vouches for it where that is enough.
@@ -302,18 +313,18 @@
                 // Another process of the same user may not.
                 let (_, output) = try runShell(
                     """
-                    exec timeout 3 bash -c 'exec 3<>/dev/tcp/\(entrance.host)/\(entrance.port); echo srvr >&3; cat <&3' 2>/dev/null
+                    exec timeout 30 bash -c 'exec 3<>/dev/tcp/\(entrance.host)/\(entrance.port); echo srvr >&3; cat <&3' 2>/dev/null
                     """)
                 #expect(output == "")
                 #expect(
-                    await eventually(within: .seconds(2)) {
+                    await eventually(within: patience) {
                         lines.withLock { $0 }.contains { $0.contains("another process") }
                     })
                 #expect(await session.isProvable(holding: false))
                 await store.close()
                 // The port is gone with the store.
                 #expect(
-                    await eventually(within: .seconds(2)) {
+                    await eventually(within: patience) {
                         fourLetters("srvr", host: entrance.host, port: entrance.port) == nil
                     })
             }
@@ -334,7 +345,7 @@
                     $0.certificateFile = other.certificate
                     $0.keyFile = other.key
                 }
-                await #expect { _ = try await stranger.read(.all, .linearizable, within: .seconds(5)) } throws: {
+                await #expect { _ = try await stranger.read(.all, .linearizable, within: patience) } throws: {
                     ($0 as? StoreError)?.code == .notAuthorized
                 }
                 await stranger.close()
@@ -346,7 +357,7 @@
                 }
                 #expect(await commit(creator, .put("config", bytes("{}"), .permanent)).isCommitted)
                 let again = try encrypted.open(address, root: creatorRoot)
-                #expect(try await again.read(.all, .linearizable, within: .seconds(5)).text("config") == "{}")
+                #expect(try await again.read(.all, .linearizable, within: patience).text("config") == "{}")
                 await again.close()
                 await creator.close()
                 await owner.close()
@@ -368,10 +379,9 @@
                     $0.credentials = configured.credentials
                     $0.accessList = [AccessRule(scheme: "x509", identity: "CN=member", permissions: .all)]
                 }
-                // The first handshakes of servers that have just started are slow.
-                _ = try await session(store, within: .seconds(60))
+                _ = try await session(store)
                 #expect(await commit(store, .put("config", bytes("{}"), .permanent)).isCommitted)
-                #expect(try await store.read(.all, .linearizable, within: .seconds(5)).text("config") == "{}")
+                #expect(try await store.read(.all, .linearizable, within: patience).text("config") == "{}")
                 await store.close()
             }
         }

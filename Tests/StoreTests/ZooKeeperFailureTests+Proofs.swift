@@ -12,54 +12,58 @@
         // MARK: Proofs
 
         @Test func aProofIsATransactionThatChangesNothing() async throws {
-            let server = try await ZooKeeperServer.standalone(tick: 200)
+            let server = try await ZooKeeperServer.standalone(tick: 200, extra: longSessions)
             defer { server.stop() }
             let store = openZooKeeper([server.address], root: root())
-            let session = try await session(store, lifetime: .seconds(3))
-            #expect(session.renewalInterval == session.granted / 4)
+            let session = try await session(store)
+            // A renewal asks for the server's role if that is still unknown.
+            let isAlone = await eventually(within: patience) {
+                await session.isProvable(holding: false) && session.renewalInterval == session.granted / 4
+            }
+            #expect(isAlone)
             #expect(await commit(store, .create("members/pg1", bytes("{}"), .session(session.id))).isCommitted)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-            let snapshot = try await store.read(.all, .linearizable, within: .seconds(5))
+            let snapshot = try await store.read(.all, .linearizable, within: patience)
             let log = SignalLog(store)
             let before = try #require(server.zxid)
             let start = SystemClock.now()
-            guard case .proven(let sent, let expiry) = await session.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven(let sent, let expiry) = await session.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
             #expect(expiry == sent + session.granted)
             #expect(sent >= start && sent <= SystemClock.now())
             #expect(server.zxid == before + 1)
-            #expect(try await store.read(.all, .linearizable, within: .seconds(5)).entries == snapshot.entries)
+            #expect(try await store.read(.all, .linearizable, within: patience).entries == snapshot.entries)
             #expect(await !log.has(.changed(nil)))
             await store.close()
         }
 
         @Test func heartbeatsAloneWriteNothing() async throws {
-            let server = try await ZooKeeperServer.standalone(tick: 100, extra: ["syncLimit=1"])
+            let server = try await ZooKeeperServer.standalone(tick: 100, extra: ["syncLimit=1"] + longSessions)
             defer { server.stop() }
             let root = root()
             let store = openZooKeeper([server.address], root: root) {
                 $0.tick = .milliseconds(100)
                 $0.syncLimit = 1
             }
-            let session = try await session(store, lifetime: .seconds(2))
+            let session = try await session(store, lifetime: .seconds(20))
             #expect(session.renewalInterval == session.granted / 10)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
             #expect(await commit(store, .create("members/pg1", bytes("{}"), .session(session.id))).isCommitted)
             let before = try #require(server.zxid)
             for _ in 0..<3 {
-                guard case .proven(let sent, let expiry) = await session.renew(holding: true, within: .seconds(5))
+                guard case .proven(let sent, let expiry) = await session.renew(holding: true, within: patience)
                 else {
                     throw CaseFailure("not proven")
                 }
                 // Three ticks and an interval less than the lifetime.
-                #expect(expiry == sent + session.granted - .milliseconds(500))
+                #expect(expiry == sent + session.granted - .milliseconds(2300))
             }
             #expect(server.zxid == before)
             let hand = openZooKeeper([server.address], root: root, member: "hand")
             #expect(await commit(hand, .delete("leader")).isCommitted)
-            #expect(await session.renew(holding: true, within: .seconds(5)).isGone)
-            #expect(await session.renew(holding: false, within: .seconds(5)).isProven)
+            #expect(await session.renew(holding: true, within: patience).isGone)
+            #expect(await session.renew(holding: false, within: patience).isProven)
             await hand.close()
             await store.close()
         }
@@ -77,7 +81,7 @@
                 }
             }()
             for _ in 0..<100 {
-                switch await session.renew(holding: true, within: .seconds(5)) {
+                switch await session.renew(holding: true, within: patience) {
                 case .proven: break
                 case .gone(let why): throw CaseFailure("gone: \(why)")
                 case .unknown(let error): #expect(error.code == .timedOut)
@@ -92,10 +96,10 @@
             let server = try await SharedZooKeeper.shared.server()
             let root = root()
             let old = openZooKeeper([server.address], root: root)
-            let oldSession = try await session(old)
+            let oldSession = try await session(old, lifetime: .seconds(15))
             #expect(await commit(old, .create("members/pg1", bytes("{}"), .session(oldSession.id))).isCommitted)
             #expect(await commit(old, .create("leader", bytes("pg1"), .session(oldSession.id))).isCommitted)
-            guard case .proven = await oldSession.renew(holding: true, within: .seconds(5)) else {
+            guard case .proven = await oldSession.renew(holding: true, within: patience) else {
                 throw CaseFailure("not proven")
             }
             let new = openZooKeeper([server.address], root: root)
@@ -103,7 +107,7 @@
             #expect(newSession.isResumed)
             #expect(newSession.id == oldSession.id)
             // The two clients take the connection from each other now. The older one must not prove anything any more.
-            let isOver = await eventually(within: .seconds(10)) {
+            let isOver = await eventually(within: patience) {
                 switch await oldSession.renew(holding: true, within: .seconds(1)) {
                 case .gone(let why):
                     #expect(why.contains("another agent process"))
@@ -116,7 +120,7 @@
             }
             #expect(isOver)
             await oldSession.close(abandon: true)
-            let isProven = await eventually(within: .seconds(5)) {
+            let isProven = await eventually(within: patience) {
                 await newSession.renew(holding: true, within: .seconds(1)).isProven
             }
             #expect(isProven)
@@ -128,11 +132,17 @@
             let server = try await SharedZooKeeper.shared.server()
             let root = root()
             let store = openZooKeeper([server.address], root: root)
-            let first = try await session(store, lifetime: .milliseconds(300))
+            let first = try await session(store, lifetime: .seconds(4))
+            #expect(await commit(store, .create("leader", bytes("pg1"), .session(first.id))).isCommitted)
             let saved = try #require(first.resumption)
             #expect(saved.count == 28)
             await first.close(abandon: true)
-            try await Task.sleep(for: .milliseconds(900))
+            let watcher = openZooKeeper([server.address], root: root, member: "pg2")
+            #expect(
+                try await eventually(within: patience) {
+                    try await watcher.read(.all, .linearizable, within: patience)["leader"] == nil
+                })
+            await watcher.close()
             let log = SignalLog(store)
             let second = try await session(store, resume: saved)
             #expect(!second.isResumed)
@@ -152,7 +162,7 @@
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(first.id))).isCommitted)
             let second = try await session(store)
             #expect(second.id != first.id)
-            let entry = try await store.read(.all, .linearizable, within: .seconds(5))["leader"]
+            let entry = try await store.read(.all, .linearizable, within: patience)["leader"]
             #expect(entry?.owner == first.id)
             await second.close(abandon: false)
             await store.close()
@@ -164,7 +174,7 @@
             let log = SignalLog(store)
             let session = try await session(store)
             store.currentConnection?.receive(.authenticationFailed)
-            #expect(await log.first(after: 0, within: .seconds(2)) { $0 == .sessionLost } != nil)
+            #expect(await log.first(after: 0, within: patience) { $0 == .sessionLost } != nil)
             #expect(await !session.renew(holding: false, within: .seconds(1)).isProven)
             await store.close()
         }
@@ -175,8 +185,8 @@
             let store = openZooKeeper([server.address], root: root)
             // Without a connection a call ends at once, and the first attempt to connect may fail.
             var isEmpty: Bool?
-            _ = await eventually(within: .seconds(10)) {
-                isEmpty = try? await store.read(.all, .linearizable, within: .seconds(5)).entries.isEmpty
+            _ = await eventually(within: patience) {
+                isEmpty = try? await store.read(.all, .linearizable, within: patience).entries.isEmpty
                 return isEmpty != nil
             }
             #expect(isEmpty == true)
@@ -210,18 +220,18 @@
             }()
             var cuts = 0
             for _ in 0..<100 {
-                let snapshot = try await reader.read(.all, .linearizable, within: .seconds(5))
+                let snapshot = try await reader.read(.all, .linearizable, within: patience)
                 guard snapshot.isCut else { continue }
                 cuts += 1
                 #expect(snapshot.text("config") == snapshot.text("sync"))
                 #expect(snapshot.text("config") == snapshot.text("members/a"))
                 let some = try await reader.read(
-                    .keys(["sync", "config", "leader"]), .linearizable, within: .seconds(5))
+                    .keys(["sync", "config", "leader"]), .linearizable, within: patience)
                 if some.isCut { #expect(some.text("config") == some.text("sync")) }
             }
             await writes
             #expect(cuts > 0)
-            let last = try await reader.read(.all, .linearizable, within: .seconds(5))
+            let last = try await reader.read(.all, .linearizable, within: patience)
             #expect(last.isCut)
             await writer.close()
             await reader.close()

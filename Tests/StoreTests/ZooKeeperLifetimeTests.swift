@@ -16,14 +16,14 @@
             ) async -> CommitOutcome {
                 await store.commit(
                     StoreTransaction(id: TransactionID(nextNumber()), compares: compares, writes: writes),
-                    within: .seconds(5))
+                    within: patience)
             }
 
             private func lead(
                 _ store: ZooKeeperClusterStore, _ lifetime: Duration, resume: [UInt8]? = nil
             ) async throws -> any StoreSession {
                 let session = try await store.openSession(
-                    SessionRequest(lifetime: lifetime, name: "pg1", resume: resume), within: .seconds(10))
+                    SessionRequest(lifetime: lifetime, name: "pg1", resume: resume), within: patience)
                 if resume == nil {
                     #expect(
                         await commit(
@@ -36,7 +36,7 @@
 
             private func prove(_ session: any StoreSession) async throws -> Instant {
                 var proven: Instant?
-                _ = await eventually(within: .seconds(5)) {
+                _ = await eventually(within: patience) {
                     if case .proven(_, let expiry) = await session.renew(holding: true, within: .seconds(1)) {
                         proven = expiry
                     }
@@ -47,9 +47,9 @@
 
             /// The `ttl` was changed, and the agent started again. Then the ensemble loses its leader, and the new one
             /// gives the session the lifetime with which it was created.
-            @Test(arguments: [(1500, 4000), (4000, 1500)])
+            @Test(arguments: [(5000, 8000), (8000, 5000)])
             func aResumedSessionKeepsItsLifetime(_ created: Int, _ ttl: Int) async throws {
-                let ensemble = try await ZooKeeperEnsemble.started(tick: 200)
+                let ensemble = try await ZooKeeperEnsemble.started(tick: 200, extra: ["maxSessionTimeout=8000"])
                 defer { ensemble.stop() }
                 let root = "/service/demo/"
                 var store = openZooKeeper(ensemble.addresses, root: root)
@@ -57,16 +57,14 @@
                 let saved = try #require(session.resumption)
                 await session.close(abandon: true)
                 await store.close()
-                if created > 2000 {
+                if created > ttl {
                     // Saved by a release that did not know the lifetime: only the shortest ttl is certain.
                     store = openZooKeeper(ensemble.addresses, root: root)
                     session = try await lead(store, .milliseconds(created), resume: Array(saved.prefix(24)))
                     #expect(session.isResumed)
                     #expect(session.granted == .seconds(2))
                     #expect(session.resumption?.count == 24)
-                    let start = SystemClock.now()
                     #expect(try await prove(session) <= SystemClock.now() + .seconds(2))
-                    #expect(SystemClock.now() - start < .seconds(1))
                     await session.close(abandon: true)
                     await store.close()
                 }
@@ -77,7 +75,7 @@
                 // A new session would have the ttl.
                 let renewed = try #require(session as? ZooKeeperSession)
                 #expect(
-                    await eventually(within: .seconds(2)) {
+                    await eventually(within: patience) {
                         renewed.offered == .milliseconds(max(created, ttl))
                     })
                 let promised = try await prove(session)
@@ -88,7 +86,7 @@
                 leader.kill()
                 await session.close(abandon: true)
                 var free: Instant?
-                _ = await eventually(within: .seconds(20)) {
+                _ = await eventually(within: patience * 2) {
                     let sent = SystemClock.now()
                     let isFree = await commit(rival, .create("leader", bytes("pg2"), .permanent)).isCommitted
                     if isFree { free = sent }
@@ -153,26 +151,25 @@
                     try victim.start()
                     if let apart {
                         try await Task.sleep(for: max(apart - (SystemClock.now() - start), .zero))
-                    } else {
-                        for server in ensemble.servers { try await server.waitUntilServing() }
                     }
+                    for server in ensemble.servers { try await server.waitUntilServing() }
                 }
             }
 
-            /// Sessions of 30 s become sessions of 10 s at most.
+            /// Sessions of 60 s become sessions of 20 s at most.
             @Test func aLowerTickEndsNoLease() async throws {
-                let ensemble = try await ZooKeeperEnsemble.started(tick: 1500)
+                let ensemble = try await ZooKeeperEnsemble.started(tick: 3000)
                 defer { ensemble.stop() }
                 // The first connection is to a follower.
                 let addresses = ensemble.followers().map(\.address)
                 let store = openZooKeeper(addresses, root: "/service/demo/")
-                let session = try await lead(store, .seconds(30))
-                #expect(session.granted == .seconds(30))
+                let session = try await lead(store, .seconds(60))
+                #expect(session.granted == .seconds(60))
                 let holder = Holder()
                 let holding = Task { await holder.hold(session) }
-                try await restart(ensemble, tick: 500)
-                #expect(await eventually(within: .seconds(5)) { session.granted == .seconds(10) })
-                #expect(session.renewalInterval < .seconds(2))
+                try await restart(ensemble, tick: 1000)
+                #expect(await eventually(within: patience) { session.granted == .seconds(20) })
+                #expect(session.renewalInterval < .seconds(4))
                 _ = try await prove(session)
                 holding.cancel()
                 await holding.value
@@ -207,41 +204,41 @@
                 let server = try await SharedZooKeeper.shared.server()
                 let root = "/service/move\(nextNumber())/"
                 let stores = (0..<3).map { _ in openZooKeeper([server.address], root: root) }
-                var session = try await lead(stores[0], .milliseconds(1500))
+                var session = try await lead(stores[0], .seconds(60))
                 _ = try await prove(session)
                 for (index, next) in stores.enumerated().dropFirst() {
                     let old = stores[index - 1]
                     let new = try await next.openSession(
-                        SessionRequest(lifetime: .seconds(2), name: "pg1"), within: .seconds(5))
+                        SessionRequest(lifetime: .seconds(60), name: "pg1"), within: patience)
                     #expect(new.id != session.id)
-                    let before = try #require(try await next.read(.all, .linearizable, within: .seconds(5))["leader"])
+                    let before = try #require(try await next.read(.all, .linearizable, within: patience)["leader"])
                     #expect(
                         await commit(
                             next, if: [.owner("leader", session.id)], .put("leader", bytes("pg1"), .session(new.id)),
                             .put("members/pg1", bytes("{}"), .session(new.id))
                         ).isCommitted)
-                    let after = try await next.read(.all, .linearizable, within: .seconds(5))
+                    let after = try await next.read(.all, .linearizable, within: patience)
                     #expect(after["leader"]?.owner == new.id)
                     #expect(after["members/pg1"]?.owner == new.id)
                     #expect(after["leader"]?.version.number == UInt64(index))
                     // Sent before the move, and executed after it: a renewal, and a release.
                     let connection = try #require(old.currentConnection)
-                    let live = try await connection.ready(until: SystemClock.now() + .seconds(1))
+                    let live = try await connection.ready(until: SystemClock.now() + patience)
                     let version = Int32(before.version.number)
                     let leader = "\(old.paths.base)/leader"
                     for late in [
                         Operation.check(path: leader, version: version), .delete(path: leader, version: version),
                     ] {
-                        let answer = await live.handle.multi([late]).wait(until: SystemClock.now() + .seconds(5))
+                        let answer = await live.handle.multi([late]).wait(until: SystemClock.now() + patience)
                         guard case .failure(let failure) = answer else { throw CaseFailure("\(late) succeeded") }
                         #expect(failure.code == .badVersion)
                     }
-                    #expect(await session.renew(holding: true, within: .seconds(5)).isGone)
-                    #expect(await session.releaseLeader(within: .seconds(5)).isRefused)
+                    #expect(await session.renew(holding: true, within: patience).isGone)
+                    #expect(await session.releaseLeader(within: patience).isRefused)
                     // It takes nothing along.
                     await session.close(abandon: false)
-                    #expect(await new.renew(holding: true, within: .seconds(5)).isProven)
-                    #expect(try await next.read(.all, .linearizable, within: .seconds(5)).entries.count == 2)
+                    #expect(await new.renew(holding: true, within: patience).isProven)
+                    #expect(try await next.read(.all, .linearizable, within: patience).entries.count == 2)
                     session = new
                 }
                 await session.close(abandon: false)

@@ -12,7 +12,7 @@
         /// With DIGEST-MD5. Kerberos needs a KDC: `Tests/run.sh extras`.
         @Suite(.serialized) struct ZooKeeperLoginTests {
             private static let server = Task {
-                var options = ZooKeeperServer.Options(tick: 100, extra: ["maxSessionTimeout=60000"])
+                var options = ZooKeeperServer.Options(tick: 100, extra: longSessions)
                 options.login = .init(
                     module:
                         #"org.apache.zookeeper.server.auth.DigestLoginModule required user_pg="s3cret" user_solr="other";"#
@@ -36,7 +36,7 @@
 
             private func refusal(_ store: ZooKeeperClusterStore) async -> String {
                 let error = await #expect(throws: StoreError.self) {
-                    try await store.read(.all, .linearizable, within: .seconds(20))
+                    try await store.read(.all, .linearizable, within: patience)
                 }
                 await store.close()
                 return error?.description ?? ""
@@ -49,8 +49,8 @@
                 let root = "/service/case\(nextNumber())/"
                 try await storeCase.run(
                     StoreUnderTest(
-                        makeStore: { open(address, root, as: "pg", "s3cret") }, lifetime: .seconds(3),
-                        expiryLateness: .seconds(5), signalLateness: .seconds(3), endsWithoutRenewal: false))
+                        makeStore: { open(address, root, as: "pg", "s3cret") }, lifetime: .seconds(4),
+                        expiryLateness: patience, signalLateness: signalPatience, endsWithoutRenewal: false))
             }
 
             @Test func `only the members' identity gets at the nodes, and the others hear why`() async throws {
@@ -58,13 +58,13 @@
                 let root = "/service/case\(nextNumber())/"
                 let member = open(address, root, as: "pg", "s3cret")
                 _ = try await member.openSession(
-                    SessionRequest(lifetime: .seconds(20), name: "pg1"), within: .seconds(20))
+                    SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
                 let outcome = await member.commit(
                     StoreTransaction(
                         id: TransactionID(nextNumber()), compares: [], writes: [.put("config", [0x31], .permanent)]),
-                    within: .seconds(20))
+                    within: patience)
                 #expect(outcome.isCommitted, "\(outcome)")
-                let findings = await member.findings(within: .seconds(20)).map(\.text)
+                let findings = await member.findings(within: patience).map(\.text)
                 await member.close()
                 #expect(findings.contains("authenticated to \(address) as pg"), "\(findings)")
                 #expect(findings.contains("only the identities in their access lists may change the nodes"))

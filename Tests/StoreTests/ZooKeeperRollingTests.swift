@@ -13,7 +13,7 @@
         /// servers.
         @Suite(.serialized) struct ZooKeeperRollingTests {
             private func commit(
-                _ store: any CoordinationStore, within: Duration = .seconds(5), _ writes: StoreWrite...
+                _ store: any CoordinationStore, within: Duration = patience, _ writes: StoreWrite...
             ) async -> CommitOutcome {
                 await store.commit(
                     StoreTransaction(id: TransactionID(nextNumber()), compares: [], writes: writes), within: within)
@@ -60,7 +60,7 @@
                 }
                 let log = SignalLog(store)
                 let session = try await store.openSession(
-                    SessionRequest(lifetime: .seconds(30), name: "pg1"), within: .seconds(10))
+                    SessionRequest(lifetime: .seconds(30), name: "pg1"), within: patience)
                 #expect(await commit(store, .create("members/pg1", bytes("{}"), .session(session.id))).isCommitted)
                 #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
                 let promise = Promise()
@@ -116,7 +116,7 @@
                 )
                 // The connection may be moving to another server at this moment.
                 var entry: StoreEntry?
-                let isRead = await eventually(within: .seconds(10)) {
+                let isRead = await eventually(within: patience) {
                     entry = (try? await store.read(.all, .linearizable, within: .seconds(2)))?["leader"]
                     return entry != nil
                 }
@@ -127,17 +127,17 @@
             }
 
             @Test func anObserverCountsAsAFollower() async throws {
-                let ensemble = try await ZooKeeperEnsemble.started(tick: 200, observers: 1)
+                let ensemble = try await ZooKeeperEnsemble.started(tick: 200, extra: longSessions, observers: 1)
                 defer { ensemble.stop() }
                 let observer = try #require(ensemble.servers.last)
                 #expect(observer.mode == "observer")
                 let store = openZooKeeper([observer.address], root: "/service/demo/") { $0.tick = .milliseconds(200) }
                 let session = try await store.openSession(
-                    SessionRequest(lifetime: .seconds(3), name: "pg1"), within: .seconds(10))
+                    SessionRequest(lifetime: .seconds(30), name: "pg1"), within: patience)
                 #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
                 #expect(session.intervalsBehind == 2)
                 var proven: (sent: Instant, expiry: Instant)?
-                _ = await eventually(within: .seconds(5)) {
+                _ = await eventually(within: patience) {
                     if case .proven(let sent, let expiry) = await session.renew(holding: true, within: .seconds(1)) {
                         proven = (sent, expiry)
                     }
@@ -147,11 +147,17 @@
                 // Calculated from the connect, or from an earlier proof.
                 #expect(proof.expiry < proof.sent + session.granted)
                 // The leader is preferred where there is a choice, observers are as good as followers.
-                let all = openZooKeeper(ensemble.addresses.reversed(), root: "/service/demo/", member: "pg2")
-                _ = try await all.read(.all, .linearizable, within: .seconds(5))
-                #expect(
-                    all.currentConnection?.state.withLock { $0.server?.description } == (try ensemble.leader().address))
-                await all.close()
+                // It is last in the list. If it is slow to tell its role, the client rightly takes another server.
+                let leader = try ensemble.leader().address
+                let addresses = ensemble.addresses.reversed().filter { $0 != leader } + [leader]
+                let isPreferred = await eventually(within: patience) {
+                    let all = openZooKeeper(addresses, root: "/service/demo/", member: "pg2")
+                    let isRead = (try? await all.read(.all, .linearizable, within: patience)) != nil
+                    let server = all.currentConnection?.state.withLock { $0.server?.description }
+                    await all.close()
+                    return isRead && server == leader
+                }
+                #expect(isPreferred)
                 await store.close()
             }
 
@@ -161,17 +167,17 @@
                 let store = openZooKeeper(ensemble.addresses, root: "/service/demo/") { $0.tick = .milliseconds(200) }
                 let log = SignalLog(store)
                 let session = try await store.openSession(
-                    SessionRequest(lifetime: .seconds(4), name: "pg1"), within: .seconds(10))
+                    SessionRequest(lifetime: .seconds(4), name: "pg1"), within: patience)
                 #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
-                let isProven = await eventually(within: .seconds(4)) {
+                let isProven = await eventually(within: patience) {
                     await session.renew(holding: true, within: .seconds(1)).isProven
                 }
                 #expect(isProven)
                 let survivor = try #require(ensemble.followers().first)
                 for server in ensemble.servers where server !== survivor { server.kill() }
-                let isReadOnly = await eventually(within: .seconds(20)) { survivor.mode == "read-only" }
+                let isReadOnly = await eventually(within: patience * 2) { survivor.mode == "read-only" }
                 #expect(isReadOnly, "\(survivor.mode ?? "not serving")")
-                #expect(await log.first(after: 0, within: .seconds(5)) { $0.isDisconnected } != nil)
+                #expect(await log.first(after: 0, within: patience) { $0.isDisconnected } != nil)
                 #expect(ServerProbe.role(in: "Mode: read-only\n") == nil)
                 let count = log.count
                 // Long enough for the client to have tried it many times over.
@@ -193,7 +199,7 @@
                 #expect(await log.first(after: count, within: .zero) { $0 == .connected } == nil)
                 // With its ensemble back, it is a server like any other.
                 for server in ensemble.servers where server !== survivor { try server.start() }
-                let isBack = await eventually(within: .seconds(30)) {
+                let isBack = await eventually(within: patience * 2) {
                     if (try? await store.read(.all, .linearizable, within: .seconds(1))) != nil { return true }
                     let request = SessionRequest(lifetime: .seconds(4), name: "pg1")
                     return (try? await store.openSession(request, within: .seconds(2))) != nil

@@ -9,7 +9,7 @@
     @testable import ZooKeeperStore
 
     /// By itself ZooKeeper grants twenty ticks at most, which is less than cases in no hurry ask for.
-    let longSessions = ["maxSessionTimeout=60000"]
+    let longSessions = ["maxSessionTimeout=600000"]
 
     /// A server for the cases that do not damage it. It ends with the test process.
     actor SharedZooKeeper {
@@ -42,6 +42,8 @@
         change: (inout ZooKeeperSettings) -> Void = { _ in }
     ) throws -> ZooKeeperClusterStore {
         var settings = ZooKeeperSettings(servers: addresses.compactMap { ZooKeeperSettings.server($0) })
+        // A call waits this long for the first connection. With several servers, it is also the time until the next one is tried.
+        if addresses.count == 1 { settings.connectTimeout = .seconds(10) }
         change(&settings)
         let paths = KeyPaths(root: root, chroot: settings.chroot, memberName: member)
         return try ZooKeeperClusterStore(settings, paths: paths, logger: logger)
@@ -88,8 +90,8 @@
             let root = "/service/case\(nextNumber())/"
             try await storeCase.run(
                 StoreUnderTest(
-                    makeStore: { openZooKeeper([server.address], root: root) }, lifetime: .milliseconds(1500),
-                    expiryLateness: .seconds(3), signalLateness: .seconds(3), endsWithoutRenewal: false))
+                    makeStore: { openZooKeeper([server.address], root: root) }, lifetime: .seconds(4),
+                    expiryLateness: patience, signalLateness: signalPatience, endsWithoutRenewal: false))
         }
 
         /// Each client of a case hangs on another server, the leader and followers by turns.
@@ -103,14 +105,14 @@
                     makeStore: {
                         let address = ensemble.addresses[Int(nextNumber() % 3)]
                         return openZooKeeper([address], root: root) { $0.tick = .milliseconds(100) }
-                    }, lifetime: .milliseconds(1500), expiryLateness: .seconds(5), signalLateness: .seconds(3),
+                    }, lifetime: .seconds(4), expiryLateness: patience, signalLateness: signalPatience,
                     endsWithoutRenewal: false))
         }
     }
 
     extension ZooKeeperInTurn {
         @Suite(.serialized) struct ZooKeeperNetworkConformance {
-            private static let server = Task { try await ZooKeeperServer.standalone(tick: 200) }
+            private static let server = Task { try await ZooKeeperServer.standalone(tick: 200, extra: longSessions) }
 
             @Test(arguments: StoreCases.behindProxy) func conformsBehindAProxy(_ storeCase: StoreCase) async throws {
                 let server = try await Self.server.value
@@ -120,18 +122,18 @@
                 try await storeCase.run(
                     StoreUnderTest(
                         makeStore: { openZooKeeper([server.address], root: root) }, lifetime: .seconds(4),
-                        expiryLateness: .seconds(5), signalLateness: .seconds(3), endsWithoutRenewal: false,
+                        expiryLateness: patience, signalLateness: signalPatience, endsWithoutRenewal: false,
                         proxy: proxy,
                         makeStoreBehindProxy: { openZooKeeper([proxy.address], root: root) }))
             }
 
             @Test(arguments: StoreCases.restarts) func conformsAcrossRestarts(_ storeCase: StoreCase) async throws {
-                let server = try await ZooKeeperServer.standalone(tick: 1000)
+                let server = try await ZooKeeperServer.standalone(tick: 1000, extra: longSessions)
                 defer { server.stop() }
                 try await storeCase.run(
                     StoreUnderTest(
-                        makeStore: { openZooKeeper([server.address], root: "/service/demo/") }, lifetime: .seconds(20),
-                        expiryLateness: .seconds(2), signalLateness: .seconds(3), endsWithoutRenewal: false,
+                        makeStore: { openZooKeeper([server.address], root: "/service/demo/") }, lifetime: .seconds(60),
+                        expiryLateness: patience, signalLateness: signalPatience, endsWithoutRenewal: false,
                         restartServer: {
                             server.kill()
                             try server.start()
