@@ -62,9 +62,10 @@ struct BackupRehearseCommand: AsyncParsableCommand {
             try await Self.remove(server)
             return terminal.writeLine("stopped the rehearsal, and removed \(work)")
         }
-        if Files.exists(work + Self.keptMark), server.isRunning {
+        // Also if its server has stopped: the copy may have rows that no backup has any more.
+        if Files.exists(work + Self.keptMark) {
             throw CommandFailure(
-                "an earlier rehearsal is still running in \(work): specify another directory with --in, or run "
+                "an earlier rehearsal has been kept in \(work): specify another directory with --in, or run "
                     + stopCommand(host))
         }
         let source = try RecoverySource(host.file, method: recovery.method)
