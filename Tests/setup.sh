@@ -69,24 +69,34 @@ SWIFT_BUILD+=(GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=40
 # Without what only a debugger needs, and without the compiler's checks of itself. The machine code is the same.
 LEAN_BUILD=(-debug-info-format none -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify)
 SWIFT_RELEASE_BUILD=("${SWIFT_BUILD[@]}" "${LEAN_BUILD[@]}" -c release)
-if [[ ${CI:-} == true ]]; then export MATRIARCH_OPTIMIZED_RULES=1; fi
-# What a plain `swift build` has built stays as it is.
-if [[ ${CI:-} == true ]] || ! grep -qs '"-g"' "$ROOT"/.build/{debug,plugin-tools}.yaml; then SWIFT_BUILD+=("${LEAN_BUILD[@]}"); fi
+# What a plain `swift build` has built stays as it is. Otherwise the rules are optimized, because their tests compute.
+is_lean=0
+if [[ ${CI:-} == true ]] || ! grep -qs '"-g"' "$ROOT"/.build/{debug,plugin-tools}.yaml; then
+    is_lean=1
+    SWIFT_BUILD=(env MATRIARCH_OPTIMIZED_RULES=1 "${SWIFT_BUILD[@]:1}" "${LEAN_BUILD[@]}" --disable-index-store)
+fi
+
+# build_debug OPTION...: `swift build`.
+build_debug() {
+    if ((!is_lean)); then "${SWIFT_BUILD[@]}" --package-path "$ROOT" "$@"; return; fi
+    build_with_headers -O0 "$ROOT/.build/debug.pch" "${SWIFT_BUILD[@]}" --package-path "$ROOT" "$@"
+}
 
 # build_release OPTION...: `swift build -c release`.
-build_release() { build_with_headers -O2 "$ROOT/.build/standard.pch" "$@"; }
+build_release() { build_with_headers -O2 "$ROOT/.build/standard.pch" "${SWIFT_RELEASE_BUILD[@]}" --package-path "$ROOT" "$@"; }
 
 # build_demo OPTION...: the fastest first build, into $DEMO_BUILD/release. The release configuration compiles each module
 # in one piece and writes no index, and here it does not optimize. After a change it is slower than a debug build.
 DEMO_BUILD=$ROOT/.build/demo
 build_demo() {
-    build_with_headers -O0 "$ROOT/.build/demo.pch" --scratch-path "$DEMO_BUILD" -Xswiftc -Onone -Xcc -O0 "$@"
+    build_with_headers -O0 "$ROOT/.build/demo.pch" "${SWIFT_RELEASE_BUILD[@]}" --package-path "$ROOT" \
+        --scratch-path "$DEMO_BUILD" -Xswiftc -Onone -Xcc -O0 "$@"
 }
 
-# build_with_headers LEVEL FILE OPTION...: the TLS library has 283 files of C++, and half of their time goes to reading the
+# build_with_headers LEVEL FILE COMMAND...: the TLS library has 283 files of C++, and half of their time goes to reading the
 # same standard headers. Here these are compiled once, into FILE, for the optimization level LEVEL.
 build_with_headers() {
-    local clang level=$1 header=$2 build=("${SWIFT_RELEASE_BUILD[@]}" --package-path "$ROOT")
+    local clang level=$1 header=$2
     shift 2
     clang=$(dirname "$(readlink -f "$(command -v swift)")")/clang
     if [[ ! -e $header || $clang -nt $header ]] && mkdir -p "$ROOT/.build"; then
@@ -96,12 +106,12 @@ build_with_headers() {
             -x c++-header "$header.h" -o "$header" 2>/dev/null || : >"$header"
     fi
     if [[ -s $header ]]; then
-        (set -o pipefail && "${build[@]}" -Xcxx -include-pch -Xcxx "$header" "$@" 2>&1 | tee "$header.log") && return 0
+        (set -o pipefail && "$@" -Xcxx -include-pch -Xcxx "$header" 2>&1 | tee "$header.log") && return 0
         grep -q -E 'PCH file|precompiled' "$header.log" || return 1
         # Another toolchain or release of the library has other flags.
         : >"$header"
     fi
-    "${build[@]}" "$@"
+    "$@"
 }
 
 # The newest PostgreSQL of Debian's layout, or the one that is on PATH.

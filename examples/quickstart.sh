@@ -44,10 +44,8 @@ if [[ ! -x $program || ! -x $program-guard ]] ||
     ensure_swift
     ensure_installed "${NEEDS_TO_BUILD[@]}"
     say "Building Matriarch ($configuration); the first build takes about 8 minutes of processor time, and longer with --release"
-    build=("${SWIFT_BUILD[@]}" --package-path "$ROOT")
-    [[ $configuration == debug ]] || build=("build_$configuration")
     for product in matriarch-guard matriarch; do
-        heartbeat "building $product" "${build[@]}" --product "$product" ||
+        heartbeat "building $product" "build_$configuration" --product "$product" ||
             fail_setup 'the build failed (see above)' 'Fix the errors, then start again.'
     done
     touch -c "$program" 2>/dev/null

@@ -23,7 +23,7 @@ ensure_account
 pg_bin=$(postgres_bin)
 
 # With the main package's build directory, only what is new here is compiled.
-build=("${SWIFT_BUILD[@]}" --disable-build-manifest-caching --package-path "$HERE" --scratch-path "$ROOT/.build")
+build=(build_debug --disable-build-manifest-caching --package-path "$HERE" --scratch-path "$ROOT/.build")
 build() (
     # The next build of the main package would follow the plan that this one leaves there.
     trap 'rm -f "$ROOT/.build/debug.yaml"' EXIT
