@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds Matriarch and runs its tests; installs what they need.
 #
-#   Tests/run.sh [pure|stores|system|faults|simulate|all] [options of swift test] [--allow-skip]
+#   Tests/run.sh [short|long|all|pure|stores|system|faults|simulate] [options of swift test] [--allow-skip]
+#   Tests/run.sh evidence [--only STEP]... [--list]                     (Tests/run.sh evidence --help)
 #   Tests/run.sh upgrade [REF] [options of swift test]
 #   Tests/run.sh audit [--seed N] [--rounds N] [--upgrade-to DIR] ...   (Tests/run.sh audit --help)
 #   Tests/run.sh archive [--archiver NAME] [--events N] [--seed N] ...  (Tests/run.sh archive --help)
@@ -12,7 +13,12 @@
 #   Tests/run.sh extras [manual|recipes|kerberos|page|hosts|packages|systems]  (Tests/Extras/run.sh --help)
 #   Tests/run.sh fuzz [--target NAME] [--seconds N] [--list]            (Tests/Fuzzing/run.sh --help)
 #
-#   pure     the tests without servers (seconds)
+#   short    the default: pure, stores, the system tests of elections and data, 600 seeds of the simulator, the demo, and
+#            the linters. The parts run side by side; a system test whose course does not depend on the store uses ZooKeeper
+#   long     what `short` leaves out (Tests/lanes.sh has the list): the other system tests, the short list of faults, the
+#            simulator's schedules, and examples/custom-plugins/check.sh
+#   all      short and long
+#   pure     the tests without servers
 #   stores   the tests that start a ZooKeeper, an etcd, a Consul, a PostgreSQL or the guard of their own
 #   system   real clusters of three members on each store, with faults
 #   faults   real faults on real clusters on a ZooKeeper ensemble of three, judged by their clients, with a report and a
@@ -23,9 +29,6 @@
 #            that release in git (the last tagged one, else 3e9a207; 5e4165d is the first). It is built into
 #            .build-previous, which takes as long as a first build here. So this is not part of `all`.
 #            MATRIARCH_PREVIOUS_BIN names a directory with its programs instead.
-#   all      all of them but upgrade (the default), side by side, with fewer seeds, and with the system tests whose course
-#            does not depend on the store on ZooKeeper alone; examples/custom-plugins/check.sh; Tests/Lint/run.sh;
-#            Tests/Audit/self_test.py; and Tests/Mutations/run.sh --ci
 #
 #   --allow-skip   a skipped test is no failure
 #   --filter RE    narrows the selection further, as swift test knows it (so does every other option of swift test)
@@ -44,9 +47,10 @@
 #   --report DIR     where the report goes (.build/fault-report)
 #   --loopback       no network namespaces even where the machine allows them: the cuts are not run
 #
-# Environment: MATRIARCH_ROUNDS=N rounds of each fault (default 1); MATRIARCH_STORES=one for system tests as in `all`,
+# Environment: MATRIARCH_ROUNDS=N rounds of each fault (default 1); MATRIARCH_STORES=one for system tests as in `short`,
 # or the one store for them (zooKeeper); MATRIARCH_PG_BIN the directory with PostgreSQL's programs;
 # MATRIARCH_BIN a directory with another build of the agent and its guard to test;
+# MATRIARCH_LANES how many parts run side by side (three for each processor, at most 12);
 # MATRIARCH_OVERLOAD_SECONDS how long the fault steady-overload lasts (600);
 # MATRIARCH_KEEP=1 keeps the directories of the system tests; MATRIARCH_ACCOUNT the account that runs PostgreSQL when this
 # runs as root (made if missing); MATRIARCH_PG_BIN_NEW the programs of a newer PostgreSQL. The test of `matriarch upgrade`
@@ -56,6 +60,8 @@ set -uo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # shellcheck source=setup.sh
 source "$ROOT/Tests/setup.sh"
+# shellcheck source=lanes.sh
+source "$ROOT/Tests/lanes.sh"
 
 STORES=(StoreTests PluginTests PostgresControlTests LeaseGuardTests AgentRuntimeTests)
 SYSTEM=(SystemTests)
@@ -71,7 +77,7 @@ for target in "$ROOT"/Tests/*Tests; do
     [[ " ${COMPUTING[*]} ${STORES[*]} ${SYSTEM[*]} " == *" $target "* ]] || PURE+=("$target")
 done
 
-selection=all allow_skip=0 narrowed='' lists=0
+selection=short allow_skip=0 narrowed='' lists=0
 options=() campaign=()
 case ${1:-} in
 sanitize) exec bash "$ROOT/Tests/Sanitizers/run.sh" "${@:2}" ;;
@@ -79,8 +85,9 @@ versions) exec bash "$ROOT/Tests/Versions/run.sh" "${@:2}" ;;
 extras) exec bash "$ROOT/Tests/Extras/run.sh" "${@:2}" ;;
 sites) exec bash "$ROOT/Tests/Sites/run.sh" "${@:2}" ;;
 audit | archive | backups) exec bash "$ROOT/Tests/Audit/run.sh" "$@" ;;
+evidence) exec python3 -B "$ROOT/Tests/Evidence/evidence.py" "${@:2}" ;;
 fuzz) exec bash "$ROOT/Tests/Fuzzing/run.sh" "${@:2}" ;;
-pure | stores | system | faults | simulate | upgrade | all)
+pure | stores | system | faults | simulate | upgrade | short | long | all)
     selection=$1
     shift
     ;;
@@ -89,8 +96,13 @@ pure | stores | system | faults | simulate | upgrade | all)
     exit 0
     ;;
 '' | -*) ;;
-*) fail_setup "no such selection: $1" 'One of: pure, stores, system, faults, simulate, upgrade, all, audit, archive, backups, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
+*) fail_setup "no such selection: $1" 'One of: short, long, all, pure, stores, system, faults, simulate, upgrade, evidence, audit, sites, archive, backups, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
 esac
+# From here on `all` stands for each of the three, and `extent` tells which.
+extent=$selection
+if [[ $selection == @(short|long) ]]; then selection=all; fi
+# Whoever names tests wants them to run.
+if [[ $extent == short && " $* " == *' --filter'* ]]; then extent=all; fi
 previous=''
 if [[ $selection == upgrade && ${1:--} != -* ]]; then
     previous=$1
@@ -161,7 +173,9 @@ for option in ${options[@]+"${options[@]}"}; do
     esac
 done
 
-lanes=() running=()
+build=(build_debug)
+if ((${#build_options[@]})); then build=("${SWIFT_BUILD[@]}" "${build_options[@]}"); fi
+
 # The tests end what they start; should their process crash, what it left behind works in this directory.
 clean_up() {
     local process attempt left place kind
@@ -190,7 +204,7 @@ clean_up() {
 
 say "Building ($(swift --version 2>/dev/null | sed -n 's/.*\(Swift version [0-9.]*\).*/\1/p' | head -n 1))"
 if ((lists)); then
-    quiet_heartbeat 'building' "${SWIFT_BUILD[@]}" --product fault-campaign ${build_options[@]+"${build_options[@]}"} ||
+    heartbeat 'building' "${build[@]}" --product fault-campaign >&2 ||
         fail_setup 'the build failed (see above)' 'Repair what the compiler complains about, then start again.'
     exec "$("${SWIFT_BUILD[@]}" --show-bin-path ${build_options[@]+"${build_options[@]}"} 2>/dev/null)/fault-campaign" "${campaign[@]}"
 fi
@@ -206,7 +220,7 @@ end_part() {
 run_simulation() {
     local arguments=("$@") status
     [[ " ${arguments[*]-} " == *' --count'* || ${1:--} != -* ]] || arguments+=(--count 20000)
-    quiet_heartbeat 'building the simulator' "${SWIFT_BUILD[@]}" -c release --product matriarch-simulate ||
+    quiet_heartbeat 'building the simulator' "${SWIFT_RELEASE_BUILD[@]}" --product matriarch-simulate ||
         fail_setup 'the simulator could not be built (see above)' 'Repair what the compiler complains about.'
     heartbeat 'simulating' "$ROOT/.build/release/matriarch-simulate" "${arguments[@]}"
     status=$?
@@ -222,7 +236,7 @@ if [[ $selection == simulate ]]; then
 fi
 what=(--build-tests)
 if [[ $selection == faults ]]; then what=(); fi
-heartbeat 'building' "${SWIFT_BUILD[@]}" ${what[@]+"${what[@]}"} ${build_options[@]+"${build_options[@]}"} ||
+heartbeat 'building' "${build[@]}" ${what[@]+"${what[@]}"} ||
     fail_setup 'the build failed (see above)' 'Repair what the compiler complains about, then start again.'
 end_part building
 
@@ -368,129 +382,6 @@ account() {
     fi
 }
 
-# ------------------------------------------------------------------------------------------------- parts side by side
-
-# Most tests wait for servers, so parts run side by side, in lanes: each lane runs one part after another. A part is a
-# process of its own, on ports and in directories of its own. What only computes gets what the others leave of the
-# processors. The output of a part comes when it has ended.
-# part NAME COMMAND...: in a lane. Leaves the output, the status and the time in $results.
-part() {
-    local name=$1 began=$SECONDS
-    shift
-    "$@" >"$results/$name" 2>&1 </dev/null
-    echo "$? $((SECONDS - began))" >"$results/_$name"
-    mv "$results/_$name" "$results/.$name"
-}
-
-tests() { "$program" --testing-library swift-testing "$@"; }
-
-# lane NAME...: starts a lane. Each NAME is a function that calls `part`.
-lane() {
-    # A process group of its own, so that all of it can be ended.
-    set -m
-    (
-        trap - EXIT
-        local one
-        for one in "$@"; do "$one"; done
-    ) &
-    lanes+=($!)
-    set +m
-}
-
-# Waits for the lanes, and prints each part as it ends.
-follow_lanes() {
-    local file name status seconds said=$SECONDS alive=1
-    while ((alive)); do
-        alive=0
-        for file in "${lanes[@]}"; do if kill -0 "$file" 2>/dev/null; then alive=1; fi; done
-        for file in "$results"/.[a-z]*; do
-            [[ -e $file ]] || continue
-            name=${file##*/.}
-            read -r status seconds <"$file"
-            rm "$file"
-            mv "$results/$name" "$log"
-            say "Tested: $name"
-            cat "$log"
-            case $name in
-            faults) account_faults "$status" ;;
-            simulation | lasting | planted | format | lint | audit | building-plugins) account_command "$status" "$name" ;;
-            *) account "$status" "$name" ;;
-            esac
-            parts+=("$(printf '%5d s  %s' "$seconds" "$name")")
-            said=$SECONDS
-        done
-        if ((SECONDS - said >= 10)); then
-            said=$SECONDS
-            running=("$results"/[a-z]*)
-            printf '  ... testing: %s: %d s\n' "${running[*]##*/}" $((SECONDS - lanes_began))
-        fi
-        sleep 1
-    done
-}
-
-idle() { chrt --idle --pid 0 "$BASHPID" >/dev/null 2>&1 || renice -n 19 -p "$BASHPID" >/dev/null; }
-
-computing() {
-    idle
-    part computing tests --filter "$(suites_filter "${COMPUTING[@]}")"
-}
-simulation() {
-    idle
-    # Where the rules are optimized anyway, another build would take longer than the seeds.
-    if [[ -n ${MATRIARCH_OPTIMIZED_RULES:-} ]]; then
-        part simulation "$(dirname "$program")/matriarch-simulate" --count 800
-        part lasting "$(dirname "$program")/matriarch-simulate" --lasting --count 400
-    else
-        part simulation run_simulation --count 2000
-        part lasting run_simulation --lasting --count 1000
-    fi
-}
-# Does the simulator still find faults? It builds a copy of the rules, so it begins at once, in a lane of its own.
-planted() {
-    idle
-    part planted bash "$ROOT/Tests/Mutations/run.sh" --ci --jobs 1
-}
-format() {
-    idle
-    part format swift format lint --strict --parallel --recursive Package.swift Sources Plugins Tests examples
-}
-lint() {
-    idle
-    part lint bash "$ROOT/Tests/Lint/run.sh"
-}
-# Does the audit of the data still find faults?
-audit() { part audit python3 -B "$ROOT/Tests/Audit/self_test.py"; }
-clocks() { part clocks tests --no-parallel --filter "$(suites_filter "${PURE[@]}")"; }
-# A part's suites are looked for ahead, because --filter may name them too.
-zookeeper() { part zookeeper tests --no-parallel --filter "^StoreTests\\.(?=ZooKeeper).*($narrowed)"; }
-etcd() { part etcd tests --no-parallel --filter "^StoreTests\\.(?=Etcd).*($narrowed)"; }
-otherstores() {
-    part otherstores tests --no-parallel --filter "^StoreTests\\..*($narrowed)" --skip '^StoreTests\.(ZooKeeper|Etcd)'
-}
-servers() { part servers tests --no-parallel --filter "$(suites_filter "${STORES[@]:1}")"; }
-clusters() { part clusters tests --no-parallel --filter "^SystemTests\\.(?=ClusterTests).*($narrowed)"; }
-synchronous() { part synchronous tests --no-parallel --filter "^SystemTests\\.(?=SynchronousTests).*($narrowed)"; }
-data='BackupToolTests|RecoveryProofTests|CallbackScriptTests|CallbackTests|CopyTests|RestoreFaultTests|RestoreTests|VirtualAddressTests'
-data() { part data tests --no-parallel --filter "^SystemTests\\.(?=$data).*($narrowed)"; }
-operators='AgentUpgradeTests|InPlaceRestoreTests|OperatorsDayTests|PatroniTests|PatronictlTests|RollingRestartTests|WALArchiveTests'
-operators() { part operators tests --no-parallel --filter "^SystemTests\\.(?=$operators).*($narrowed)"; }
-agents() {
-    part agents tests --no-parallel --filter "^SystemTests\\..*($narrowed)" \
-        --skip "^SystemTests\\.($left_out|ClusterTests|SynchronousTests|MigrationTests|$data|$operators)"
-}
-migrations() { part migrations tests --no-parallel --filter "^SystemTests\\.(?=MigrationTests).*($narrowed)"; }
-# A package outside this one, built with what is built here already.
-plugins() {
-    # Its cluster has leases to keep, so only the build takes what the others leave.
-    (idle && part building-plugins bash "$ROOT/examples/custom-plugins/check.sh" --build)
-    part plugins bash "$ROOT/examples/custom-plugins/check.sh"
-}
-faults() {
-    # A filter names tests, which these are not.
-    if [[ -n $narrowed ]]; then return; fi
-    part faults "$programs/fault-campaign" --report "$report" ${campaign[@]+"${campaign[@]}"}
-}
-
 # The result of a part that counts as one test: account_command STATUS NAME.
 account_command() {
     if (($1 == 0)); then
@@ -499,7 +390,7 @@ account_command() {
     fi
     failed=$((failed + 1))
     printf '%s ended with status %s:\n' "$2" "$1" >>"$failures"
-    { grep -a -E 'NOT FOUND|^seed |error:|warning:' "$log" || tail -n 10 "$log"; } | head -n 20 | sed 's/^/  /' >>"$failures"
+    { grep -a -E '^✘|^seed |error:|warning:' "$log" || tail -n 10 "$log"; } | head -n 20 | sed 's/^/  /' >>"$failures"
 }
 
 # The result of the faults, whose closing line is counted.
@@ -520,19 +411,10 @@ account_faults() {
 # knows have one part run after another.
 program=$("${SWIFT_BUILD[@]}" --show-bin-path 2>/dev/null)/matriarchPackageTests.xctest
 if [[ $selection == all ]] && ((!${#options[@]})) && [[ -x $program ]]; then
-    results=$stage/results lanes_began=$SECONDS
     rm -f "$report"/{embedded,zooKeeper,etcd,consul}-*.{svg,tsv,log} 2>/dev/null
-    mkdir "$results"
     export NO_COLOR=1 MATRIARCH_STORES=${MATRIARCH_STORES:-one}
     say 'Testing, with parts side by side'
-    # Four lanes keep two processors busy. What only computes has further lanes, and what the others leave.
-    lane clocks clusters synchronous faults migrations
-    lane zookeeper etcd servers
-    lane otherstores agents
-    lane operators data
-    if [[ -n $narrowed ]]; then lane computing; else lane audit plugins format lint computing simulation; fi
-    if [[ -z $narrowed ]]; then lane planted; fi
-    follow_lanes
+    run_in_lanes "$extent"
     selection=done
 fi
 
@@ -563,7 +445,7 @@ what_failed=$(cut -c1-1100 "$failures")
 rm -f "$log" "$failures"
 
 if ((passed + failed + skipped == 0)); then
-    fail_setup 'no test ran' "Nothing matches${narrowed:+ --filter $narrowed} in '$selection'."
+    fail_setup 'no test ran' "Nothing matches${narrowed:+ --filter $narrowed} in '$extent'."
 fi
 status=0
 if ((failed || broken)); then status=1; fi

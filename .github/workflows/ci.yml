@@ -4,19 +4,22 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 1 * * *'
   workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
-  tests:
+  short:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     container:
       # Debian 12. The scripts run as root and install the libraries and servers that they need.
       image: swift:6.2-bookworm
@@ -27,4 +30,63 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/cache@v4
+        with:
+          # The Swift packages, Patroni, the linters and PostgreSQL 17.
+          path: |
+            Package.resolved
+            .build/repositories
+            .build/checkouts
+            .build/workspace-state.json
+            .build/patroni
+            .build/lint
+            .build/postgresql
+          key: dependencies-${{ hashFiles('Package.swift', 'Tests/setup.sh', 'Tests/Lint/requirements.txt') }}
       - run: .ci/run
+
+  # Every step of `Tests/run.sh evidence`, in groups, because a job may take six hours at most. Without the cache, it also
+  # tests the newest releases of the dependencies.
+  long:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - short long upgrade
+          - planted seeds*
+          - version-*
+          - restores archive backups sites
+          - manual recipes kerberos page
+          - packages hosts ansible
+          - faults-zookeeper
+          - faults-etcd
+          - faults-consul
+    container:
+      image: swift:6.2-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          # The test of the upgrade builds the previous release.
+          fetch-depth: 0
+      - run: apt-get -q update && apt-get -q -y install python3 bzip2
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Run the steps
+        shell: bash
+        env:
+          STEPS: ${{ matrix.steps }}
+        run: |
+          git config --global --add safe.directory "$PWD"
+          read -r -a names <<<"$STEPS"
+          Tests/run.sh evidence "${names[@]/#/--only=}"
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: evidence-${{ strategy.job-index }}
+          include-hidden-files: true
+          path: |
+            docs/reference/evidence.md
+            .build/evidence/*/*.log

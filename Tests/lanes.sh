@@ -1,0 +1,148 @@
+# shellcheck shell=bash
+# The selections `short`, `long` and `all` of Tests/run.sh, which sources this file and sets these variables:
+# shellcheck disable=SC2153,SC2154 # ROOT, COMPUTING, stage, program, programs, report, narrowed, left_out, log
+#
+# Most tests wait for servers, so several parts run side by side. A part is a process with its own ports and directories:
+# a suite of tests, or a command. Each lane takes the next part from a queue. Parts that only compute have their own queue
+# and the lowest priority. Suites with `RealTime` in their name measure durations, and run last, with nothing beside them.
+
+# The suites that only the long selection runs. A new suite is in the short selection unless it is listed here.
+LONG_SUITES=(
+    AgentLifeTests AgentUpgradeTests BackupToolTests BadDayReportTests BlockerTests CallbackScriptTests CallbackTests
+    ClientPathTests FalseNumberTests HandTests HookTests LogicalSlotTests MigrationTests OperatorsDayTests PatronictlTests
+    PlanTests SecretSourceTests SecurityTests ServiceManagerTests StandbyClusterTests StockClientTests VirtualAddressTests
+    WALArchiveTests ZoneTests
+)
+# The parts that take longest begin first.
+FIRST='faults|version-17|ConsulClusterTests|ArchiveTests|Patroni|BlockerTests|MigrationTests|OperatorsDayTests|BackupToolTests'
+FIRST+='|RecoveryProofTests|CopyTests|Restore|EtcdSecurityTests|EtcdProofTests|ConsulFailureTests|SynchronousTests'
+
+lanes=()
+
+# Prints the name of each part that consists of Swift tests: Module, Module.Suite, Module.Suite/Suite or Module.Suite/test.
+list_suites() {
+    local IFS='|'
+    "$program" --testing-library swift-testing --list-tests | grep -P "^\\w+\\..*($narrowed)" |
+        grep -v -P "^SystemTests\\.$left_out" |
+        sed -E -e "/^(${COMPUTING[*]})\\./{s/\\..*//;b}" -e '/^SystemTests\.ClusterTests\/\w+\(/{s/\(.*//;b}' \
+            -e 's#^(\w+\.\w+(/[A-Z]\w+/)?).*#\1#' -e 's#/$##' | sort -u
+}
+
+# Runs the Swift tests of a part, without those of the suites inside it, which are parts too.
+suite() {
+    local rest='(?=[./(])'
+    if [[ $1 == *.* ]]; then rest='(?=/(?![A-Z]\w+/)|\()'; fi
+    "$program" --testing-library swift-testing --no-parallel --filter "^(?=${1//./\\.}$rest)\\w+\\..*($narrowed)" \
+        --skip "^SystemTests\\.$left_out"
+}
+
+# run_part NAME
+run_part() {
+    case $1 in
+    faults) "$programs/fault-campaign" --report "$report" ;;
+    few-faults)
+        "$programs/fault-campaign" --report "$stage/report" --fault kill-host --fault takeover-lost-host --fault stall-server \
+            --fault kill-agent-and-guard-long --fault isolate-primary-3.0
+        ;;
+    audit) python3 -B "$ROOT/Tests/Audit/self_test.py" ;;
+    evidence) python3 -B "$ROOT/Tests/Evidence/self_test.py" ;;
+    demo) bash "$ROOT/examples/quickstart.sh" --check --store embedded && bash "$ROOT/examples/quickstart.sh" --check --store zookeeper ;;
+    # What PostgreSQL 15 does not have.
+    version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests' ;;
+    format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
+    lint) bash "$ROOT/Tests/Lint/run.sh" ;;
+    seeds) "$programs/matriarch-simulate" --count 400 && "$programs/matriarch-simulate" --lasting --count 200 ;;
+    schedules) "$programs/matriarch-simulate" schedules ;;
+    planted-fit) bash "$ROOT/Tests/Mutations/run.sh" --check ;;
+    plugins-build) bash "$ROOT/examples/custom-plugins/check.sh" --build ;;
+    plugins) bash "$ROOT/examples/custom-plugins/check.sh" ;;
+    *) suite "$1" ;;
+    esac
+}
+
+# lane PRIORITY PART...: starts a lane, which runs each of these parts that no other lane has taken.
+# It leaves a part's output in $results/NAME/output, and then its status and duration in $results/NAME/ended.
+lane() {
+    # A process group of its own, so that all of it can be ended.
+    set -m
+    (
+        trap - EXIT
+        if [[ $1 == idle ]]; then chrt --idle --pid 0 "$BASHPID" >/dev/null 2>&1 || renice -n 19 -p "$BASHPID" >/dev/null; fi
+        for name in "${@:2}"; do
+            place=$results/${name//\//:} began=$SECONDS
+            mkdir "$place" 2>/dev/null || continue
+            run_part "$name" >"$place/output" 2>&1 </dev/null
+            echo "$? $((SECONDS - began)) $name" >"$place/ending"
+            mv "$place/ending" "$place/ended"
+        done
+    ) &
+    lanes+=($!)
+    set +m
+}
+
+# Waits for the lanes, and prints and counts each part as it ends.
+follow_lanes() {
+    local file name status seconds said=$SECONDS alive=1 running
+    while ((alive)); do
+        alive=0
+        for file in "${lanes[@]}"; do if kill -0 "$file" 2>/dev/null; then alive=1; fi; done
+        for file in "$results"/*/ended; do
+            [[ -e $file ]] || continue
+            read -r status seconds name <"$file"
+            rm "$file"
+            mv "${file%/*}/output" "$log"
+            say "Tested: $name"
+            cat "$log"
+            case $name in
+            *faults) account_faults "$status" ;;
+            [a-z]*) account_command "$status" "$name" ;;
+            *) account "$status" "$name" ;;
+            esac
+            if ((seconds >= 30)); then parts+=("$(printf '%5d s  %s' "$seconds" "$name")"); fi
+            said=$SECONDS
+        done
+        if ((SECONDS - said >= 10)); then
+            said=$SECONDS
+            running=("$results"/*/output)
+            running=("${running[@]%/output}")
+            printf '  ... testing: %s: %d s\n' "${running[*]##*[./]}" "$SECONDS"
+        fi
+        sleep 0.5
+    done
+    lanes=()
+}
+
+# run_in_lanes short|long|all
+run_in_lanes() {
+    local name kind lane_count early=() waiting=() computing=() alone=() names=()
+    results=$stage/results
+    mkdir "$results"
+    mapfile -t names < <(list_suites)
+    # A filter names tests, which the commands are not.
+    if [[ -z $narrowed ]]; then names+=(audit evidence demo version-17 lint format seeds planted-fit few-faults faults schedules plugins-build); fi
+    for name in "${names[@]}"; do
+        kind=short
+        if [[ $name == @(faults|schedules|plugins-build) || " ${LONG_SUITES[*]} " == *" ${name#SystemTests.} "* ]]; then kind=long; fi
+        [[ $1 == @(all|"$kind") && "$1 $name" != 'all few-faults' ]] || continue
+        if [[ $name == *RealTime* ]]; then
+            alone+=("$name")
+        elif [[ " ${COMPUTING[*]} lint format seeds planted-fit schedules plugins-build " == *" $name "* ]]; then
+            computing+=("$name")
+        elif [[ $name =~ $FIRST ]]; then
+            early+=("$name")
+        else
+            waiting+=("$name")
+        fi
+    done
+    lane_count=${MATRIARCH_LANES:-$(($(nproc) < 4 ? 3 * $(nproc) : 12))}
+    for ((; lane_count > 0; lane_count--)); do lane normal "${early[@]}" "${waiting[@]}"; done
+    lane idle "${computing[@]}"
+    lane idle "${computing[@]}"
+    follow_lanes
+    end_part 'all parts that run side by side'
+    # It needs what plugins-build has built.
+    if [[ " ${computing[*]} " == *' plugins-build '* ]]; then alone+=(plugins); fi
+    lane normal "${alone[@]}"
+    follow_lanes
+    end_part 'all parts that run alone'
+}
