@@ -24,6 +24,8 @@ extension TestCluster {
             command, account: environment.account, directory: directory, within: 600, environment: variables,
             input: script)
         try check(result.status == 0, "the audit has failed: \(result.output)")
+        // Tests/Evidence counts these lines.
+        tell("The audit has passed.")
     }
 
     /// The audit of a cluster with the section `wal_archive`.

@@ -259,8 +259,16 @@ import Testing
             try check(rehearsed.contains("found 1000") && rehearsed.contains("pg_dump -h /tmp/"), rehearsed)
             try check(rehearsed.contains(".rehearsal/tablespaces/") && !rehearsed.contains(live), rehearsed)
             try check(try sql("select count(*) from orders") == "0", "the live table has changed")
-            let second = try backup("rehearse")
-            try check(second.status == 1 && second.output.contains("still running"), second.output)
+            // The copy stays, also after its server has stopped, as it does in a reboot.
+            let kept = leader.dataDirectory + ".rehearsal/data"
+            let stop = ["\(cluster.environment.postgres)/pg_ctl", "stop", "-D", kept, "-m", "immediate"]
+            for _ in 1...2 {
+                let second = try backup("rehearse")
+                try check(second.status == 1 && second.output.contains("has been kept"), second.output)
+                _ = try CommandResult.run(stop, account: cluster.environment.account, directory: "/", within: 60)
+                try check(access(kept + "/postmaster.pid", F_OK) != 0, "the rehearsal's server is still running")
+                try check(access(kept + "/PG_VERSION", F_OK) == 0, "the kept copy was removed")
+            }
             _ = try Self.succeed(try backup("rehearse", "--stop"))
             try check(access(leader.dataDirectory + ".rehearsal", F_OK) != 0, "the rehearsal has left its data")
 
