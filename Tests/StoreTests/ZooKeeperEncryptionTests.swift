@@ -320,6 +320,7 @@
                     await eventually(within: patience) {
                         lines.withLock { $0 }.contains { $0.contains("another process") }
                     })
+                #expect(await commit(store, .create("members/pg1", bytes("{}"), .session(session.id))).isCommitted)
                 #expect(await session.isProvable(holding: false))
                 await store.close()
                 // The port is gone with the store.

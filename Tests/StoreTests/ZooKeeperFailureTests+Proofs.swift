@@ -16,12 +16,12 @@
             defer { server.stop() }
             let store = openZooKeeper([server.address], root: root())
             let session = try await session(store)
+            #expect(await commit(store, .create("members/pg1", bytes("{}"), .session(session.id))).isCommitted)
             // A renewal asks for the server's role if that is still unknown.
             let isAlone = await eventually(within: patience) {
                 await session.isProvable(holding: false) && session.renewalInterval == session.granted / 4
             }
             #expect(isAlone)
-            #expect(await commit(store, .create("members/pg1", bytes("{}"), .session(session.id))).isCommitted)
             #expect(await commit(store, .create("leader", bytes("pg1"), .session(session.id))).isCommitted)
             let snapshot = try await store.read(.all, .linearizable, within: patience)
             let log = SignalLog(store)

@@ -105,6 +105,7 @@
             let start = SystemClock.now()
             let session = try await session(store, lifetime: .seconds(4))
             #expect(SystemClock.now() - start < .milliseconds(1500))
+            #expect(await commit(store, .create("members/pg1", bytes("{}"), .session(session.id))).isCommitted)
             #expect(await session.isProvable(holding: false))
             await store.close()
         }
