@@ -82,7 +82,7 @@ def writing(switchovers, target=THROUGH_HAPROXY):
     """
     APPLICATION.stop_job("writer")
     ledger = Ledger()
-    APPLICATION.start_job("writer", "client.py", "near", "/mnt/share/ledger", target)
+    APPLICATION.start_job("writer", "client.py", "one", "/mnt/share/ledger", "near", target)
 
     def await_commit():
         now = time.monotonic()

@@ -24,14 +24,18 @@ def stop_writers():
 
 
 @contextlib.contextmanager
-def writer_on(host):
-    """A writer on a member's own host, which still reaches that member when nobody else does."""
-    target = f"host={host.address} dbname=app password={manual.PASSWORD}"
-    host.start_job("near", "client.py", "near", "/mnt/share/ledger", target)
+def writer(name, target, host=APPLICATION):
+    """One more writer. client.py says what its name means."""
+    host.start_job(name, "client.py", "one", "/mnt/share/ledger", name, target)
     try:
         yield
     finally:
-        host.stop_job("near")
+        host.stop_job(name)
+
+
+def writer_on(host):
+    """A writer on a member's own host, which still reaches that member when nobody else does."""
+    return writer("near", f"host={host.address} dbname=app password={manual.PASSWORD}", host)
 
 
 def settle(cluster, ledger, seconds=90, **steady):
@@ -129,9 +133,9 @@ def frozen_subscriber():
         yield
 
 
-def missing(host, ledger):
+def missing(host, ledger, **login):
     """The number of acknowledged rows that a server lacks."""
-    return len(ledger.acknowledged() - set(sql(host, "select writer, number from writes")))
+    return len(ledger.acknowledged() - set(sql(host, "select writer, number from writes", **login)))
 
 
 def missing_at_subscriber(ledger, seconds=60):

@@ -11,7 +11,7 @@ import ensemble
 import rows
 from bare_cluster import BareCluster
 from cluster import Cluster, erase, others
-from hosts import APPLICATION, Failure, save_logs, wait
+from hosts import Failure, save_logs, wait
 from ledger import PATHS, describe
 from patroni_cluster import PatroniCluster
 
@@ -34,7 +34,7 @@ class Bench:
         self.kind, self.limit, self.traces = kind, options.limit, options.trace
         # Without an agent, HAProxy finds no primary.
         self.paths = ["direct"] if kind is BareCluster else list(PATHS)
-        self.cluster = self.variant = self.ledger = self.created = None
+        self.cluster = self.variant = self.ledger = self.created = self.repairs = None
         self.led_until = {}
         self.has_taken_over = False
 
@@ -42,11 +42,7 @@ class Bench:
         if self.variant != row.variant:
             application.stop_writers()
             application.unsubscribe()
-            erase()
-            if row.variant.store == "etcd":
-                APPLICATION.write("/etc/default/etcd", "".join(
-                    f"ETCD_{name}_CLIENT_URLS=http://{APPLICATION.address}:2379\n" for name in ("LISTEN", "ADVERTISE")))
-                APPLICATION.run("systemctl stop etcd; rm -rf /var/lib/etcd/default; systemctl start etcd")
+            erase(row.variant.store)
             self.cluster, self.variant = self.kind(row.variant), row.variant
             self.led_until, self.has_taken_over = {}, False
             self.cluster.create()
@@ -90,7 +86,7 @@ class Bench:
         with row.during(self, leader), concurrent.futures.ThreadPoolExecutor() as pool:
             start, wall = time.monotonic(), time.time()
             act = pool.submit(row.act, self, leader)
-            result = Round(self.watch(act, start))
+            result = Round(self.watch(act, start, [row.path] if row.is_stall else self.paths))
             try:
                 result.election = act.result()
             except Failure as failure:
@@ -103,26 +99,26 @@ class Bench:
             leader.switch_on()
         return result
 
-    def watch(self, act, start):
+    def watch(self, act, start, paths):
         """The gaps, when the act has ended and all writers write again, or when one has waited for the limit."""
         def is_late():
-            return any(self.ledger.gap(path, start) > self.limit for path in self.paths)
+            return any(self.ledger.gap(path, start) > self.limit for path in paths)
 
         wait("the act ends", lambda: act.done() or is_late(), self.limit * 4, every=0.25)
         ended = time.monotonic()
-        wait("steady writes", lambda: self.ledger.is_steady(1, ended, self.paths) or is_late(), self.limit * 2,
-             every=0.25)
+        wait("steady writes", lambda: self.ledger.is_steady(1, ended, paths) or is_late(), self.limit * 2, every=0.25)
         lately = time.monotonic() - 1
         return {path: self.ledger.gap(path, start) if self.ledger.has_written(path, lately) else math.inf
-                for path in self.paths}
+                for path in paths}
 
 
 def measure_cell(bench, row, count):
     """The rounds of a cell. One without a write is the last."""
     rounds, label = [], f"{bench.kind.title}, {row.name}"
     try:
-        bench.provide(row)
         while len(rounds) < count:
+            if not (rounds and bench.variant):
+                bench.provide(row)
             result = bench.measure(row)
             rounds.append(result)
             print(f"{label}: {describe(result.gaps)}  {result.complaint}".rstrip())
@@ -165,8 +161,8 @@ def print_table(selection, results, limit):
         if elections := [one.election for one in ours if isinstance(one, Round) and one.election]:
             least = f"the election: {spread(elections, limit)}"
         through = "" if isinstance(ours, str) else cell(ours, "haproxy", limit).split(";")[0]
-        lines.append([row.has, row.act_name, row.goal, cell(ours, "direct", limit), through,
-                      cell(theirs, row.path, limit), least])
+        lines.append([row.has, row.act_name, row.goal, cell(ours, row.path if row.is_stall else "direct", limit),
+                      through, cell(theirs, row.path, limit), least])
     print("\nSeconds without an acknowledged write, median and range:\n")
     for line in lines:
         print(f"| {' | '.join(line)} |")

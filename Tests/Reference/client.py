@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 """The application, which runs on the fourth host.
 
-client.py write DIRECTORY         inserts rows on each path, and notes each acknowledgement in that writer's file
-client.py near DIRECTORY TARGET   the same for one more writer, which may run on any host
-client.py report                  keeps a report open on each standby, and makes the primary's WAL conflict with it
+client.py write DIRECTORY            inserts rows on each path, and notes each acknowledgement in that writer's file
+client.py one DIRECTORY NAME TARGET  the same for one more writer, which may run on any host
+client.py report                     keeps a report open on each standby, and makes the primary's WAL conflict with it
+
+A writer notes its errors in NAME.errors. If its name begins with "new", it connects for each write.
 """
 
 import contextlib
@@ -30,13 +32,16 @@ REPORT = """do $$ begin
 end $$"""
 
 
-def keep_connected(target, name, pause, work):
-    """Calls `work` with a cursor, and again with a new connection after each error."""
+def keep_connected(target, name, pause, work, errors=None):
+    """Calls `work` with a cursor, and again with a new connection after it has returned or failed."""
     while True:
-        with contextlib.suppress(psycopg2.Error):
+        try:
             with contextlib.closing(psycopg2.connect(target, application_name=name)) as connection:
                 connection.autocommit = True
                 work(connection.cursor())
+        except psycopg2.Error as error:
+            if errors:
+                print(time.monotonic(), *str(error).split(), file=errors)
         time.sleep(pause)
 
 
@@ -49,19 +54,23 @@ def write(directory, name, target):
     """No number is sent twice. The times are those of a clock that all hosts share."""
     numbers = itertools.count(time.monotonic_ns())
     interval = 0.01 if name in MEMBERS else 0.02
+    reconnects = name.startswith("new")
 
     def work(cursor):
-        while name not in PATHS and is_standby(cursor):
+        while name in (*MEMBERS, "near") and is_standby(cursor):
             time.sleep(interval)
         for number in numbers:
             sent = time.monotonic()
             cursor.execute(INSERT, (name, number))
             acknowledged = time.monotonic()
             print(number, sent, acknowledged, *cursor.fetchone(), file=notes)
+            if reconnects:
+                return
             time.sleep(max(0, sent + interval - time.monotonic()))
 
-    with open(f"{directory}/{name}", "a", buffering=1) as notes:
-        keep_connected(target, "writer", 0.02, work)
+    path = f"{directory}/{name}"
+    with open(path, "a", buffering=1) as notes, open(f"{path}.errors", "a", buffering=1) as errors:
+        keep_connected(target, "writer", 0.1 if reconnects else 0.02, work, errors)
 
 
 def report(target):
@@ -78,8 +87,8 @@ def report(target):
 def main():
     if sys.argv[1] == "write":
         jobs = [(write, (sys.argv[2], name, target)) for name, target in (MEMBERS | PATHS).items()]
-    elif sys.argv[1] == "near":
-        jobs = [(write, (sys.argv[2], "near", sys.argv[3]))]
+    elif sys.argv[1] == "one":
+        jobs = [(write, sys.argv[2:])]
     else:
         jobs = [(report, (target,)) for target in MEMBERS.values()]
     for job, arguments in jobs:

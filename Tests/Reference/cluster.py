@@ -8,9 +8,10 @@ import json
 
 import ensemble
 import manual
+import stores
 import yaml
 from database import sql, value
-from hosts import MEMBERS, Failure, on_each, wait
+from hosts import APPLICATION, MEMBERS, Failure, on_each, wait
 
 FILE = "/etc/matriarch/matriarch.yml"
 
@@ -20,17 +21,25 @@ class Variant:
     archive: bool = True
     parameters: tuple = ()
     bin_dir: str = manual.BIN
-    # "ensemble"; "followers", which leaves ZooKeeper's leader out of the list; or "etcd", on the application's host
+    # "ensemble"; "followers", which leaves ZooKeeper's leader out; or "etcd" or "consul", on the application's host
     store: str = "ensemble"
+    # YAML that is merged into each member's file
+    settings: str = "{}"
 
 
-def request(host, path, body=None, method=None, seconds=2):
+def merge(old, new):
+    for key, entry in new.items():
+        old[key] = merge(old[key], entry) if isinstance(entry, dict) and isinstance(old.get(key), dict) else entry
+    return old
+
+
+def request(host, path, body=None, method=None, seconds=2, login=manual.OPERATOR):
     """The status and text of the REST API's answer; (0, the error) if there is none."""
     connection = http.client.HTTPConnection(host.address, 8008, timeout=seconds)
     try:
         connection.request(
             method or ("GET" if body is None else "POST"), path, None if body is None else json.dumps(body),
-            {"Authorization": "Basic " + base64.b64encode(manual.OPERATOR.encode()).decode()})
+            {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()} if login else {})
         answer = connection.getresponse()
         return answer.status, answer.read().decode()
     except (OSError, http.client.HTTPException) as error:
@@ -49,8 +58,8 @@ def others(host):
     return MEMBERS[host.number:] + MEMBERS[:host.number - 1]
 
 
-def erase():
-    """Ends whatever cluster runs, and removes its data, its archive and its keys."""
+def erase(store="ensemble"):
+    """Ends whatever cluster runs, removes its data, its archive and its keys, and starts the next one's store."""
     on_each(MEMBERS, lambda host: host.switch_on())
     on_each(MEMBERS, lambda host: host.output(f"""
         for unit in matriarch patroni; do systemctl disable $unit; done
@@ -64,6 +73,8 @@ def erase():
     MEMBERS[0].run(f"find {manual.ARCHIVE} -mindepth 1 -delete")
     wait("the ensemble serves", ensemble.is_whole)
     ensemble.clear()
+    if store in stores.PORTS:
+        stores.start(store, APPLICATION)
 
 
 class Cluster:
@@ -85,10 +96,10 @@ class Cluster:
             del file["wal_archive"]
         if self.variant.store == "followers":
             file["zookeeper"]["hosts"] = [f"{other.store_address}:2181" for other in others(ensemble.leader())]
-        elif self.variant.store == "etcd":
+        elif self.variant.store in stores.PORTS:
             del file["zookeeper"]
-            file["etcd3"] = {"hosts": ["10.0.0.4:2379"]}
-        return file
+            file |= stores.section(self.variant.store, APPLICATION)
+        return merge(file, yaml.safe_load(self.variant.settings))
 
     def write_files(self):
         on_each(MEMBERS, lambda host: host.write(FILE, yaml.safe_dump(self.file(host)), "postgres", "600"))

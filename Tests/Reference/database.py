@@ -7,20 +7,20 @@ import psycopg2
 from hosts import Failure
 
 
-def connect(host, database="app"):
+def connect(host, database="app", **login):
     try:
-        connection = psycopg2.connect(
-            host=host.address, user="postgres", password=manual.PASSWORD, dbname=database, connect_timeout=2,
-            application_name="test", keepalives_idle=2, keepalives_interval=1, tcp_user_timeout=5000)
+        connection = psycopg2.connect(**{"user": "postgres", "password": manual.PASSWORD, "connect_timeout": 2} | login,
+                                      host=host.address, dbname=database, application_name="test",
+                                      keepalives_idle=2, keepalives_interval=1, tcp_user_timeout=5000)
     except psycopg2.Error as error:
         raise Failure(f"h{host.number}: {str(error).strip()}") from None
     connection.autocommit = True
     return connection
 
 
-def sql(host, *statements, database="app"):
+def sql(host, *statements, database="app", **login):
     """Returns the rows of the last statement."""
-    with contextlib.closing(connect(host, database)) as connection, connection.cursor() as cursor:
+    with contextlib.closing(connect(host, database, **login)) as connection, connection.cursor() as cursor:
         for statement in statements:
             try:
                 cursor.execute(statement)

@@ -1,5 +1,6 @@
 """The ZooKeeper ensemble of docs/zookeeper.md, on the members' hosts."""
 
+import contextlib
 import re
 import socket
 
@@ -23,15 +24,20 @@ def install(host):
         text=manual.block("zookeeper.md", "A new ensemble", "", "server.1"))
 
 
-def mode(host):
-    """'leader' or 'follower'; None if the server does not serve."""
+def statistic(host, name):
+    """A value of the command `srvr`; None if the server does not serve."""
     try:
         with socket.create_connection((host.store_address, 2181), timeout=1) as connection:
             connection.sendall(b"srvr")
-            found = re.search(r"Mode: (\w+)", connection.makefile().read())
+            found = re.search(rf"{name}: (\w+)", connection.makefile().read())
     except OSError:
         return None
     return found and found[1]
+
+
+def mode(host):
+    """'leader', 'follower' or None."""
+    return statistic(host, "Mode")
 
 
 def is_whole():
@@ -42,12 +48,24 @@ def leader():
     return wait("ZooKeeper has a leader", lambda: next((host for host in MEMBERS if mode(host) == "leader"), None))
 
 
-def clear():
-    """Removes the keys of all clusters."""
+@contextlib.contextmanager
+def session():
     client = KazooClient(f"{leader().store_address}:2181")
     client.start()
     try:
-        client.delete("/service", recursive=True)
+        yield client
     finally:
         client.stop()
         client.close()
+
+
+def clear():
+    """Removes the keys of all clusters."""
+    with session() as client:
+        client.delete("/service", recursive=True)
+
+
+def enable_netty(host):
+    """What docs/tls.md prescribes for Debian 12, before TLS can be turned on."""
+    jars = re.search(r"append `(:\S+)` to `CLASSPATH`", manual.page("tls.md"))[1]
+    host.run(f"echo 'CLASSPATH=$CLASSPATH{jars}' >>/etc/zookeeper/conf/environment")

@@ -10,7 +10,7 @@
 #   hosts.sh WORK unplug N           drop all packets from and to the host; `plug N` ends that
 #   hosts.sh WORK pause N SECONDS    stop the host's processes and drop its packets for so long
 #   hosts.sh WORK cut N...           cut the power: first the network, then every process. The page cache survives
-#   hosts.sh WORK disk N             before its first boot, give the host a file system of its own for /var/lib/postgresql
+#   hosts.sh WORK disk N             while it is off, give the host a new file system of its own for /var/lib/postgresql
 #   hosts.sh WORK freeze N           freeze that file system, print `frozen`, and thaw it when standard input ends
 #   hosts.sh WORK down               end all hosts, and remove their disks and their network
 #
@@ -60,7 +60,8 @@ install_packages() {
     mount --rbind /dev "$WORK/root/dev"
     "${inside[@]}" apt-get -qq update
     "${inside[@]}" apt-get -y install --no-install-recommends "$@"
-    for unit in postgresql zookeeper haproxy pgbouncer etcd apt-daily.timer apt-daily-upgrade.timer; do
+    for unit in postgresql zookeeper haproxy pgbouncer etcd prometheus krb5-kdc krb5-admin-server \
+        apt-daily.timer apt-daily-upgrade.timer; do
         "${inside[@]}" systemctl disable "$unit" || true
     done
 }
@@ -108,6 +109,7 @@ connect() {
 make_disk() {
     local disk=$WORK/h$1/disk
     mkdir -p "$disk"
+    if has_disk "$1"; then umount --lazy "$disk" && rm "$disk.img"; fi
     truncate --size 8G "$disk.img"
     mkfs.ext4 -q -m 0 "$disk.img"
     # The page cache survives a power cut here, so a commit need not wait for this machine's disk.

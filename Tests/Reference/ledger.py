@@ -11,18 +11,25 @@ from hosts import SHARE
 DIRECTORY = SHARE / "ledger"
 # The path "direct" has a writer for each member, so it shows when any member takes writes.
 PATHS = {"direct": ("pg1", "pg2", "pg3"), "haproxy": ("haproxy",), "pgbouncer": ("pgbouncer",), "libpq": ("libpq",)}
+# The path "new" is the same with a new session for each write. Its writers run only where a test starts them.
+NEW_SESSIONS = ("new-pg1", "new-pg2", "new-pg3")
 
 Write = collections.namedtuple("Write", "number sent acknowledged server timeline")
 
 
 class Ledger:
     def __init__(self):
-        self._writes = {writer: [] for writers in PATHS.values() for writer in writers}
-        # It runs on a host that is cut off, and so belongs to no path.
-        self._writes["near"] = []
-        self._offsets = dict.fromkeys(self._writes, 0)
-        for writer in self._writes:
-            (DIRECTORY / writer).unlink(missing_ok=True)
+        self._writes, self._offsets = collections.defaultdict(list), collections.Counter()
+        for file in DIRECTORY.iterdir():
+            file.unlink()
+
+    def writers(self):
+        return [file.name for file in DIRECTORY.iterdir() if not file.suffix]
+
+    def errors(self, writer):
+        """The time and the message of each error that it got."""
+        lines = (DIRECTORY / f"{writer}.errors").read_text().splitlines()
+        return [(float(at), message) for at, _, message in (line.partition(" ") for line in lines)]
 
     def writes(self, writer):
         """Its acknowledged writes so far, in order."""
@@ -38,7 +45,7 @@ class Ledger:
         return self._writes[writer]
 
     def _since(self, path, start):
-        for writer in PATHS[path]:
+        for writer in NEW_SESSIONS if path == "new" else PATHS[path]:
             writes = self.writes(writer)
             yield from writes[bisect.bisect(writes, start, key=lambda write: write.acknowledged):]
 
@@ -61,14 +68,14 @@ class Ledger:
         return start > after and all(self.gap(path, start) < 0.5 for path in paths)
 
     def acknowledged(self):
-        return {(writer, write.number) for writer in self._writes for write in self.writes(writer)}
+        return {(writer, write.number) for writer in self.writers() for write in self.writes(writer)}
 
     def doubles(self):
         """The number of writes that a server acknowledged although its successor had done so before they were sent.
 
         Two servers on the same timeline are each other's successors.
         """
-        writes = [write for writer in self._writes for write in self.writes(writer)]
+        writes = [write for writer in self.writers() for write in self.writes(writer)]
         first = {}
         for write in writes:
             term = (write.timeline, write.server)

@@ -6,31 +6,43 @@ import yaml
 from hosts import ROOT, Failure
 
 
-def block(page, heading, language, containing=""):
+def page(name):
+    return (ROOT / "docs" / name).read_text()
+
+
+def blocks(name, heading):
+    """The language and the text of each block of code below a heading."""
+    section = re.search(rf"^## (?:\d\. )?{re.escape(heading)}\n(.*?)(?=^## |\Z)", page(name), re.S | re.M)
+    return re.findall(r"^```(\w*)\n(.*?)^```", section[1] if section else "", re.S | re.M)
+
+
+def block(name, heading, language, containing=""):
     """The first block of code below a heading that has this text."""
-    text = (ROOT / "docs" / page).read_text()
-    section = re.search(rf"^## (?:\d\. )?{re.escape(heading)}\n(.*?)(?=^## |\Z)", text, re.S | re.M)
-    for kind, code in re.findall(r"^```(\w*)\n(.*?)^```", section[1] if section else "", re.S | re.M):
+    for kind, code in blocks(name, heading):
         if kind == language and containing in code:
             return code
-    raise Failure(f"docs/{page} has no block with '{containing}' below '{heading}'")
+    raise Failure(f"docs/{name} has no block with '{containing}' below '{heading}'")
 
 
 def commands(heading, containing=""):
     return block("first-cluster.md", heading, "sh", containing)
 
 
+def for_host(host, text):
+    """The first member's file, with this host's name and address."""
+    return re.sub(r"\b10\.0\.0\.1\b", host.address, text).replace("pg1", host.name)
+
+
 def member_file(host):
-    """The agent's file, with this host's name and address."""
-    text = block("first-cluster.md", "Write the file", "yaml")
-    return yaml.safe_load(re.sub(r"\b10\.0\.0\.1\b", host.address, text).replace("pg1", host.name))
+    return yaml.safe_load(for_host(host, FIRST_FILE))
 
 
 def example(path):
     return (ROOT / "examples" / path).read_text()
 
 
-_FILE = yaml.safe_load(block("first-cluster.md", "Write the file", "yaml"))
+FIRST_FILE = block("first-cluster.md", "Write the file", "yaml")
+_FILE = yaml.safe_load(FIRST_FILE)
 PASSWORD = _FILE["postgresql"]["authentication"]["superuser"]["password"]
 REPLICATOR = "user={username} password={password}".format(**_FILE["postgresql"]["authentication"]["replication"])
 DATA = _FILE["postgresql"]["data_dir"]

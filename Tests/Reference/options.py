@@ -26,6 +26,10 @@ def parse():
     mode.add_argument("--patch-day", action="store_true", help="a minor update of PostgreSQL, judged by a client")
     mode.add_argument("--soak", type=positive, metavar="SECONDS", help="random acts for so long, each at least once")
     mode.add_argument("--benchmark", action="store_true", help="measure each row of the table")
+    mode.add_argument("--stalls", action="store_true", help="the same for a primary that cannot commit")
+    mode.add_argument("--costs", action="store_true", help="measure an idle cluster, and `list --all`, on each store")
+    mode.add_argument("--script", type=existing_file, metavar="FILE",
+                      help="call this Python file's run(options) when the hosts are ready; Tests/Extras has such files")
     mode.add_argument("--diagnose", action="store_true", help="twelve ordinary faults, and what `list` says about each")
     mode.add_argument("--restore", action="store_true", help="restore a dropped table in place, and undo that")
     mode.add_argument("--upgrade-agent", type=existing_file, metavar="PACKAGE",
@@ -38,16 +42,19 @@ def parse():
     ansible.add_argument("--resume", action="store_true", help="use the hosts that a run with --keep has left running")
     soak = parser.add_argument_group("with --soak")
     soak.add_argument("--seed", type=int, metavar="N", help="repeats the order of an earlier run")
-    benchmark = parser.add_argument_group("with --benchmark")
+    benchmark = parser.add_argument_group("with --benchmark, --stalls or --costs")
     benchmark.add_argument("--rounds", type=positive, default=3, metavar="N", help="rounds of each cell (3)")
     benchmark.add_argument("--patroni-rounds", type=positive, default=1, metavar="N", help="those of Patroni (1)")
     benchmark.add_argument("--limit", type=positive, default=40, metavar="SECONDS",
                            help="give up on a cell after so long without a write (40)")
+    benchmark.add_argument("--idle-seconds", type=positive, default=120, metavar="SECONDS",
+                           help="how long an idle cluster rests, and is then measured (120)")
     for name in ("matriarch", "patroni", "floor"):
         benchmark.add_argument(f"--no-{name}", action="store_true", help="leave this column out")
     options = parser.parse_args()
-    if options.only and not (options.soak or options.benchmark or options.ansible):
-        parser.error("--only needs --soak, --benchmark or --ansible")
+    selective = ("soak", "benchmark", "stalls", "costs", "script", "ansible")
+    if options.only and not any(getattr(options, name) for name in selective):
+        parser.error(f"--only needs one of --{', --'.join(selective)}")
     if options.resume and not options.ansible:
         parser.error("--resume needs --ansible")
     return options

@@ -27,7 +27,7 @@ class PatroniCluster(Cluster):
         dynamic = file["bootstrap"]["dcs"]
         del dynamic["takeover_after"]
         # The lease is the same, but Patroni looks at the store as often as it can.
-        dynamic["loop_wait"] = 1
+        dynamic.setdefault("loop_wait", 1)
         if file.pop("wal_archive", None):
             dynamic["postgresql"]["parameters"] |= {"archive_mode": "on", "archive_command": manual.COPY_TO_ARCHIVE}
             dynamic["postgresql"]["recovery_conf"] = {"restore_command": f"cp {manual.ARCHIVE}/%f %p"}

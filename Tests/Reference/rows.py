@@ -210,6 +210,8 @@ class Row:
     # The path that the goal is for.
     path: str = "direct"
     has_floor: bool = False
+    # A stalled server holds its sessions, so only that path is watched.
+    is_stall: bool = False
     # Why there is no figure, for any agent or for Patroni.
     lacks: str = ""
     patroni_lacks: str = ""

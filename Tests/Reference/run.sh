@@ -9,11 +9,14 @@
 #   sudo Tests/run.sh extras hosts --patch-day                  a minor update of PostgreSQL, judged by a client
 #   sudo Tests/run.sh extras hosts --soak SECONDS [--seed N]    random faults, reboots and operators' acts
 #   sudo Tests/run.sh extras hosts --benchmark [--only ROW]...  seconds without a write, beside Patroni and the floor
+#   sudo Tests/run.sh extras hosts --stalls [--only ROW]...     the same when the primary cannot commit
+#   sudo Tests/run.sh extras hosts --costs [--only NAME]...     an idle cluster and `list --all`, on each store
 #   sudo Tests/run.sh extras hosts --upgrade-agent PACKAGE      new agents for a cluster of the previous release
 #
-# Environment: MATRIARCH_PACKAGE a .deb that is built already; MATRIARCH_HOSTS the directory for the hosts' disks and
-# logs (.build/hosts); MATRIARCH_PG_SLOTS an installation of PostgreSQL 17.9 or 18.3 for the benchmark's row `slot`;
-# MATRIARCH_SUITE=trixie gives the hosts of --ansible Debian 13.
+# Environment: MATRIARCH_PACKAGE a .deb that is built already, or MATRIARCH_BIN a directory with the programs;
+# MATRIARCH_HOSTS the directory for the hosts' disks and logs (.build/hosts); MATRIARCH_PG_SLOTS an installation of
+# PostgreSQL 17.9 or 18.3 for the benchmark's row `slot`; MATRIARCH_SUITE=trixie gives the hosts of --ansible Debian 13;
+# MATRIARCH_SYSTEM a directory that the hosts see as /mnt/system.
 # Status: 0 passed, 1 failed, 2 the set-up failed.
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -22,9 +25,10 @@ ROOT=$(cd "$HERE/../.." && pwd)
 source "$ROOT/Tests/setup.sh"
 export PYTHONDONTWRITEBYTECODE=1
 
-# The servers, what the clients need, and what the package depends on.
+# The servers, what the clients and Tests/Extras need, and what the package depends on.
 LIBRARIES=(libyaml-0-2 libsodium23 libzookeeper-mt2 libpq5 libsqlite3-0 libzstd1 libgssapi-krb5-2)
-PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-psycopg2 "${LIBRARIES[@]}")
+PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-psycopg2 "${LIBRARIES[@]}"
+    etcd-client prometheus krb5-kdc krb5-admin-server faketime openssl)
 # The hosts for Ansible have only what it needs to log in, and the writer's driver. They install the rest themselves.
 EMPTY_HOST=(openssh-server python3 python3-apt python3-psycopg2)
 MIRROR=(postgresql zookeeper haproxy etcd-server etcd-client ansible-core openssh-client openssl "${LIBRARIES[@]}")
@@ -54,8 +58,28 @@ trixie)
 *) fail_setup "no such suite: $MATRIARCH_SUITE" 'MATRIARCH_SUITE is bookworm or trixie.' ;;
 esac
 
+# A package with only the programs of MATRIARCH_BIN, the unit, and the libraries that a debug build takes from Swift.
+wrap_programs() (
+    set -e
+    umask 022
+    tree=$work/wrapped
+    rm -rf "$tree"
+    install -D -t "$tree/usr/bin" "$MATRIARCH_BIN"/matriarch{,-guard}
+    mkdir -p "$tree"/{DEBIAN,usr/lib/systemd/system}
+    sed s,/usr/local/bin/,/usr/bin/, "$ROOT/examples/matriarch.service" >"$tree/usr/lib/systemd/system/matriarch.service"
+    ldd "$MATRIARCH_BIN/matriarch" | sed -n 's,.* => \(/.*/swift/[^ ]*\) .*,\1,p' | xargs -r cp -L -t "$tree/usr/lib"
+    printf '%s\n' 'Package: matriarch' 'Version: 0' "Architecture: $(dpkg --print-architecture)" 'Maintainer: none' \
+        'Description: programs under test' >"$tree/DEBIAN/control"
+    dpkg-deb -Znone --build "$tree" "$1" >/dev/null
+    rm -rf "$tree"
+)
+
 package=${MATRIARCH_PACKAGE:-}
-if [[ -z $package ]]; then
+if [[ -z $package && -n ${MATRIARCH_BIN:-} ]]; then
+    package=$work/wrapped.deb
+    rm -f "$package"
+    wrap_programs "$package"
+elif [[ -z $package ]]; then
     rm -rf "$work/packages"
     bash "$ROOT/examples/packages/build.sh" "$work/packages" || fail_setup 'the package could not be built (see above)'
     package=$(echo "$work"/packages/matriarch_*.deb)
@@ -66,6 +90,9 @@ fi
 ensure_patroni "$work" ||
     fail_setup 'Patroni could not be installed (see above)' 'It comes from the Python package index.'
 echo "$(realpath "$venv"):/opt/patroni" >"$work/binds"
+if has --costs; then ensure_installed "${NEEDS_CONSUL[@]}"; fi
+if command -v consul >/dev/null; then echo "$(command -v consul):/usr/local/bin/consul" >>"$work/binds"; fi
+if [[ -n ${MATRIARCH_SYSTEM:-} ]]; then echo "$MATRIARCH_SYSTEM:/mnt/system" >>"$work/binds"; fi
 
 # A release whose slot worker can hold up a promotion. Debian does not keep old minor releases, but conda-forge does.
 if [[ " $* " == *' --benchmark '* ]]; then
@@ -145,7 +172,7 @@ if ! has --ansible; then
     drive main.py
 fi
 if ! has --manual && ! has --restore && ! has --upgrade-agent && ! has --patch-day && ! has --soak &&
-    ! has --diagnose && ! has --benchmark; then
+    ! has --diagnose && ! has --benchmark && ! has --stalls && ! has --costs && ! has --script; then
     ensure_installed 'dpkg-dev|command -v dpkg-scanpackages' 'gpg|command -v gpg' 'gpg-agent|command -v gpg-agent'
     use "$ansible_hosts"
     if [[ $(cat "$place/packages.txt" 2>/dev/null) != "${EMPTY_HOST[*]}; ${MIRROR[*]}" ]]; then

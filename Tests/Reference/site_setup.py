@@ -9,9 +9,10 @@ import manual
 from hosts import ALL, APPLICATION, HERE, LOGS, SHARE, on_each, wait
 
 
-def install(package=None):
+def install(package=None, keeps_logs=False):
     """Installs the package under test, unless another one is given."""
-    shutil.rmtree(LOGS, ignore_errors=True)
+    if not keeps_logs:
+        shutil.rmtree(LOGS, ignore_errors=True)
     for directory in ("packages", "wal", "ledger"):
         (SHARE / directory).mkdir(parents=True)
     for directory in (SHARE, SHARE / "packages"):
@@ -26,6 +27,10 @@ def install(package=None):
 
 def member(host):
     ensemble.install(host)
+    install_package(host)
+
+
+def install_package(host):
     host.write("/etc/apt/apt.conf.d/yes", 'APT::Get::Assume-Yes "true";\n')
     # The package is built already.
     steps = [line for line in manual.commands("Install").splitlines() if "build.sh" not in line]

@@ -2,10 +2,10 @@
 
 import base64
 import json
-import os
-import resource
-import subprocess
-import time
+
+import ensemble
+import stores
+from hosts import APPLICATION, MEMBERS, Failure
 
 CLUSTERS = 1000
 NAMESPACE = "/listing"
@@ -44,29 +44,25 @@ def encoded(text):
     return base64.b64encode(text.encode()).decode()
 
 
-def fill(server):
+def fill(store):
     """Writes each cluster with one transaction."""
     clusters = {f"{NAMESPACE}/cluster{number}": cluster_keys(number) for number in range(CLUSTERS)}
-    if server.kind == "zookeeper":
-        return fill_zookeeper(server, clusters)
+    if store == "ensemble":
+        return fill_zookeeper(clusters)
     for root, keys in clusters.items():
         pairs = [(f"{root}/{key}", encoded(value)) for key, value in keys.items()]
-        if server.kind == "etcd":
+        if store == "etcd":
             puts = [{"request_put": {"key": encoded(key), "value": value}} for key, value in pairs]
-            answer = server.call("POST", "/v3/kv/txn", json.dumps({"success": puts}))
+            answer = stores.call(store, APPLICATION, "/v3/kv/txn", {"success": puts})
         else:
             puts = [{"KV": {"Verb": "set", "Key": key[1:], "Value": value}} for key, value in pairs]
-            answer = server.call("PUT", "/v1/txn", json.dumps(puts))
+            answer = stores.call(store, APPLICATION, "/v1/txn", puts, "PUT")
         if answer is None:
-            raise RuntimeError(f"cannot write {root}")
+            raise Failure(f"cannot write {root}")
 
 
-def fill_zookeeper(server, clusters):
-    from kazoo.client import KazooClient
-
-    client = KazooClient(hosts=f"127.0.0.1:{server.port}", timeout=10)
-    client.start(15)
-    try:
+def fill_zookeeper(clusters):
+    with ensemble.session() as client:
         client.create(NAMESPACE)
         for root, keys in clusters.items():
             transaction = client.transaction()
@@ -75,29 +71,17 @@ def fill_zookeeper(server, clusters):
             for key, value in keys.items():
                 transaction.create(f"{root}/{key}", value.encode())
             transaction.commit()
-    finally:
-        client.stop()
-        client.close()
 
 
-def processor_seconds():
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
-
-
-def run_once(program, server):
-    scheme = "etcd3" if server.kind == "etcd" else server.kind
-    command = [program, "list", "--all", "--dcs-url", f"{scheme}://127.0.0.1:{server.port}{NAMESPACE}"]
-    began, used = time.monotonic(), processor_seconds()
-    result = subprocess.run(command, capture_output=True, text=True, timeout=60, env={}, check=False)
-    figures = {"seconds": time.monotonic() - began, "cpu": processor_seconds() - used, "load": os.getloadavg()[0]}
+def run_once(store):
+    """The seconds from the start of the command to its exit, and its processor seconds."""
+    if store == "ensemble":
+        url = f"zookeeper://{MEMBERS[0].store_address}:2181"
+    else:
+        url = f"{'etcd3' if store == 'etcd' else store}://{stores.address(store, APPLICATION)}"
+    output = MEMBERS[0].run(f"TIMEFORMAT='%R %U %S'; time matriarch list --all --dcs-url {url}{NAMESPACE} || echo $?")
+    *_, elapsed, user, system, status = output.split()
     summary = f"{CLUSTERS} clusters: {CLUSTERS // 100} critical, {CLUSTERS - CLUSTERS // 100} ok"
-    if result.returncode != 2 or summary not in result.stdout:
-        raise RuntimeError(f"wrong result, status {result.returncode}: {result.stderr or result.stdout[-300:]}")
-    return figures
-
-
-def measure(program, server, runs):
-    """The figures of each run, from the start of the command to its exit."""
-    fill(server)
-    return [run_once(program, server) for _ in range(runs)]
+    if status != "2" or summary not in output:
+        raise Failure(f"list --all has a wrong result: {output[-300:]}")
+    return float(elapsed), float(user) + float(system)
