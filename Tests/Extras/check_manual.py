@@ -1,15 +1,16 @@
 """Follows the manual on a real cluster, runs the dashboard's queries, and fires each alert. Started by run.sh."""
 
 import json
-import os
-import pathlib
 import re
-import signal
 import urllib.parse
 
-from hosts import MEMBERS, Hosts, get, ok, passed, wait
+import database
+import manual
+from cluster import FILE, others
+from common import CLUSTER, WORK, begin, configure, end, get, healthy, ok, shell, wait, write
+from hosts import APPLICATION, MEMBERS, ROOT, SHARE
 
-DOCS, EXAMPLES = pathlib.Path("docs"), pathlib.Path("examples")
+DOCS, EXAMPLES, WAL = ROOT / "docs", ROOT / "examples", SHARE / "wal"
 fired = set()
 
 
@@ -18,57 +19,59 @@ def blocks(page, language):
     return re.findall(rf"(?<!-->\n)```{language}\n(.*?)```", (DOCS / page).read_text(), re.S)
 
 
-def run(hosts, script):
-    print(hosts.shell(script), end="")
+def follow(script, host=MEMBERS[0]):
+    # The shell is that of postgres already, and sudo would swallow the answers to later questions.
+    print(shell(script.replace("sudo -u postgres ", ""), host), end="")
     ok("; ".join(line.split("#")[0].strip() for line in script.splitlines()))
 
 
-def first_cluster(hosts):
+def sql(statement, host=APPLICATION):
+    """Through HAProxy, unless a member is named."""
+    rows = database.sql(host, statement, database="postgres", port=5000 if host is APPLICATION else 5432, connect_timeout=30)
+    return rows and rows[0][0]
+
+
+def first_cluster():
     doctor, listing, connect, backups, planned, question, afterwards = blocks("first-cluster.md", "sh")
-    hosts.start_store()
-    run(hosts, doctor)
-    os.environ["MATRIARCH_CONFIG_FILE"] = "pg1.yml"
-    for number in MEMBERS:
-        hosts.start_member(number)
-    hosts.healthy()
-    run(hosts, listing)
-    hosts.write("haproxy.cfg", re.sub(r" *(user|group) haproxy\n", "", (EXAMPLES / "clients/haproxy.cfg").read_text()))
-    hosts.start("haproxy", "/usr/sbin/haproxy", "-f", "haproxy.cfg")
+    configure()
+    follow(doctor)
+    CLUSTER.start()
+    healthy()
+    follow(listing)
 
     def leads_to_primary():
-        return all(hosts.sql("select pg_is_in_recovery()") == "f" for _ in MEMBERS)
+        return all(sql("select not pg_is_in_recovery()") for _ in MEMBERS)
 
     wait("HAProxy finds the primary", leads_to_primary)
     fires("NoRecentBackup")
-    for script in (connect, backups, planned):
-        run(hosts, script)
-    leader = hosts.healthy()
-    run(hosts, question.replace("pg1", f"pg{leader}"))
-    hosts.switch_off(leader)
+    follow(connect, APPLICATION)
+    follow(backups)
+    follow(planned)
+    leader = healthy()
+    follow(question.replace("pg1", leader.name))
+    leader.cut_power()
     wait("HAProxy finds the next primary", leads_to_primary)
-    assert hosts.sql("select count(*) from orders") == "1000"
-    run(hosts, f"export MATRIARCH_CONFIG_FILE=pg{leader % 3 + 1}.yml\n{afterwards}")
-    hosts.start_member(leader)
-    hosts.healthy()
+    assert sql("select count(*) from orders") == 1000
+    follow(afterwards, others(leader)[0])
+    leader.switch_on()
+    healthy()
 
 
 def query(expression):
-    return get("http://127.0.0.1:9090/api/v1/query?" + urllib.parse.urlencode({"query": expression}))["data"]["result"]
+    return get(f"http://{APPLICATION.address}:9090/api/v1/query?" + urllib.parse.urlencode({"query": expression}))["data"]["result"]
 
 
 def firing():
     return {row["metric"]["alertname"] for row in query('ALERTS{alertstate="firing"}')}
 
 
-def start_prometheus(hosts):
+def start_prometheus():
     """With the rules as they are, but without their waits, and with 64 MB for their sizes."""
-    hosts.shell("promtool check rules examples/monitoring/alerts.yml")
     rules = (EXAMPLES / "monitoring/alerts.yml").read_text()
-    hosts.write("alerts.yml", re.sub(r"\d+ \* 2\^20", "64 * 2^20", re.sub(r" *for: .*\n", "", rules)).replace("5s", "1s"))
-    hosts.write("prometheus.yml", blocks("monitoring.md", "yaml")[0].replace("5s", "2s"))
-    hosts.start(
-        "prometheus", "prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=metrics",
-        "--web.listen-address=127.0.0.1:9090")
+    shell("promtool check rules /dev/stdin < <(cat)", APPLICATION, answers=rules)
+    write("alerts.yml", re.sub(r"\d+ \* 2\^20", "64 * 2^20", re.sub(r" *for: .*\n", "", rules)).replace("5s", "1s"))
+    write("prometheus.yml", blocks("monitoring.md", "yaml")[0].replace("5s", "2s"))
+    APPLICATION.start_job("scraper", "prometheus", f"--config.file={WORK}/prometheus.yml", f"--storage.tsdb.path={WORK}/metrics")
     return set(re.findall(r"alert: (\w+)", rules))
 
 
@@ -86,55 +89,52 @@ def fires(*names):
         ok(f"Matriarch{name} fires")
 
 
-def alerts(hosts):
+def alerts():
     fires("ConfigurationNotInEffect")  # The manual has changed max_connections.
-    leader = hosts.healthy()
-    replicas = [number for number in MEMBERS if number != leader]
+    replicas = others(healthy())
     segments = []
     for _ in range(4):
-        hosts.sql("insert into orders values (1)")
-        segments.append(hosts.sql("select pg_walfile_name(pg_switch_wal())"))
-    wait("the last segment is archived", lambda: list(pathlib.Path("wal").rglob(f"{segments[-1]}.zst")))
-    next(pathlib.Path("wal").rglob(f"{segments[1]}.zst")).unlink()
+        sql("insert into orders values (1)")
+        segments.append(sql("select pg_walfile_name(pg_switch_wal())"))
+    wait("the last segment is archived", lambda: list(WAL.rglob(f"{segments[-1]}.zst")))
+    next(WAL.rglob(f"{segments[1]}.zst")).unlink()
     fires("ArchiveIncomplete")
-    hosts.shell("matriarch edit-config -s partner.urls=http://127.0.0.9:8008")
+    shell("matriarch edit-config -s partner.urls=http://127.0.0.9:8008")
     fires("PartnerSite")
-    hosts.shell("matriarch edit-config -s backup.jobs.full.schedule='0 3 * * *' -s backup.jobs.full.command=/bin/false")
+    shell("matriarch edit-config -s backup.jobs.full.schedule='0 3 * * *' -s backup.jobs.full.command=/bin/false")
     fires("BackupJobFails")
-    hosts.shell("matriarch pause --wait")
+    shell("matriarch pause --wait")
     fires("LongPause")
-    postmaster = int(pathlib.Path(f"pg{replicas[0]}/demo/postmaster.pid").read_text().split()[0])
-    os.kill(postmaster, signal.SIGSTOP)
-    try:
-        fires("Stalled")
-    finally:
-        os.kill(postmaster, signal.SIGCONT)
-    hosts.sql("select pg_wal_replay_pause()", f"127.0.0.{replicas[0]}")
-    hosts.sql("select pg_create_physical_replication_slot('forgotten', true)")
-    os.chmod("wal", 0)
+    postmaster = f"$(head -n 1 {manual.DATA}/postmaster.pid)"
+    replicas[0].run(f"kill -STOP {postmaster}")
+    fires("Stalled")
+    replicas[0].run(f"kill -CONT {postmaster}")
+    sql("select pg_wal_replay_pause()", replicas[0])
+    sql("select pg_create_physical_replication_slot('forgotten', true)")
+    WAL.chmod(0)
     for _ in range(12):
-        hosts.sql("insert into orders values (1); select pg_switch_wal()")
+        sql("insert into orders values (1); select pg_switch_wal()")
     fires("ReplicaLags", "SlotHoldsWAL", "ArchiveBehind")
-    os.chmod("wal", 0o700)
-    hosts.shell(f"$PG_BIN/pg_ctl stop -D pg{replicas[0]}/demo")
+    WAL.chmod(0o700)
+    shell(f"{manual.BIN}/pg_ctl stop -D {manual.DATA}", replicas[0])
     fires("PostgresDown")
-    hosts.shell(
+    shell(
         "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pg1 -days 10 -keyout own.key -out own.crt\n"
-        'echo "ctl: {certfile: $PWD/own.crt, keyfile: $PWD/own.key}" >>pg1.yml\n'
+        f'echo "ctl: {{certfile: $PWD/own.crt, keyfile: $PWD/own.key}}" >>{FILE}\n'
         "matriarch reload\nmatriarch resume --wait\nmatriarch edit-config -s failsafe_majority=false -s failsafe_mode=false")
     fires("CertificateEnds")
-    for number in replicas:
-        hosts.stop(f"pg{number}")
+    for host in replicas:
+        host.run("systemctl stop matriarch")
     fires("AgentDown", "NoReplicaStreams")
-    hosts.stop("store")
+    for host in MEMBERS:
+        host.run("systemctl stop zookeeper")
     fires("LeaseAtRisk", "NoLeader")
 
 
-def main():
-    os.umask(0o077)
-    hosts = Hosts(blocks("first-cluster.md", "yaml")[0])
-    names = start_prometheus(hosts)
-    first_cluster(hosts)
+def run(options):
+    begin()
+    names = start_prometheus()
+    first_cluster()
     dashboard()
     wait("no alert fires in a healthy cluster", lambda: not firing())
     ok("no alert fires in a healthy cluster")
@@ -142,10 +142,7 @@ def main():
     elsewhere = {"first-cluster.md", "performance.md", "members.md", "passwords.md", "security.md", "tls.md"}
     for page in sorted({path.name for path in DOCS.glob("*.md")} - elsewhere):
         for script in blocks(page, "sh"):
-            run(hosts, script)
-    alerts(hosts)
+            follow(script)
+    alerts()
     assert fired == names, f"never fired: {names - fired}"
-    print(f"{len(passed)} passed, 0 failed")
-
-
-main()
+    return end()

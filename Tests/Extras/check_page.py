@@ -5,13 +5,12 @@ import fcntl
 import json
 import os
 import pathlib
-import re
 import select
 import subprocess
-import urllib.error
-import urllib.request
 
-from hosts import MEMBERS, Hosts, ok, passed, wait
+from cluster import others, request
+from common import CLUSTER, begin, configure, edit, end, healthy, ok, shell, wait
+from hosts import MEMBERS, ROOT
 
 LOGIN = {"Authorization": "Basic " + base64.b64encode(b"operator:change-me").decode()}
 MARKUP = "<img src=x onerror=alert(1)>"
@@ -23,7 +22,7 @@ class Browser:
     def __init__(self):
         (theirs, self.orders), (self.answers, out) = os.pipe(), os.pipe()
         theirs, out = (fcntl.fcntl(one, fcntl.F_DUPFD, 50) for one in (theirs, out))
-        options = "--headless --no-sandbox --disable-gpu --hide-scrollbars --remote-debugging-pipe --user-data-dir=browser"
+        options = "--headless --no-sandbox --no-proxy-server --disable-gpu --hide-scrollbars --remote-debugging-pipe --user-data-dir=browser"
         subprocess.Popen(["bash", "-c", f"exec chromium {options} 3<&{theirs} 4>&{out} 2>browser.log"], pass_fds=(theirs, out))
         self.number, self.rest, self.session, self.complaints = 0, b"", {}, []
         target = self.call("Target.createTarget", url="about:blank")
@@ -79,69 +78,64 @@ class Browser:
         assert self.value("document.documentElement.scrollWidth") <= width, f"the page is wider than {width} pixels"
         image = self.call("Page.captureScreenshot", captureBeyondViewport=True, clip={
             "x": 0, "y": 0, "width": width, "height": self.value("document.documentElement.scrollHeight"), "scale": 1})
-        pathlib.Path(f"page-{name}.png").write_bytes(base64.b64decode(image["data"]))
+        place = ROOT / "docs" if os.environ.get("MATRIARCH_RECORD") == "1" else pathlib.Path()
+        (place / f"page-{name}.png").write_bytes(base64.b64decode(image["data"]))
 
 
-def fetch(number, path, headers=LOGIN):
-    request = urllib.request.Request(f"http://127.0.0.{number}:8008{path}", headers=headers)
-    try:
-        with urllib.request.urlopen(request, timeout=10) as answer:
-            return answer.status, answer.read()
-    except urllib.error.HTTPError as error:
-        return error.code, b""
+def fetch(host, path, **login):
+    return request(host, path, seconds=10, **login)
 
 
-def set_zone(hosts, number, zone):
-    text = re.sub(r"(?m)^tags:.*\n", "", pathlib.Path(f"pg{number}.yml").read_text())
-    hosts.write(f"pg{number}.yml", f"{text}tags: {{zone: '{zone}'}}\n")
+def set_zone(host, zone):
+    edit(f"tags: {{zone: '{zone}'}}", [host])
 
 
-def failover(hosts, browser, old):
-    browser.press(".node", f"pg{old}")
-    browser.shows("#what-if", f"If the host of pg{old} fails now", "would become the leader", "No acknowledged commit would be lost")
-    hosts.switch_off(old)
-    browser.shows("#verdict", "attention", f"pg{old}")
+def failover(browser, old):
+    browser.press(".node", f"{old.name}")
+    browser.shows("#what-if", f"If the host of {old.name} fails now", "would become the leader", "No acknowledged commit would be lost")
+    old.cut_power()
+    browser.shows("#verdict", "attention", f"{old.name}")
     browser.picture("phone", 390, "dark")
-    browser.shows("#events", f"Failover from pg{old} to")
-    hosts.start_member(old)
-    new = hosts.healthy()
-    browser.shows("#verdict", f"pg{new} is the leader. Nothing is wrong.")
+    browser.shows("#events", f"Failover from {old.name} to")
+    old.switch_on()
+    new = healthy()
+    browser.shows("#verdict", f"{new.name} is the leader. Nothing is wrong.")
     browser.press(".event > summary", "Failover")
-    browser.shows(".event[open]", f"pg{old} stopped responding", f"pg{new} took the leader key", "promotion", "came back")
+    browser.shows(".event[open]", f"{old.name} stopped responding", f"{new.name} took the leader key", "promotion", "came back")
     browser.press(".event[open] details summary", "took the leader key")
     browser.shows(".event[open]", "[race.acquire]", "position=")
     browser.press(".event[open] details summary", "took the leader key")
     return new
 
 
-def main():
-    os.umask(0o077)
-    configuration = re.search(r"```yaml\n(.*?)```", pathlib.Path("docs/first-cluster.md").read_text(), re.S)[1]
-    hosts = Hosts(configuration.replace("  dcs:\n", "  dcs:\n    ttl: 8\n    loop_wait: 2\n    retry_timeout: 3\n"))
-    os.environ["MATRIARCH_CONFIG_FILE"] = "pg1.yml"
-    hosts.start_store()
-    for number, zone in zip(MEMBERS, ("east", "north", "west")):
-        set_zone(hosts, number, zone)
-        hosts.start_member(number)
-    first = hosts.healthy()
-    server = first % 3 + 1
-    size = sum(len(fetch(server, path)[1]) for path in ("/ui", "/ui/page.css", "/ui/page.js"))
-    assert 0 < size < 150_000 and fetch(server, "/ui/now", {})[0] == 401 and fetch(server, "/", {})[0] == 503
+def run(options):
+    begin()
+    configure()
+    edit("bootstrap: {dcs: {ttl: 8, loop_wait: 2, retry_timeout: 3}}")
+    for host, zone in zip(MEMBERS, ("east", "north", "west")):
+        set_zone(host, zone)
+        # A killed agent stays down until the test starts it.
+        host.write("/etc/systemd/system/matriarch.service.d/test.conf", "[Service]\nRestart=no\n")
+    CLUSTER.start()
+    first = healthy()
+    server = others(first)[0]
+    size = sum(len(fetch(server, path)[1].encode()) for path in ("/ui", "/ui/page.css", "/ui/page.js"))
+    assert 0 < size < 150_000 and fetch(server, "/ui/now", login=None)[0] == 401 and fetch(server, "/", login=None)[0] == 503
     ok(f"the page has {size} bytes, and needs the password")
 
     browser = Browser()
-    browser.call("Page.navigate", url=f"http://127.0.0.{server}:8008/ui")
-    browser.shows("#verdict", f"pg{first} is the leader. Nothing is wrong.")
-    hosts.shell("matriarch backup create; matriarch edit-config -s maximum_lag_on_failover=2097152 --force")
+    browser.call("Page.navigate", url=f"http://{server.address}:8008/ui")
+    browser.shows("#verdict", f"{first.name} is the leader. Nothing is wrong.")
+    shell("matriarch backup create; matriarch edit-config -s maximum_lag_on_failover=2097152 --force")
     browser.shows("#events", "maximum_lag_on_failover = 2097152")
-    second = failover(hosts, browser, first)
+    second = failover(browser, first)
 
-    browser.press(".node", f"pg{first}")
-    browser.press(".node", f"pg{first}")
-    browser.shows("#what-if", f"pg{second} would remain the leader", f"--candidate pg{first}")
-    hosts.shell(browser.value("document.querySelector('.command code').innerText") + " --force")
-    browser.shows("#events", f"Switchover from pg{second} to pg{first}")
-    browser.shows("#verdict", f"pg{first} is the leader. Nothing is wrong.")
+    browser.press(".node", f"{first.name}")
+    browser.press(".node", f"{first.name}")
+    browser.shows("#what-if", f"{second.name} would remain the leader", f"--candidate {first.name}")
+    shell(browser.value("document.querySelector('.command code').innerText") + " --force")
+    browser.shows("#events", f"Switchover from {second.name} to {first.name}")
+    browser.shows("#verdict", f"{first.name} is the leader. Nothing is wrong.")
     browser.shows("#what-if", "or pg", "No acknowledged commit would be lost")
     browser.shows("#more", "The newest backup began", "would lose no commits", "in use")
     browser.picture("desktop", 1100, "light")
@@ -153,29 +147,22 @@ def main():
     assert len(controls) > 8 and all(one["name"]["value"] for one in controls), controls
     ok(f"a screen reader has a name for each of {len(controls)} controls")
 
-    set_zone(hosts, server, MARKUP)
-    hosts.shell(f"matriarch reload pg{server} --force; matriarch edit-config -p max_connections=120 --force")
+    set_zone(server, MARKUP)
+    shell(f"matriarch reload {server.name} --force; matriarch edit-config -p max_connections=120 --force")
     browser.shows("#members", MARKUP)
     browser.shows("#more", "max_connections: 100->120")
     assert browser.value("document.images.length") == 0 and not browser.complaints, browser.complaints
     ok("a tag stays text, and the browser has no complaint")
 
-    for number in MEMBERS:
-        agent = hosts.processes.pop(f"pg{number}")
-        agent.kill()
-        agent.wait()
-        if number == server:
+    for host in MEMBERS:
+        host.run("systemctl kill --kill-whom=main --signal=KILL matriarch")
+        if host is server:
             browser.shows("#verdict", "cannot show the cluster", "Ask pg")
-        hosts.start_member(number)
-        wait("the agent is back", lambda: fetch(number, "/liveness")[0] == 200)
+        wait("the agent is back", lambda: host.run("systemctl start matriarch; echo") and fetch(host, "/liveness")[0] == 200)
     browser.call("Page.reload")
-    browser.shows("#events", f"Failover from pg{first} to pg{second}")
-    text = pathlib.Path(f"pg{server}.yml").read_text()
-    hosts.write(f"pg{server}.yml", text.replace("restapi:\n", "restapi:\n  ui: false\n"))
-    hosts.shell(f"matriarch reload pg{server} --force")
+    browser.shows("#events", f"Failover from {first.name} to {second.name}")
+    edit("restapi: {ui: false}", [server])
+    shell(f"matriarch reload {server.name} --force")
     wait("the page is off", lambda: fetch(server, "/ui")[0] == 404)
     ok("restapi.ui: false")
-    print(f"{len(passed)} passed, 0 failed")
-
-
-main()
+    return end()

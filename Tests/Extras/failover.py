@@ -1,87 +1,80 @@
-"""A failover with the packaged programs of another system. Started by systems.sh, as root, in the cluster's directory.
+"""A failover with the packaged programs of another system. Started by systems.sh.
 
-    failover.py ROOT GLIBC_VERSION
-
-The members run in the root file system ROOT. ZooKeeper and the client are those of this machine.
+The hosts see that system's files as /mnt/system, which is the root directory of the members and the commands.
+MATRIARCH_SYSTEM_PG_BIN is where it has PostgreSQL, and MATRIARCH_SYSTEM_GLIBC is the version of its glibc.
 """
 
 import os
 import pathlib
 import re
 import secrets
-import subprocess
-import sys
+import shlex
 
-from hosts import MEMBERS, Hosts, get, ok, wait
+import manual
+from cluster import FILE, others
+from common import CLUSTER, configure, edit, healthy, ok, wait
+from database import sql, value
+from hosts import MEMBERS
 
-ROOT, GLIBC = pathlib.Path(sys.argv[1]), sys.argv[2]
-UID, GID = re.search(r"(?m)^postgres:x:(\d+):(\d+)", (ROOT / "etc/passwd").read_text()).groups()
-INSIDE = ["unshare", f"--root={ROOT}", f"--wd={pathlib.Path.cwd()}", f"--setuid={UID}", f"--setgid={GID}"]
-
-
-class PackagedHosts(Hosts):
-    def start_member(self, number):
-        self.start(f"pg{number}", *INSIDE, "/usr/bin/matriarch", "run", f"pg{number}.yml")
+SYSTEM = pathlib.Path(os.environ["MATRIARCH_SYSTEM"])
+PG_BIN, GLIBC = os.environ["MATRIARCH_SYSTEM_PG_BIN"], os.environ["MATRIARCH_SYSTEM_GLIBC"]
+# All that the programs see of the host.
+SHARED = ["/etc/matriarch", "/var/lib/postgresql", "/tmp", manual.ARCHIVE]
+INSIDE = ["RootDirectory=/mnt/system", "MountAPIVFS=yes", "BindReadOnlyPaths=/etc/passwd",
+          f"BindPaths={' '.join(SHARED)}"]
 
 
 def inside(*command):
-    done = subprocess.run([*INSIDE, *command], capture_output=True, text=True, timeout=300, check=False)
-    assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
-    return done.stdout
+    properties = [f"--property={one}" for one in INSIDE]
+    MEMBERS[0].run(shlex.join(["systemd-run", "--pipe", "--uid=postgres", *properties, *command]), seconds=300)
 
 
-def parent(pid):
-    return re.search(r"PPid:\s*(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1]
-
-
-def check_libraries(hosts):
-    absent = [file for name in ("libzookeeper*", "libsodium*") for file in (ROOT / "usr").rglob(name)]
+def check_libraries():
+    absent = [file for name in ("libzookeeper*", "libsodium*") for file in (SYSTEM / "usr").rglob(name)]
     assert not absent, f"the system has {absent}"
-    for number in MEMBERS:
-        guard = parent(pathlib.Path(f"pg{number}/demo/postmaster.pid").read_text().split()[0])
-        for program, pid in (("matriarch", hosts.processes[f"pg{number}"].pid), ("matriarch-guard", guard)):
-            files = set(re.findall(r"(?m) (/\S+\.so\S*|/\S+/bin/\S+)$", pathlib.Path(f"/proc/{pid}/maps").read_text()))
-            assert f"{ROOT}/usr/bin/{program}" in files and all(file.startswith(f"{ROOT}/") for file in files), files
-            [libc] = [file for file in files if file.endswith("/libc.so.6")]
-            version = re.search(rb"stable release version (\d+\.\d+)", pathlib.Path(libc).read_bytes())[1].decode()
+    for host in MEMBERS:
+        agent = host.run("systemctl show --value --property=MainPID matriarch")
+        guard = host.run(f"ps -o ppid= -p $(head -n 1 {manual.DATA}/postmaster.pid)")
+        for program, pid in (("matriarch", int(agent)), ("matriarch-guard", int(guard))):
+            host.run(f"test /proc/{pid}/root -ef /mnt/system")
+            files = set(re.findall(r"(?m) (/\S+\.so\S*|/\S+/bin/\S+)$", host.run(f"cat /proc/{pid}/maps")))
+            assert f"/usr/bin/{program}" in files and all((SYSTEM / file[1:]).exists() for file in files), files
+            [libc] = [SYSTEM / file[1:] for file in files if file.endswith("/libc.so.6")]
+            version = re.search(rb"stable release version (\d+\.\d+)", libc.read_bytes())[1].decode()
             assert version == GLIBC, f"{program} has mapped {libc}, which is glibc {version}"
-    ok(f"all agents and guards have mapped glibc {version}; the system has neither ZooKeeper's client nor libsodium")
+    ok(f"all agents and guards have mapped glibc {GLIBC}; the system has neither ZooKeeper's client nor libsodium")
 
 
-def fail_over(hosts, old):
-    hosts.sql("create table orders as select generate_series(1, 1000)", f"127.0.0.{old}")
-    hosts.switch_off(old)
-
-    def successor():
-        members = get(f"http://127.0.0.{old % 3 + 1}:8008/cluster")["members"]
-        return next((one["host"] for one in members if one["role"] == "leader" and one["name"] != f"pg{old}"), None)
-
-    new = wait("another member leads", successor)
-    wait("it is promoted", lambda: hosts.sql("select pg_is_in_recovery()", new) == "f")
-    hosts.sql("insert into orders values (0)", new)
-    hosts.start_member(old)
-    wait("the old leader has all rows", lambda: hosts.sql("select count(*) from orders", f"127.0.0.{old}") == "1001")
-    assert f"127.0.0.{hosts.healthy()}" == new
-    ok(f"failover from pg{old} to pg{new[-1]} with PostgreSQL {hosts.sql('show server_version', new)}; no row is lost")
+def fail_over(old):
+    sql(old, "create table orders as select generate_series(1, 1000)", database="postgres")
+    old.cut_power()
+    new = wait("another member is promoted", lambda: next(
+        (host for host in others(old) if value(host, "select not pg_is_in_recovery()")), None))
+    sql(new, "insert into orders values (0)", database="postgres")
+    old.switch_on()
+    wait("the old leader has all rows", lambda: value(old, "select count(*) from orders") == 1001)
+    assert healthy() is new
+    ok(f"failover from {old.name} to {new.name} with PostgreSQL {value(new, 'show server_version')}; no row is lost")
 
 
-def main():
-    os.umask(0o077)
+def run(options):
+    for path in ("/proc", "/sys", "/dev", "/run", *SHARED):
+        (SYSTEM / path[1:]).mkdir(parents=True, exist_ok=True)
+    configure(manual.FIRST_FILE.replace(manual.BIN, PG_BIN))
+    edit("""
+        bootstrap: {dcs: {ttl: 15, loop_wait: 2, retry_timeout: 5}}
+        postgresql: {parameters: {unix_socket_directories: /tmp}}
+        wal_archive: {encryption_key_file: /etc/matriarch/key}""")
+    key = secrets.token_hex(32)
+    for host in MEMBERS:
+        host.write("/etc/matriarch/key", key, "postgres", "600")
+        host.write("/etc/systemd/system/matriarch.service.d/system.conf", "\n".join(["[Service]", *INSIDE, ""]))
     inside("/usr/bin/matriarch", "demo", "--check")
     ok("the demo finds PostgreSQL's directory by itself, and passes its check with the system's SQLite")
-    text = re.search(r"```yaml\n(.*?)```", pathlib.Path("first-cluster.md").read_text(), re.S)[1]
-    text = text.replace("/mnt/wal}", "/mnt/wal, encryption_key_file: /etc/matriarch/key}")
-    hosts = PackagedHosts(text.replace("  dcs:\n", "  dcs:\n    ttl: 15\n    loop_wait: 2\n    retry_timeout: 5\n"))
-    hosts.write("key", secrets.token_hex(32))
-    hosts.shell(f"chown -R {UID}:{GID} .")
-    hosts.start_store()
-    for number in MEMBERS:
-        hosts.start_member(number)
-    leader = hosts.healthy()
-    check_libraries(hosts)
-    fail_over(hosts, leader)
-    inside("/usr/bin/matriarch", "backup", "create", "-c", "pg1.yml")
+    CLUSTER.start()
+    leader = healthy()
+    check_libraries()
+    fail_over(leader)
+    inside("/usr/bin/matriarch", "backup", "create", "-c", FILE)
     ok("an encrypted backup is taken and verified")
-
-
-main()
+    return True

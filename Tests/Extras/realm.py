@@ -1,82 +1,73 @@
-"""The realm EXAMPLE.COM with short tickets, and a ZooKeeper ensemble that requires them."""
+"""The realm EXAMPLE.COM with short tickets, and the ensemble's settings that require them."""
 
-import os
-import pathlib
-
-from hosts import MEMBERS, wait
+import ensemble
+import manual
+from common import WORK, shell, wait
+from hosts import ALL, APPLICATION, MEMBERS, on_each
 
 TICKET_SECONDS = 20
-CLASSES = ":".join(f"/usr/share/java/{name}.jar" for name in ("zookeeper", "netty-codec", "netty-resolver"))
-
-
-class Realm:
-    def __init__(self, hosts):
-        self.hosts = hosts
-        work = hosts.work
-        with open("hosts", "a") as names:
-            names.writelines(f"127.0.0.1{number} zk{number}.example.com zk{number}\n" for number in MEMBERS)
-        hosts.write("krb5.conf", f"""[libdefaults]
+NAMES = "".join(f"{host.store_address} zk{host.number}.example.com zk{host.number}\n" for host in MEMBERS)
+KRB5 = f"""[libdefaults]
 default_realm = EXAMPLE.COM
 dns_lookup_kdc = false
 [realms]
 EXAMPLE.COM = {{
-  kdc = 127.0.0.1:8888
-  kdc_listen = 127.0.0.1:8888
-  kdc_tcp_listen = 127.0.0.1:8888
-  database_name = {work}/principals
-  key_stash_file = {work}/stash
+  kdc = {APPLICATION.address}:8888
+  kdc_listen = {APPLICATION.address}:8888
+  kdc_tcp_listen = {APPLICATION.address}:8888
+  database_name = {WORK}/principals
+  key_stash_file = {WORK}/stash
   max_life = {TICKET_SECONDS}s
   max_renewable_life = 1h
   default_principal_flags = +preauth
 }}
-""")
-        os.environ.update(KRB5_CONFIG=f"{work}/krb5.conf", KRB5_KDC_PROFILE=f"{work}/krb5.conf", KRB5CCNAME=f"{work}/none")
-        hosts.shell("kdb5_util create -s -P unused")
-        for number in MEMBERS:
-            self.add(f"zookeeper/zk{number}.example.com", f"zk{number}.keytab")
-        self.add("matriarch", "matriarch.keytab")
-        self.start()
+"""
 
-    def add(self, principal, keytab):
-        self.hosts.shell(f"kadmin.local addprinc -randkey {principal}; kadmin.local ktadd -k {keytab} {principal}")
 
-    def start(self):
-        self.hosts.start("kdc", "krb5kdc", "-n")
-        wait("the KDC answers", lambda: self.hosts.shell("kinit -k -t matriarch.keytab -c probe matriarch; echo yes"))
+def create():
+    """The KDC runs on the application's host."""
+    on_each(ALL, lambda host: host.run("cat >>/etc/hosts", text=NAMES))
+    on_each(ALL, lambda host: host.write("/etc/krb5.conf", KRB5))
+    administer("kdb5_util create -s -P unused")
+    for host in MEMBERS:
+        add(f"zookeeper/zk{host.number}.example.com", f"zk{host.number}.keytab")
+    add("matriarch", "matriarch.keytab")
+    start()
 
-    def start_ensemble(self):
-        """With the example's lines for zoo.cfg, and TLS on port 2281."""
-        hosts = self.hosts
-        example = pathlib.Path("examples/zookeeper-kerberos.yml").read_text().splitlines()
-        lines = [line[4:] for line in example if line.startswith("#   ") and "=" in line]
-        lines += [f"server.{number}=127.0.0.1{number}:2888:3888" for number in MEMBERS]
-        hosts.shell(
-            "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=zk -keyout zk.key -out zk.crt; cat zk.key zk.crt >zk.pem")
-        for number in MEMBERS:
-            (hosts.work / f"zk{number}").mkdir()
-            hosts.write(f"zk{number}/myid", str(number))
-            hosts.write(f"zk{number}.cfg", "\n".join(lines + [
-                f"dataDir={hosts.work}/zk{number}", "tickTime=1000", "initLimit=30", "syncLimit=10", "maxSessionTimeout=60000",
-                "admin.enableServer=false", "clientPort=2181", f"clientPortAddress=127.0.0.1{number}", "secureClientPort=2281",
-                f"secureClientPortAddress=127.0.0.1{number}", "ssl.clientAuth=none", "ssl.keyStore.location=zk.pem",
-                "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory"]))
-            hosts.write(f"zk{number}.jaas", jaas("Server", f"zookeeper/zk{number}.example.com", f"zk{number}.keytab",
-                                                 "isInitiator=false"))
-            self.start_server(number)
-        for number in MEMBERS:
-            self.wait_for_server(number)
 
-    def java(self, jaas_file):
-        return ["java", "-Xmx96m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.security.krb5.conf=krb5.conf",
-                f"-Djava.security.auth.login.config={jaas_file}", "-cp", CLASSES]
+def administer(commands):
+    shell(f"export KRB5_KDC_PROFILE=/etc/krb5.conf PATH=$PATH:/usr/sbin; {commands}", APPLICATION)
 
-    def start_server(self, number):
-        main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-        self.hosts.start(f"zk{number}", *self.java(f"zk{number}.jaas"), main, f"zk{number}.cfg")
 
-    def wait_for_server(self, number):
-        ask = f"exec 3<>/dev/tcp/127.0.0.1{number}/2181; echo srvr >&3; timeout 2 grep Mode <&3"
-        wait(f"zk{number} serves", lambda: self.hosts.shell(ask))
+def add(principal, keytab):
+    administer(f"kadmin.local addprinc -randkey {principal}; kadmin.local ktadd -k {keytab} {principal}")
+
+
+def start():
+    APPLICATION.start_job("kdc", "env", "KRB5_KDC_PROFILE=/etc/krb5.conf", "krb5kdc", "-n")
+    wait("the KDC answers", lambda: shell("kinit -k -t matriarch.keytab -c probe matriarch; echo yes"))
+
+
+def secure_ensemble():
+    """With the example's lines for zoo.cfg, and TLS on port 2281."""
+    example = manual.example("zookeeper-kerberos.yml").splitlines()
+    lines = [line[4:] for line in example if line.startswith("#   ") and "=" in line] + [
+        "secureClientPort=2281", "ssl.clientAuth=none", "ssl.keyStore.location=/etc/zookeeper/zk.pem",
+        "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory", ""]
+    shell("openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=zk -keyout zk.key -out zk.crt; cat zk.key zk.crt >zk.pem")
+
+    def secure(host):
+        name = f"zk{host.number}"
+        ensemble.enable_netty(host)
+        host.write("/etc/zookeeper/jaas.conf", jaas(
+            "Server", f"zookeeper/{name}.example.com", f"/etc/zookeeper/{name}.keytab", "isInitiator=false"))
+        host.run(f"""install -o zookeeper -m 600 {WORK}/zk.pem {WORK}/{name}.keytab /etc/zookeeper/
+            echo 'JAVA_OPTS="$JAVA_OPTS -Djava.security.auth.login.config=/etc/zookeeper/jaas.conf"' >>/etc/default/zookeeper
+            cat >>/etc/zookeeper/conf/zoo.cfg
+            systemctl restart zookeeper""", text="\n".join(lines))
+
+    on_each(MEMBERS, secure)
+    wait("the ensemble serves", ensemble.is_whole)
 
 
 def jaas(section, principal, keytab, more=""):

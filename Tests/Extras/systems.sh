@@ -58,23 +58,10 @@ check_floor() {
     say 'passed: the .rpm requires only libraries and files, and the licences of the static libraries are included'
 }
 
-# fail_over ROOT BIN_DIR GLIBC_VERSION: in namespaces of its own, so no process and no mount stays behind.
+# fail_over ROOT BIN_DIR GLIBC_VERSION
 fail_over() {
-    local cluster=$work/cluster-$3
-    mkdir -p "$cluster" "$1"/{proc,dev} "$1$cluster"
-    cp "$ROOT/docs/first-cluster.md" "$cluster/"
-    # shellcheck disable=SC2016 # The inner shell expands them. It stays process 1, which waits for orphans.
-    if ! env -i -C "$cluster" LC_ALL=C PATH=/usr/bin:/bin:/usr/sbin PG_BIN="$2" \
-        unshare --net --ipc --pid --mount-proc --kill-child bash -ec '
-            ip link set lo up
-            mount -t proc proc "$1/proc"
-            mount --rbind /dev "$1/dev"
-            mount -t tmpfs tmpfs "$1/dev/shm"
-            mount --bind . "$1$PWD"
-            python3 -B "$0" "$@"; exit' "$ROOT/Tests/Extras/failover.py" "$1" "$3"; then
-        tail -n 15 "$cluster"/pg?.log
-        fail "the cluster on glibc $3 failed"
-    fi
+    MATRIARCH_SYSTEM=$1 MATRIARCH_SYSTEM_PG_BIN=$2 MATRIARCH_SYSTEM_GLIBC=$3 MATRIARCH_PACKAGE=$(echo "$packages"/*.deb) \
+        bash "$ROOT/Tests/Reference/run.sh" --script "$ROOT/Tests/Extras/failover.py" || fail "the cluster on glibc $3 failed"
 }
 
 # A system with nothing of this machine. SQLite and PostgreSQL have the versions of RHEL 9, the latter in PGDG's directory.
@@ -118,7 +105,7 @@ check_debian13() {
     fail_over "$root" /usr/lib/postgresql/17/bin 2.41
 }
 
-check_kerberos() { MATRIARCH_BIN=$work/deb/usr/bin bash "$ROOT/Tests/Extras/run.sh" kerberos; }
+check_kerberos() { MATRIARCH_PACKAGE=$(echo "$packages"/*.deb) bash "$ROOT/Tests/Extras/run.sh" kerberos; }
 
 if [[ ${1:---help} == -* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
@@ -135,8 +122,7 @@ for format in deb rpm; do
         fail_setup "$packages has no .$format" 'examples/packages/build.sh builds both if dpkg-deb and rpmbuild are installed.'
 done
 ((EUID == 0)) || fail_setup 'this test makes namespaces' 'Run it as root.'
-ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_AUDIT[@]}" 'iproute2|command -v ip' 'gcc|command -v cc' \
-    'rpm|command -v rpm2cpio' 'cpio|command -v cpio' 'debootstrap|command -v debootstrap'
+ensure_installed 'gcc|command -v cc' 'rpm|command -v rpm2cpio' 'cpio|command -v cpio' 'debootstrap|command -v debootstrap'
 umask 022
 work=$(realpath "$(mktemp -d "${TMPDIR:-/tmp}/matriarch-systems.XXXXXX")")
 trap 'rm -rf --one-file-system "$work"' EXIT
