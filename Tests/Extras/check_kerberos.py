@@ -45,7 +45,8 @@ def healthy():
 def term():
     """Changes with each new lease, and with each start of the primary."""
     leader = wait("one member leads, and two stream", healthy)
-    status = get(f"http://{leader.address}:8008/patroni")
+    status = wait("its agent knows the server", lambda: "postmaster_start_time" in (
+        answer := get(f"http://{leader.address}:8008/patroni")) and answer)
     return leader, status["postmaster_start_time"], status["timeline"], status["x_matriarch"]["term"]
 
 

@@ -68,7 +68,8 @@ def firing():
 def start_prometheus():
     """With the rules as they are, but without their waits, and with 64 MB for their sizes."""
     rules = (EXAMPLES / "monitoring/alerts.yml").read_text()
-    shell("promtool check rules /dev/stdin < <(cat)", APPLICATION, answers=rules)
+    write("alerts.yml", rules)
+    shell("promtool check rules alerts.yml", APPLICATION)
     write("alerts.yml", re.sub(r"\d+ \* 2\^20", "64 * 2^20", re.sub(r" *for: .*\n", "", rules)).replace("5s", "1s"))
     write("prometheus.yml", blocks("monitoring.md", "yaml")[0].replace("5s", "2s"))
     APPLICATION.start_job("scraper", "prometheus", f"--config.file={WORK}/prometheus.yml", f"--storage.tsdb.path={WORK}/metrics")

@@ -31,6 +31,7 @@ FOURTH = APPLICATION
 PROXY = "/etc/haproxy/haproxy.cfg"
 # The procedures change the other passwords.
 APP = {"user": "app", "password": "app", "connect_timeout": 30}
+THROUGH_PROXY = "host=127.0.0.1 port=5000 dbname=app user=app password=app"
 environment = {"PGPASSWORD": manual.PASSWORD}
 
 
@@ -70,13 +71,17 @@ def await_leader(count=3):
     return wait("one member leads, and the others stream", find)
 
 
-def proxy_log():
-    """What HAProxy has logged since its last reload."""
-    return APPLICATION.run("journalctl --unit haproxy --output cat").rpartition("Reloading HAProxy")[2]
+def proxy_logs():
+    """What each HAProxy process has logged, the newest last."""
+    return APPLICATION.run("journalctl --unit haproxy --output cat").split("Reloading HAProxy")
+
+
+def marked_down():
+    return set(re.findall(r"Server (\S+) is DOWN", proxy_logs()[-1]))
 
 
 class Client:
-    """Writers through HAProxy: one with a session for each HAProxy process, and one with a new session for each write."""
+    """Writers through HAProxy: one for each HAProxy process, and one that connects for each write."""
 
     def __init__(self, stack):
         self.stack, self.ledger, self.names, self.reloads = stack, Ledger(), [], []
@@ -84,7 +89,7 @@ class Client:
         self.add("session")
 
     def add(self, name):
-        self.stack.enter_context(application.writer(name, "host=127.0.0.1 port=5000 dbname=app user=app password=app"))
+        self.stack.enter_context(application.writer(name, THROUGH_PROXY))
         self.names.append(name)
         self.await_commits()
 
@@ -95,18 +100,17 @@ class Client:
 
     def reload_proxy(self, script):
         """Runs commands that end with a reload of HAProxy."""
-        began = time.monotonic()
-        reloads = APPLICATION.run("journalctl --unit haproxy --output cat").count("Reloading HAProxy")
+        began, processes = time.monotonic(), len(proxy_logs())
         follow(script, APPLICATION)
-        wait("HAProxy reloads", lambda: APPLICATION.run("journalctl --unit haproxy --output cat").count("Reloading HAProxy") > reloads)
+        wait("HAProxy reloads", lambda: len(proxy_logs()) > processes)
         servers = APPLICATION.run(f"cat {PROXY}").split("listen replicas")[0]
         others = len(re.findall(r"(?m)^ *server ", servers)) - 1
-        wait("HAProxy finds the primary", lambda: len(set(re.findall(r"primary/\S+ is DOWN", proxy_log()))) >= others)
+        wait("HAProxy finds the primary", lambda: sum(name.startswith("primary/") for name in marked_down()) >= others)
         self.add(f"session{len(self.names)}")
         self.reloads.append((began, time.monotonic()))
 
     def errors(self):
-        """Those that count, and the number of new connections that reached a standby in a reload; see docs/members.md."""
+        """Also returns how many new connections failed in a reload, which docs/members.md allows."""
         errors = [(name, at, message) for name in self.names for at, message in self.ledger.errors(name)]
         counted = [(name, message) for name, at, message in errors
                    if name != "newcomer" or not any(began < at < ended for began, ended in self.reloads)]
@@ -132,7 +136,7 @@ def undisturbed(what):
 
 
 def new_cluster(store=None):
-    """The first cluster with a role for pg_rewind and a long lease. Its store is the ensemble, or a server on the first host."""
+    """The first cluster with a role for pg_rewind and a long lease. A named store runs on the first host."""
     cluster.erase()
     text = manual.FIRST_FILE
     if store:
@@ -142,7 +146,8 @@ def new_cluster(store=None):
     else:
         stores.stop(FIRST)
     configure(text)
-    edit("{postgresql: {authentication: {rewind: {username: rewinder, password: change-me}}}, bootstrap: {dcs: {ttl: 40}}}")
+    edit("postgresql: {authentication: {rewind: {username: rewinder, password: change-me}}}")
+    edit("bootstrap: {dcs: {ttl: 40}}")
     issue_certificates()
     CLUSTER.start()
     CLUSTER.create_tables()
@@ -178,7 +183,8 @@ def fetch(host, path, login=None):
 
 
 def api_login():
-    return "{username}:{password}".format(**yaml.safe_load(FIRST.run(f"cat {cluster.FILE}"))["restapi"]["authentication"])
+    file = yaml.safe_load(FIRST.run(f"cat {cluster.FILE}"))
+    return "{username}:{password}".format(**file["restapi"]["authentication"])
 
 
 def doctor():
@@ -312,7 +318,7 @@ def api_tls():
             edit(servers, [host])
             follow(signal, host)
             wait("the API has TLS", lambda h=host: api_certificate(h))
-        wait("the HTTP checks fail", lambda: len(set(re.findall(r"Server (\w+/pg\d) is DOWN", proxy_log()))) == 6)
+        wait("the HTTP checks fail", lambda: sum(not name.endswith("-tls") for name in marked_down()) == 6)
         client.await_commits()
         client.reload_proxy(only)
         follow(reload)
@@ -337,12 +343,13 @@ def postgres_tls():
             plain = f"psql 'host={host.address} user=app sslmode=disable' -wc '' 2>&1 | grep 'no encryption'"
             wait("connections without TLS are rejected", lambda command=plain: follow(command))
         reconnect()
-        follow("psql 'host=127.0.0.1 port=5000 user=app password=app dbname=app sslmode=verify-full sslrootcert=ca.crt' -c ''", APPLICATION)
+        follow(f"psql '{THROUGH_PROXY} sslmode=verify-full sslrootcert=ca.crt' -c ''", APPLICATION)
 
 
 def zookeeper_mode(host):
     """Asks on the server's own host, since the procedure closes the plain port to others."""
-    return "".join(re.findall(r"Mode: (\w+)", host.run("exec 3<>/dev/tcp/127.0.0.1/2181; echo srvr >&3; timeout 5 cat <&3")))
+    answer = host.run("exec 3<>/dev/tcp/127.0.0.1/2181; echo srvr >&3; timeout 5 cat <&3")
+    return "".join(re.findall(r"Mode: (\w+)", answer))
 
 
 def restart_zookeeper(lines=""):

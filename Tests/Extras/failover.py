@@ -18,10 +18,11 @@ from hosts import MEMBERS
 
 SYSTEM = pathlib.Path(os.environ["MATRIARCH_SYSTEM"])
 PG_BIN, GLIBC = os.environ["MATRIARCH_SYSTEM_PG_BIN"], os.environ["MATRIARCH_SYSTEM_GLIBC"]
-# All that the programs see of the host.
-SHARED = ["/etc/matriarch", "/var/lib/postgresql", "/tmp", manual.ARCHIVE]
+HOME = "/var/lib/postgresql"
+# All that the programs see of the host. The system's own /tmp may hold the path at which its programs were installed.
+SHARED = ["/etc/matriarch", HOME, manual.ARCHIVE]
 INSIDE = ["RootDirectory=/mnt/system", "MountAPIVFS=yes", "BindReadOnlyPaths=/etc/passwd",
-          f"BindPaths={' '.join(SHARED)}"]
+          f"BindPaths={' '.join(SHARED)}", f"Environment=TMPDIR={HOME}"]
 
 
 def inside(*command):
@@ -61,10 +62,9 @@ def run(options):
     for path in ("/proc", "/sys", "/dev", "/run", *SHARED):
         (SYSTEM / path[1:]).mkdir(parents=True, exist_ok=True)
     configure(manual.FIRST_FILE.replace(manual.BIN, PG_BIN))
-    edit("""
-        bootstrap: {dcs: {ttl: 15, loop_wait: 2, retry_timeout: 5}}
-        postgresql: {parameters: {unix_socket_directories: /tmp}}
-        wal_archive: {encryption_key_file: /etc/matriarch/key}""")
+    edit("bootstrap: {dcs: {ttl: 15, loop_wait: 2, retry_timeout: 5}}")
+    edit(f"postgresql: {{parameters: {{unix_socket_directories: {HOME}}}}}")
+    edit("wal_archive: {encryption_key_file: /etc/matriarch/key}")
     key = secrets.token_hex(32)
     for host in MEMBERS:
         host.write("/etc/matriarch/key", key, "postgres", "600")
