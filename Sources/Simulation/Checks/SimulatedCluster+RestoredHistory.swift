@@ -69,8 +69,7 @@ extension SimulatedCluster {
 
     /// pg_rewind would leave the hint bits of the abandoned history.
     func judgeRewindAcrossRestore(_ node: SimulatedMember, _ job: Job) {
-        guard case .rewind = job, lacksRestore(node), let known = node.machine?.world.view?.promotions.restoreInForce,
-            known.timeline == restoredBranch?.timeline
+        guard case .rewind = job, lacksRestore(node), node.witness.restoredTimeline == restoredBranch?.timeline
         else { return }
         complain("\(node.name) is rewound across a restore")
     }

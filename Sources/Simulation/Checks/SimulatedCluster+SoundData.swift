@@ -5,18 +5,27 @@ import HighAvailability
 extension SimulatedCluster {
     func judgeSoundData(_ node: SimulatedMember, _ decision: Decision) {
         var source = store.leader?.value.name
+        let witness = node.witness
+        if decision.rule == "follow.twin" { node.witness.hasUnusableData = true }
         switch decision.rule {
         case "follow.diverged", "follow.twin", "rejoin.rewind", "rejoin.clone":
             // The agent's decision is about the leader that it knows.
-            guard node.machine?.world.view?.leader?.name == source else { return }
+            guard witness.leader == source else { return }
         case "standbyLeader.diverged", "standbyLeader.rewind", "standbyLeader.clone": source = remote?.name
+        case "follow.walGone" where decision.text.hasSuffix("reinitializing this member"),
+            "rejoin.giveUpRewind" where decision.text.contains("the source has a different timeline"):
+            return node.witness.hasUnusableData = true
         case "promote.prepare":
             return node.doubtfulTimelines.formUnion(decision["new_timeline"]?.integer.map { [$0] } ?? [])
         case "promote.done": return node.doubtfulTimelines.subtract([Int64(node.postgres.branch.timeline.number)])
         default: return
         }
         // An order, missing WAL and a server that keeps exiting are other reasons than the data's history.
-        if node.machine?.world.rejoin.needsClone?.hasPrefix("rewinding") == false { return }
+        if witness.hasUnusableData || witness.exits > 1 && decision.text.contains("PostgreSQL exited")
+            || witness.wasAskedToReinitialize && decision.text.hasSuffix("an operator requested it")
+        {
+            return
+        }
         guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs),
             // The leader's data may have gone back a moment ago.
             Int64(theirs.branch.timeline.number) >= decision["leader_timeline"]?.integer ?? 0,

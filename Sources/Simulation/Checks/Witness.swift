@@ -22,6 +22,18 @@ struct Witness {
     private(set) var hasSeenStandby = false
     /// When the last grant that another member has given it expires, by its own clock.
     private(set) var grantedUntil = Instant.distantPast
+    /// The leader in its last view of the store.
+    private(set) var leader: String?
+    /// The timeline of the restore that is in force in that view.
+    private(set) var restoredTimeline: Timeline?
+    /// Whom a leader has named as its successor, until it says otherwise or another term begins.
+    private(set) var handover: (leader: String, notice: HandoverNotice)?
+    /// Whether an operator has asked it to reinitialize its data.
+    private(set) var wasAskedToReinitialize = false
+    /// How often PostgreSQL has exited by itself with the present data.
+    private(set) var exits = 0
+    /// Whether the present data is half rewound, or the agent has logged that it gives it up.
+    var hasUnusableData = false
 
     // MARK: - What it has asked for
 
@@ -49,21 +61,29 @@ struct Witness {
             if case .record(let record)? = start.grants { grants = record }
             newestTerm = max(grants?.newestFence ?? .none, start.marker?.fence ?? .none)
             isPaused = start.cachedConfiguration?["pause"]?.flag == true
+            hasUnusableData = start.isHalfRewound
         case .store(let link, .view(_, let view)) where link.store == home: note(view)
         case .store(let link, .disconnected) where link.store == home: disconnectedAt = now
         case .store(_, .committed(let id, _)), .store(_, .exchanged(let id, _, _)):
             if claim?.id == id { claim?.isAnswered = true }
         case .sample(let sample): hasSeenStandby = sample.isInRecovery
         case .grantAnswered(_, _, .granted(let lasts?, _)): grantedUntil = max(grantedUntil, now + lasts)
+        case .peer(let status) where status.handover != nil || status.name == handover?.leader:
+            handover = status.handover.map { (status.name, $0) }
+        case .asked(_, .reinitialize): wasAskedToReinitialize = true
+        case .server(.down(_, let exit?)) where exit.hasPrefix("exited"): exits += 1
+        case .jobEnded(_, .made): (exits, hasUnusableData) = (0, false)
         default: break
         }
     }
 
     private mutating func note(_ view: ClusterView) {
+        (leader, restoredTimeline) = (view.leader?.name, view.promotions.restoreInForce?.timeline)
         if view.configuration != nil { isPaused = view.isPaused }
         if view.systemIdentifier != nil, view.requestedAt >= disconnectedAt { hasSeenCluster = true }
         guard let leader = view.leader else { return }
         newestTerm = max(newestTerm, leader.fence)
+        if let term = handover?.notice.term, term < leader.fence { handover = nil }
         isLeaderPaused = view.member(leader.name)?.isPaused == true
     }
 
@@ -101,6 +121,11 @@ struct Witness {
     mutating func note(_ decision: Decision) {
         if decision.rule == "failsafe.notListed" { hasReportedUnlisted = true }
     }
+}
+
+extension SimulatedMember {
+    /// The leader that has told this member that it is to lead next.
+    var namedBy: String? { witness.handover.flatMap { $0.notice.candidate == name ? $0.leader : nil } }
 }
 
 extension SimulatedCluster {

@@ -43,17 +43,18 @@ extension SimulatedCluster {
 
     func signalBackends(_ node: SimulatedMember, cancel: [Int32], terminate: [Int32]) {
         guard !node.isServerFrozen, var run = node.postgres.run else { return }
-        let successor = node.machine?.world.succession.notice.flatMap { member($0.candidate) }
-        if let successor, terminate.contains(senderID(of: successor)), reachable(node, successor), !successor.isFrozen,
-            successor.machine != nil, !successor.postgres.isReplicationHeld
-        {
+        for successor in all where successor.namedBy == node.name && terminate.contains(senderID(of: successor)) {
+            guard reachable(node, successor), !successor.isFrozen, successor.hasMachine,
+                !successor.postgres.isReplicationHeld
+            else { continue }
             complain("\(node.name): ends the WAL sender of \(successor.name), which is to lead")
         }
         run.walClients.removeAll { terminate.contains($0.backend.pid) }
         staleSenders.removeAll { terminate.contains($0.pid) }
         if var wait = run.replay?.wait, wait.backends.contains(where: { (cancel + terminate).contains($0.pid) }) {
-            let isNamed = all.contains { $0.machine?.world.succession.notice?.candidate == node.name }
-            if !isNamed, !holdsLeaderKey(node) { complain("\(node.name): ends a query although it is not to lead") }
+            if node.namedBy == nil, !holdsLeaderKey(node) {
+                complain("\(node.name): ends a query although it is not to lead")
+            }
             wait.backends.removeAll { terminate.contains($0.pid) || $0.isActive && cancel.contains($0.pid) }
             run.replay?.wait = wait.backends.isEmpty ? nil : wait
             run.replay?.since = now
