@@ -7,6 +7,7 @@ import Synchronization
 struct Campaign: Sendable {
     private struct State {
         var next: Int
+        var excuses: ExcuseReport
         var done = 0
         var failed: [(number: Int, scenario: Scenario, violations: [String])] = []
         var steps = 0
@@ -17,7 +18,6 @@ struct Campaign: Sendable {
         var byHand = 0
         var virtualSeconds = 0.0
         var tally: [String: Int] = [:]
-        var excuses = ExcuseCounts()
         var digests: [(number: Int, digest: UInt64)] = []
         var lateWork: [String: [Int]] = [:]
         var toldAt = 0
@@ -33,19 +33,19 @@ struct Campaign: Sendable {
     var findsLateWork = false
     /// After how many seconds no more runs are started. Nil: when all are done.
     var seconds: Int?
+    var excuses = ExcuseReport()
     var isWanted: @Sendable (Scenario) -> Bool = { _ in true }
     let make: @Sendable (Int) -> Scenario
 
-    /// Runs all scenarios. Returns true if no promise was broken.
+    /// Runs all scenarios. Returns true if no promise was broken, and no excuse has exceeded its ceiling.
     func run(jobs: Int) -> Bool {
-        let state = Mutex(State(next: first))
+        let state = Mutex(State(next: first, excuses: excuses))
         let began = Self.now()
         let end = self.seconds.map { began.tv_sec + $0 }
         DispatchQueue.concurrentPerform(iterations: max(1, jobs)) { _ in work(state, until: end) }
         let ended = Self.now()
         let seconds = Double(ended.tv_sec - began.tv_sec) + Double(ended.tv_nsec - began.tv_nsec) / 1e9
-        report(state.withLock { $0 }, seconds)
-        return state.withLock { $0.failed.isEmpty }
+        return report(state.withLock { $0 }, seconds)
     }
 
     private static func now() -> timespec {
@@ -92,7 +92,7 @@ struct Campaign: Sendable {
         }
     }
 
-    private func report(_ state: State, _ seconds: Double) {
+    private func report(_ state: State, _ seconds: Double) -> Bool {
         for (number, digest) in state.digests.sorted(by: { $0.number < $1.number }) {
             print("seed \(number) digest \(String(digest, radix: 16))")
         }
@@ -115,13 +115,14 @@ struct Campaign: Sendable {
                 "acts by hand: a server that an operator had started or promoted could acknowledge beside the primary in "
                     + "\(state.byHand) steps, until it was stopped")
         }
-        print(state.excuses.table)
+        let isStrict = state.excuses.judge()
         print("failed: \(state.failed.count)")
         for failure in state.failed.sorted(by: { $0.number < $1.number }).prefix(5) { tell(failure) }
         if state.failed.count > 5 {
             let further = state.failed.map(\.number).sorted().dropFirst(5)
             print("further: \(further.map(String.init).joined(separator: " "))")
         }
+        return isStrict && state.failed.isEmpty
     }
 
     private func tell(_ failure: (number: Int, scenario: Scenario, violations: [String])) {

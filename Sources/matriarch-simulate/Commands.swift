@@ -16,7 +16,8 @@ struct Seeds: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "seeds", abstract: "Run one seed, or many.",
         discussion: """
-            Exit status: 0 every promise was kept; 1 a promise was broken (the seed is printed); 2 wrong usage.
+            Exit status: 0 every promise was kept; 1 a promise was broken (the seed is printed), or an excuse was used far
+            more often than recorded; 2 wrong usage.
 
             Examples:
               matriarch-simulate --count 10000
@@ -69,6 +70,21 @@ struct Seeds: ParsableCommand {
     var late = false
     @Flag(inversion: .prefixedNo, help: "Look for the few faults that are enough to make a failing seed fail.")
     var minimize = true
+    @Flag(help: "Print how often each excuse is used, as the record for later campaigns of this kind.")
+    var record = false
+
+    /// Nil if the options select runs, which changes how often the excuses are needed.
+    private var kind: ExcuseReport.Kind? {
+        guard seed == nil, mode == .liveness, steps == Scenario.Limits().steps, members == nil, store == nil,
+            faults.isEmpty, having.isEmpty, lacking.isEmpty, lastingFaults == LastingFault.Kind.allCases,
+            !residual, !synchronous, !standby, !logical
+        else { return nil }
+        let kinds: [(isChosen: Bool, kind: ExcuseReport.Kind)] = [
+            (lasting, .lasting), (handovers, .handovers), (restores, .restores), (majorities, .majorities),
+            (takeovers, .takeovers),
+        ]
+        return kinds.first(where: \.isChosen)?.kind ?? .ordinary
+    }
 
     func validate() throws {
         if let members, !(2...7).contains(members) { throw ValidationError("--members: 2 to 7, not \(members)") }
@@ -78,6 +94,7 @@ struct Seeds: ParsableCommand {
         if count < 1 || from < 0 || (seed ?? 0) < 0 || steps < 1 || jobs < 1 || failures < 1 {
             throw ValidationError("all numbers must be positive")
         }
+        if record, kind == nil { throw ValidationError("--record: not with options that select runs") }
     }
 
     func run() throws {
@@ -94,7 +111,7 @@ struct Seeds: ParsableCommand {
         let campaign = Campaign(
             first: seed ?? from, count: seed == nil ? count : 1, mode: mode, failuresWanted: failures, isQuiet: quiet,
             minimizes: minimize, printsDigests: digest, findsLateWork: late, seconds: seconds,
-            isWanted: isWanted, make: scenario)
+            excuses: ExcuseReport(kind, records: record), isWanted: isWanted, make: scenario)
         if !campaign.run(jobs: seed == nil ? jobs : 1) { throw ExitCode(1) }
     }
 
@@ -178,8 +195,11 @@ struct Schedules: ParsableCommand {
     @Option(help: "Only the schedules with this text in their name.") var only: String?
     @Option(help: "Only this placing of its steps, with everything that happens.") var placing: Int?
     @Option(help: "How many runs at the same time.") var jobs = max(1, Int(sysconf(Int32(_SC_NPROCESSORS_ONLN))))
+    @Flag(help: "Print how often each excuse is used, as the record for later runs of all schedules.")
+    var record = false
 
     func validate() throws {
+        if record, only != nil || placing != nil { throw ValidationError("--record: not with --only or --placing") }
         if let only, !FaultSchedule.all.contains(where: { $0.name.contains(only) }) {
             throw ValidationError("--only: no schedule has '\(only)' in its name")
         }
@@ -199,7 +219,7 @@ struct Schedules: ParsableCommand {
         let runs = chosen.flatMap { schedule in (0..<schedule.placings).map { (schedule, $0) } }
         let next = Atomic(0)
         let broken = Atomic(0)
-        let excuses = Mutex(ExcuseCounts())
+        let excuses = Mutex(ExcuseReport(only == nil ? .schedules : nil, records: record))
         DispatchQueue.concurrentPerform(iterations: jobs) { _ in
             while true {
                 let number = next.add(1, ordering: .relaxed).oldValue
@@ -212,9 +232,9 @@ struct Schedules: ParsableCommand {
                 print("\(schedule.name), --placing \(placing): \(first)")
             }
         }
-        print(excuses.withLock { $0.table })
+        let isStrict = excuses.withLock { $0.judge() }
         print("\(runs.count) runs of \(chosen.count) schedules; failed: \(broken.load(ordering: .relaxed))")
-        if broken.load(ordering: .relaxed) > 0 { throw ExitCode(1) }
+        if !isStrict || broken.load(ordering: .relaxed) > 0 { throw ExitCode(1) }
     }
 }
 

@@ -1,6 +1,8 @@
+import Glibc
+
 /// A reason for which a check lets something pass that it would otherwise report. The raw value describes it.
 ///
-/// Every use is counted, and `matriarch-simulate` prints the counts, so that an excuse cannot grow unnoticed.
+/// Every use is counted, and a campaign of `matriarch-simulate` fails if an excuse is used far more often than recorded.
 package enum Excuse: String, CaseIterable, Sendable {
     // MARK: Writers
 
@@ -14,14 +16,12 @@ package enum Excuse: String, CaseIterable, Sendable {
     case replacedLeader = "the standbys had ended the leader's term, and its lease had not expired yet"
     case replacedPromotion = "a promotion completed after the standbys had ended its term"
     case sessionShortened = "the store had shortened a session, and the guard of a stopped server had not been told"
-    case storeStopped = "the store was stopped, so it showed no leader"
     case leaderKeyDeleted = "an operator had deleted the leader key"
 
     // MARK: Commits
 
     case orderedFailover = "an operator had named the new leader, whatever it lacked"
     case unpublishedCommits = "a member's data went back, and the lost commits were newer than the published position"
-    case lagInPause = "a member that lagged took the leader key during a pause"
     case lagOfSynchronousStandby = "a member that /sync names lagged behind WAL that was not acknowledged"
     case lagOfPrimary = "a running primary took the leader key below the published position"
     case synchronyTurnedOff = "an operator turned synchronous_mode off, and so withdrew its promise"
@@ -67,6 +67,43 @@ package enum Excuse: String, CaseIterable, Sendable {
     case stallWithPossibleLoss = "a stalled leader is replaced only by an order, because commits could be lost"
     case stalledPrimaryOfPause = "a failover needs an order, because a stalled primary from a pause has no agent"
     case noMajority = "a failover needs an order, because too few members answer for failsafe_majority"
+}
+
+/// In how many runs of a campaign each excuse was used.
+package struct ExcuseCounts: Sendable {
+    /// By this factor the share of the runs with an excuse may grow.
+    private static let tolerance = 1.5
+    /// How likely it is at most that chance alone makes an excuse exceed its ceiling.
+    private static let chance = 1e-6
+
+    package private(set) var runs: Int
+    package private(set) var uses: [Excuse: Int]
+
+    package init(runs: Int = 0, _ uses: [Excuse: Int] = [:]) {
+        (self.runs, self.uses) = (runs, uses)
+    }
+
+    package mutating func add(run excuses: [Excuse: Int]) {
+        runs += 1
+        for excuse in excuses.keys { uses[excuse, default: 0] += 1 }
+    }
+
+    /// The excuses that these runs have used far more often than the recorded ones.
+    ///
+    /// Both counts are samples. If the share has grown by just the tolerance, each use in either falls into this one with
+    /// the probability `expected`. Chernoff's bound limits the chance that so many do, whatever the numbers of runs are.
+    package func exceeding(_ recorded: ExcuseCounts) -> [Excuse] {
+        let weight = Self.tolerance * Double(runs)
+        let expected = weight / (weight + Double(recorded.runs))
+        return Excuse.allCases.filter { excuse in
+            let (now, before) = (Double(uses[excuse] ?? 0), Double(recorded.uses[excuse] ?? 0))
+            guard now > expected * (now + before) else { return false }
+            func surprise(_ count: Double, _ probability: Double) -> Double {
+                count == 0 ? 0 : count * log(count / (now + before) / probability)
+            }
+            return surprise(now, expected) + surprise(before, 1 - expected) > -log(Self.chance)
+        }
+    }
 }
 
 extension SimulatedCluster {

@@ -35,7 +35,6 @@ extension SimulatedCluster {
             if let writer {
                 complain("\(writer.name) and \(member.name) can both acknowledge")
             } else if !holdsLeaderKey(member), now >= member.backedUntil,
-                !isExcused(.storeStopped, if: isStoreStopped || stoppedStores.contains(ruling)),
                 !isExcused(.leaderKeyDeleted, if: store.wasLeaderDeleted)
             {
                 complain("\(member.name) can acknowledge, but \(leader ?? "no member") holds the lease")

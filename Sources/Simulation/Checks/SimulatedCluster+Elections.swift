@@ -45,7 +45,6 @@ extension SimulatedCluster {
         }
         let exemptions: [(applies: Bool, excuse: Excuse)] = [
             (node.isOrdered || isNamed && remote != nil, .orderedFailover),
-            (store.configuration?.value["pause"]?.bool == true, .lagInPause),
             (node.isBoundBySync && !sync.isEmpty && sync.admits(node.name), .lagOfSynchronousStandby),
             (node.postgres.run?.isPrimary == true, .lagOfPrimary),
         ]
