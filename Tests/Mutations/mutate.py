@@ -1,6 +1,8 @@
 """Builds the state machine with switchable faults, and tests that the simulator finds each of them."""
 
 import argparse
+import ast
+import json
 import os
 import pathlib
 import re
@@ -8,7 +10,8 @@ import shlex
 import subprocess
 import sys
 import time
-from typing import NamedTuple, NoReturn, Optional
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple, NoReturn
 
 from mutations import MUTATIONS, Found
 
@@ -49,7 +52,9 @@ let package = Package(
         .target(name: "CVersion"),
         .target(name: "ClusterModel", swiftSettings: strict),
         .target(name: "HighAvailability", dependencies: ["ClusterModel", "CVersion"], swiftSettings: strict),
-        .target(name: "Simulation", dependencies: ["ClusterModel", "HighAvailability", "CLeaseGuard"], swiftSettings: strict),
+        .target(
+            name: "Simulation", dependencies: ["ClusterModel", "HighAvailability", "CLeaseGuard"],
+            swiftSettings: strict),
         .executableTarget(
             name: "matriarch-simulate",
             dependencies: ["Simulation", .product(name: "ArgumentParser", package: "swift-argument-parser")],
@@ -74,7 +79,7 @@ class Mutation(NamedTuple):
 class Failure(NamedTuple):
     """A run in which the simulator reported violations."""
 
-    # The seed, or the placing of a schedule.
+    # The seed, the placing of a schedule, or the first seed of a campaign.
     at: int
     text: str
 
@@ -105,8 +110,8 @@ def plant() -> dict[pathlib.Path, str]:
     for number, fault in enumerate(FAULTS, 1):
         if any(other.name == fault.name for other in FAULTS[:number - 1]):
             problems.append(f"{fault.name}: the name is used twice")
-        if fault.found.ci and not fault.found.by:
-            problems.append(f"{fault.name}: a fault that CI runs must name the check that catches it")
+        if 0 < len(fault.found.by) < 10 or fault.found.ci and not fault.found.by:
+            problems.append(f"{fault.name}: `by` must name the check that finds it, in ten characters or more")
         edit = (fault.path, fault.find, fault.replace)
         for path, old, new in [edit] if isinstance(fault.find, str) else zip(*edit, strict=True):
             key = pathlib.Path("Sources") / path
@@ -147,6 +152,25 @@ def build(sources: dict[pathlib.Path, str], optimizes: bool) -> pathlib.Path:
     return scratch / "release" / "matriarch-simulate"
 
 
+def check_of(text: str) -> str:
+    """The longest part of a violation that has no names or numbers in it, and so is the same in other runs."""
+    first = text.split("; ")[0].removeprefix("a guard with a mad agent: ")
+    return max((part.strip(" :,") for part in re.split(r"\S*[\d\"]\S*", first)), key=len)
+
+
+def record(name: str, found: Found) -> None:
+    """Writes into mutations.py how a fault is found."""
+    path = pathlib.Path(__file__).with_name("mutations.py")
+    source = path.read_text()
+    words = [json.dumps(found.options)] if found.options else []
+    words += [f"by={json.dumps(found.by)}", f"at={found.at}", *(["ci=True"] if found.ci else [])]
+    for entry in ast.walk(ast.parse(source)):
+        if isinstance(entry, ast.Tuple) and entry.elts and getattr(entry.elts[0], "value", None) == name:
+            old = ast.get_source_segment(source, entry) or ""
+            start = old.rpartition("Found(")[0] or old.removesuffix(")") + ",\n     "
+            path.write_text(source.replace(old, f"{start}Found({', '.join(words)}))"))
+
+
 class Search:
     """Looks for a run in which the simulator reports one planted fault."""
 
@@ -154,11 +178,15 @@ class Search:
         self.program, self.number, self.found, self.seeds, self.jobs = program, number, found, seeds, jobs
         self.options = shlex.split(found.options)
         self.is_schedule = self.options[:1] == ["schedules"]
+        # A fault that only the ceiling of an excuse finds needs a whole campaign.
+        self.is_campaign = "--count" in self.options
         # The last failure that does not count: another check reported it, or it also happens without the fault.
-        self.other: Optional[Failure] = None
+        self.other: Failure | None = None
 
-    def run(self) -> Optional[Failure]:
-        """Tries the recorded run first. Any change of the simulator or the rules may move the failure to another one."""
+    def run(self) -> Failure | None:
+        """Tries the recorded run first. Any change of the simulator or the rules may move the failure elsewhere."""
+        if self.is_campaign:
+            return self.accept(self.replay(self.found.at or 1, self.number))
         if self.found.at is not None and (failure := self.accept(self.replay(self.found.at, self.number))):
             return failure
         if self.is_schedule:
@@ -174,7 +202,7 @@ class Search:
             first = max(first, *(failure.at for failure in failures)) + 1
         return None
 
-    def accept(self, failures: list[Failure]) -> Optional[Failure]:
+    def accept(self, failures: list[Failure]) -> Failure | None:
         for failure in failures:
             if self.found.by in failure.text and not self.replay(failure.at, 0):
                 return failure
@@ -182,6 +210,9 @@ class Search:
         return None
 
     def replay(self, at: int, number: int) -> list[Failure]:
+        if self.is_campaign:
+            output = self.output(number, "--from", at, "--jobs", self.jobs, "--quiet", "--no-minimize")
+            return [Failure(at, text) for text in re.findall(r"^(?:too lenient|seed \d+): (.*)$", output, re.M)]
         if not self.is_schedule:
             return self.simulate(number, "--seed", at)
         return [Failure(at, text) for text in re.findall(r"^broken: (.*)$", self.output(number, "--placing", at), re.M)]
@@ -199,8 +230,8 @@ class Search:
             command, env={**os.environ, "MATRIARCH_PLANTED": str(number)}, capture_output=True, text=True)
         if done.returncode not in (0, 1):
             fail(
-                f"the simulator ended with status {done.returncode}", f"MATRIARCH_PLANTED={number} {shlex.join(command)}",
-                *done.stderr.splitlines()[:5])
+                f"the simulator ended with status {done.returncode}",
+                f"MATRIARCH_PLANTED={number} {shlex.join(command)}", *done.stderr.splitlines()[:5])
         return done.stdout
 
 
@@ -210,7 +241,8 @@ def main() -> int:
     parser.add_argument("--ci", action="store_true", help="the short list, in a build without optimization")
     parser.add_argument("--unoptimized", action="store_true", help="a build that takes less time, and runs more slowly")
     parser.add_argument("--seeds", type=int, help="seeds for each fault at most (12000; with --ci 300)")
-    parser.add_argument("--check", action="store_true", help="only test that every fault fits the source; builds nothing")
+    parser.add_argument("--record", action="store_true", help="write each new `at` and missing `by` into mutations.py")
+    parser.add_argument("--check", action="store_true", help="test that every fault fits the source; builds nothing")
     parser.add_argument("--list", action="store_true", help="list the faults and end")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
     options = parser.parse_args()
@@ -231,16 +263,25 @@ def main() -> int:
     print(f"building a copy with {len(FAULTS)} faults that can be switched on", flush=True)
     program = build(sources, optimizes=not options.ci and not options.unoptimized)
     seeds = options.seeds or (300 if options.ci else 12000)
-    caught = 0
-    for number, fault in chosen:
+
+    def look(number: int, fault: Mutation) -> tuple[Failure | None, str]:
         began = time.monotonic()
-        search = Search(program, number, fault.found, seeds, options.jobs)
+        if not options.record and (not fault.found.by or fault.found.at is None):
+            return None, f"{number:3} {fault.name:32} NOT RECORDED: it lacks `by` or `at`; run this with --record"
+        search = Search(program, number, fault.found, seeds, max(1, options.jobs // len(chosen)))
         if failure := search.run():
-            caught += 1
             verdict, text = f"found at {failure.at}" + ("" if failure.at == fault.found.at else " (new)"), failure.text
         else:
             verdict, text = "NOT FOUND", f"only, at {search.other.at}: {search.other.text}" if search.other else ""
-        print(f"{number:3} {fault.name:32} {verdict:22} {time.monotonic() - began:5.1f} s  {text[:160]}", flush=True)
+        return failure, f"{number:3} {fault.name:32} {verdict:22} {time.monotonic() - began:5.1f} s  {text[:160]}"
+
+    caught = 0
+    with ThreadPoolExecutor(options.jobs) as pool:
+        for (_, fault), (failure, line) in zip(chosen, pool.map(lambda entry: look(*entry), chosen), strict=True):
+            print(line, flush=True)
+            caught += failure is not None
+            if options.record and failure:
+                record(fault.name, fault.found._replace(by=fault.found.by or check_of(failure.text), at=failure.at))
     print(f"{caught} of {len(chosen)} planted faults found")
     return 0 if caught == len(chosen) else 1
 

@@ -2,7 +2,7 @@
 
 The text has to stand exactly once in its file; `@` in the replacement is the switch. Lists plant several at once: what two
 rules guard against is broken only when both are gone. To add a fault, write its entry and run
-`Tests/Mutations/run.sh --unoptimized --only NAME`, which prints the values for `by` and `at`.
+`Tests/Mutations/run.sh --record --only NAME`, which fills in `by` and `at`. Then make sure that `by` is the check that you expect.
 """
 
 from typing import NamedTuple, Optional
@@ -13,9 +13,10 @@ class Found(NamedTuple):
 
     # The options of matriarch-simulate, such as "--takeovers" or "schedules --only 'a frozen leader'".
     options: str = ""
-    # Part of the message of the check that must catch it. Empty: any check.
+    # Part of the message of the check that must catch it. A fault without this or `at` does not count as found.
     by: str = ""
     # The seed, or the placing of the schedule, that is tried first. If it no longer fails, the others are searched.
+    # With "--count" in the options, it is the first seed of a campaign that must exceed the ceiling of an excuse.
     at: Optional[int] = None
     # Whether CI runs it. A search without optimization must then find it within a few dozen seeds, or in a schedule.
     ci: bool = False
@@ -550,7 +551,7 @@ MUTATIONS = [
     ("key-never-retaken", FAILSAFERULES,
      "        guard case .none = world.failsafe.retake,", "        guard !@, case .none = world.failsafe.retake,",
      "a leader in failsafe mode never takes its key again",
-     Found("--majorities", by="not healthy", at=1)),
+     Found("--majorities", by="not healthy within", at=1)),
     ("failsafe-for-ever", [FAILSAFE, RECORDS],
      ["        world.failsafe.end()\n", "        switch self {\n        case .identifier: Self"],
      ["        if !@ { world.failsafe.end() }\n",
@@ -577,11 +578,11 @@ MUTATIONS = [
     ("lost-grants-grow-with-ttl", FAILSAFEFACTS,
      "grants.lostUntil ?? since", "(@ ? nil : grants.lostUntil) ?? since",
      "a member without a record of grants waits for a long ttl that was set later, even after its correction",
-     Found("schedules --only 'far too long'", by="takes writes", at=0)),
+     Found("schedules --only 'far too long'", by="takes writes: not within", at=0)),
     ("short-history-hides-divergence", FOLLOW,
      "?? endAtUpstream(of: sample.timeline, world)", "?? (@ ? nil : endAtUpstream(of: sample.timeline, world))",
      "a standby whose timeline is no longer in the store's history never notices that it has diverged",
-     Found("schedules --only 'max_timelines_history'", by="not whole", at=0)),
+     Found("schedules --only 'max_timelines_history'", by="not whole two minutes after the repair", at=0)),
     ("strict-leader-stays", SYNCHRONYRULES,
      "        guard others.count > (areAlive", "        guard !@, others.count > (areAlive",
      "a strict leader that reaches no standby keeps the leader key",
@@ -622,7 +623,7 @@ MUTATIONS = [
     ("hanging-start-keeps-key", DEMOTION,
      "        guard world.job != nil, case .ending", "        guard !@, world.job != nil, case .ending",
      "a leader keeps its key for as long as the start of PostgreSQL waits for a disk",
-     Found("schedules --only 'restart waits for a disk'", by="takes writes", at=0)),
+     Found("schedules --only 'restart waits for a disk'", by="takes writes: not within", at=0)),
     ("hanging-marker-keeps-key", "HighAvailability/PostgreSQL/Storage/StateDisk.swift",
      "        return hasWaited &&", "        return !@ && hasWaited &&",
      "a candidate whose state_dir hangs keeps the key, because the former primary waits for it and is no successor",
@@ -652,11 +653,11 @@ MUTATIONS = [
      "            !world.has(acknowledged.toLead(world.me), of: acknowledged)",
      "            !@, !world.has(acknowledged.toLead(world.me), of: acknowledged)",
      "a member that `/sync` names leads, whatever its data is",
-     Found("schedules --only 'standby is restored from a backup'", by="lost", at=0, ci=True)),
+     Found("schedules --only 'standby is restored from a backup'", by="are lost in synchronous mode", at=0, ci=True)),
     ("zone-forgotten-in-a-step", "HighAvailability/Replication/Synchrony/SynchronousPlan.swift",
      "        guard settings.isZoneStrict, hasZone else", "        guard !@, settings.isZoneStrict, hasZone else",
      "standbys of the leader's zone are named before the number is raised",
-     Found("schedules --only 'other zone is stalled'", by="zone", at=0, ci=True)),
+     Found("schedules --only 'other zone is stalled'", by="acknowledges commits that the other zone lacks", at=0, ci=True)),
     ("failed-promotion-keeps-sync", [FORMERSYNC, STATEDISK, "HighAvailability/Leadership/Election/Candidacy.swift"],
      ["        return record.formerSync", "        guard isRunningStandby, !isStandbyCluster,", "        if stateDisk.provenAt <"],
      ["        return @ ? nil : record.formerSync", "        guard !@, isRunningStandby, !isStandbyCluster,",
@@ -700,7 +701,7 @@ MUTATIONS = [
     ("ordered-failover-waits-for-disk", ORDERS,
      "        if let stall = world.stall,", "        if !@, let stall = world.stall,",
      "an ordered failover waits for the checkpoint of a primary whose disk hangs",
-     Found("schedules --only 'by default no commit is lost'", by="does not obey", at=0)),
+     Found("schedules --only 'by default no commit is lost'", by="does not obey the failover", at=0)),
     ("old-flush-position-counts", STALL,
      "        if world.server.mayAcknowledge || world.wasPrimary,", "        if !@, world.server.mayAcknowledge || world.wasPrimary,",
      "a flush position from before the stall passes for proof that no commit is lost",
@@ -708,21 +709,21 @@ MUTATIONS = [
     ("restart-hides-stall", "HighAvailability/PostgreSQL/Health/HAMachine+Health.swift",
      "{ term == nil ? shouldServe : hasServed }", "{ @ || term == nil ? shouldServe : hasServed }",
      "a request for a restart turns off the checks of a stalled primary",
-     Found("schedules --only 'restarts the stalled primary'", by="takes writes", at=0, ci=True)),
+     Found("schedules --only 'restarts the stalled primary'", by="takes writes: not within", at=0, ci=True)),
     ("order-waits-for-job", ORDERS,
      "        guard world.handover?.request != request,", "        guard !@, world.handover?.request != request,",
      "a leader ignores an ordered failover while its job hangs",
-     Found("schedules --only 'each kind of job hangs'", by="does not obey", at=0, ci=True)),
+     Found("schedules --only 'each kind of job hangs'", by="does not obey the failover", at=0, ci=True)),
     ("order-waits-for-deadline", "HighAvailability/HAMachine+Events.swift",
      "            guard case .ending(let term, _) = world.lease.phase, term.fence <= fence,",
      "            guard !@, case .ending(let term, _) = world.lease.phase, term.fence <= fence,",
      "a start that hangs holds the leader key until the lease expires",
-     Found("schedules --only 'each kind of job hangs'", by="does not obey", at=2)),
+     Found("schedules --only 'each kind of job hangs'", by="does not obey the failover", at=2)),
     ("promotion-hangs-for-minutes", STARTTIMEOUT,
      "        guard case .promote = running.job, world.server.recovery.waiting == nil,",
      "        guard !@, case .promote = running.job, world.server.recovery.waiting == nil,",
      "a promotion that makes no progress keeps the leader key for primary_start_timeout",
-     Found("schedules --only 'when a promotion hangs'", by="takes writes", at=0, ci=True)),
+     Found("schedules --only 'when a promotion hangs'", by="takes writes: not within", at=0, ci=True)),
     ("candidate-skips-comparison", ELECTION,
      "{ isOrderedToLead || hasAllWALOfLeader", "{ @ || isOrderedToLead || hasAllWALOfLeader",
      "the candidate of a switchover leads without a comparison although the leader was lost",
@@ -742,7 +743,7 @@ MUTATIONS = [
     ("report-never-cancelled", "HighAvailability/Leadership/Blockers/ReplayRules.swift",
      "        guard let wait = sample.replayWait, let standstill", "        guard !@, let wait = sample.replayWait, let standstill",
      "a promotion waits for a query that blocks replay",
-     Found("schedules --only 'reports block replay'", by="writes stop", at=3, ci=True)),
+     Found("schedules --only 'reports block replay'", by="writes stop for", at=3, ci=True)),
     ("every-standby-cancels", "HighAvailability/Leadership/Blockers/ReplayRules.swift",
      "return isCandidate ||", "return @ || isCandidate ||",
      "a standby cancels queries although another member is to lead",
@@ -750,11 +751,11 @@ MUTATIONS = [
     ("stop-before-replay", "HighAvailability/Leadership/Election/Candidacy.swift",
      "        if let replay = ReplayRules", "        if !@, let replay = ReplayRules",
      "the primary stops while its candidate has much WAL to replay",
-     Found("schedules --only 'reports block replay'", by="writes stop", at=2)),
+     Found("schedules --only 'reports block replay'", by="writes stop for", at=2)),
     ("client-holds-shutdown", "HighAvailability/Leadership/Blockers/ShutdownRules.swift",
      "        if victims.isEmpty { return }", "        if @ || victims.isEmpty { return }",
      "a shutdown waits for a WAL client that does not confirm",
-     Found("schedules --only 'WAL client does not'", by="writes stop", at=0, ci=True)),
+     Found("schedules --only 'WAL client does not'", by="writes stop for", at=0, ci=True)),
     ("successor-loses-sender", "HighAvailability/Leadership/Blockers/ShutdownRules.swift",
      "        case .successor: return nil", "        case .successor: return @ ? usualPatience : nil",
      "the WAL sender of the candidate is ended like any other",
@@ -774,11 +775,11 @@ MUTATIONS = [
     ("old-move-forbids-takeover", "ClusterModel/Keys/MigrationMark.swift",
      "{ state != .here }", "{ @ || state != .here }",
      "the key of a finished migration counts as a running one",
-     Found("schedules --only 'after a move'", by="takes writes", at=0)),
+     Found("schedules --only 'after a move'", by="takes writes: not within", at=0)),
     ("exit-keeps-key", "HighAvailability/Maintenance/Stopping/StoppingRules.swift",
      "                if world.isLeaderKeyOurs, world.view", "                if !@, world.isLeaderKeyOurs, world.view",
      "an agent exits after one attempt to release the leader key",
-     Found("schedules --only 'agent exits'", by="takes writes", at=0)),
+     Found("schedules --only 'agent exits'", by="takes writes: not within", at=0)),
     ("bypass-outlives-agent", "HighAvailability/PostgreSQL/RecoveryCommands/ArchiveBypass.swift",
      "        sample.bypassesArchive && isInFiles", "        !@ && sample.bypassesArchive && isInFiles",
      "an agent that restarts during a switchover leaves restore_command suspended",
@@ -786,7 +787,7 @@ MUTATIONS = [
     ("stuck-candidate-awaited", "HighAvailability/Leadership/Blockers/ShutdownRules.swift",
      "        if wait.stage == .beforeCheckpoint {", "        if !@, wait.stage == .beforeCheckpoint {",
      "a shutdown waits for a candidate that receives nothing",
-     Found("schedules --only 'stops receiving'", by="writes stop", at=1)),
+     Found("schedules --only 'stops receiving'", by="writes stop for", at=1)),
     ("laggard-keeps-request", "HighAvailability/Leadership/Handover/HAMachine+Handover.swift",
      "?.isSwitchover == true && !world.isPaused", "?.isSwitchover == true && !world.isPaused && !@",
      "the named candidate leads after a crash although it lacks WAL",
@@ -983,4 +984,9 @@ MUTATIONS = [
      "if world.guardian.owesEnd, world.guardian.posture", "if !@, world.guardian.owesEnd, world.guardian.posture",
      "the last deadline of a term that was handed over kills archive_command",
      Found("schedules --only 'archive: the last command'", by="a planned stop has torn", at=0, ci=True)),
+    # The simulator's own leniency.
+    ("last-failover-excused", "Simulation/Checks/Recovery.swift",
+     "if: heirs.isEmpty)", "if: @ || heirs.isEmpty)",
+     "an excuse applies so widely that the last check of a run never happens",
+     Found("--count 150", by="the excuse noHeir is used far more often", at=1)),
 ]

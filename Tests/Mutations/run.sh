@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Plants one fault after another in the state machine, and tests that the simulator finds each.
 #
-#   Tests/Mutations/run.sh [--ci] [--only NAME ...] [--seeds N] [--unoptimized] [--check] [--list]
+#   Tests/Mutations/run.sh [--ci] [--only NAME ...] [--seeds N] [--unoptimized] [--record] [--check] [--list]
 #
 # Builds one copy of the machine and the simulator in which every fault of mutations.py can be switched on (in
 # .build/mutations). A fault counts as found if the expected check reports it in a run that passes without the fault.
