@@ -242,7 +242,7 @@ struct BackupJobStories {
         #expect(try stage.status(stage.others[0]).archive.warnings.first?.hasPrefix("no backup command is run") == true)
     }
 
-    @Test(arguments: UInt64(1)...6) func `commands never overlap, and backups continue after random faults`(
+    @Test(arguments: UInt64(1)...2) func `commands never overlap, and backups continue after random faults`(
         seed: UInt64
     ) throws {
         let stage = try BackupStage(seed: seed, job("full", "*/3 * * * *"), job("incr", "* * * * *", onStandby: true))

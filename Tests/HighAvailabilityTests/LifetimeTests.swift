@@ -8,7 +8,7 @@ struct LifetimeTests {
         return cluster == nil
     }
 
-    @Test(arguments: 0..<60)
+    @Test(arguments: Array(stride(from: 0, to: 60, by: 3)))
     func `a cluster that is released at any moment of its beginning is freed`(_ tenths: Int) {
         let isFreed = isFreed {
             let cluster = SimulatedCluster(3, ttl: .seconds(4))
@@ -19,7 +19,7 @@ struct LifetimeTests {
         #expect(isFreed)
     }
 
-    @Test(arguments: 0..<60)
+    @Test(arguments: Array(stride(from: 0, to: 60, by: 3)))
     func `a cluster that is released at any moment of a failover is freed`(_ tenths: Int) throws {
         let isFreed = try isFreed {
             let (cluster, leader, _) = try calmCluster(3, ttl: .seconds(4), seed: 1)

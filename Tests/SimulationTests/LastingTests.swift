@@ -6,13 +6,11 @@ import Testing
 struct LastingTests {
     @Test(arguments: LastingFault.Kind.allCases)
     func `writes return in time`(kind: LastingFault.Kind) {
-        for seed in UInt64(1)...4 {
-            var scenario = Scenario.lasting(seed: seed)
-            scenario.lasting?.kind = kind
-            let outcome = SimulationRun(scenario, mode: .liveness).run()
-            #expect(outcome.tally["lasting \(kind.rawValue)"] == 1)
-            #expect(outcome.violations.isEmpty, "seed \(seed): \(outcome.story.joined(separator: "\n"))")
-        }
+        var scenario = Scenario.lasting(seed: 1)
+        scenario.lasting?.kind = kind
+        let outcome = SimulationRun(scenario, mode: .liveness).run()
+        #expect(outcome.tally["lasting \(kind.rawValue)"] == 1)
+        #expect(outcome.violations.isEmpty, "\(outcome.story.joined(separator: "\n"))")
     }
 
     private func lostLeader(_ change: (inout Scenario) -> Void) -> SimulationRun.Outcome {

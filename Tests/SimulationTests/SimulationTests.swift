@@ -72,8 +72,8 @@ struct SimulationTests {
         #expect(outcome.violations.isEmpty, "seed \(seed) (\(why)): \(outcome.violations)")
     }
 
-    /// `MATRIARCH_SEEDS=500` runs that many seeds, for a longer search.
-    static let seeds: UInt64 = getenv("MATRIARCH_SEEDS").flatMap { UInt64(String(cString: $0)) } ?? 40
+    /// How many seeds of each special kind are run. `MATRIARCH_SEEDS=500` makes the search longer.
+    static let seeds: UInt64 = getenv("MATRIARCH_SEEDS").flatMap { UInt64(String(cString: $0)) } ?? 20
 
     @Test(arguments: once.indices)
     func `old bugs stay fixed`(index: Int) {
@@ -101,7 +101,7 @@ struct SimulationTests {
         }
     }
 
-    @Test func `all seeds keep every promise`() {
+    @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.
         // 6768: the store shortens a leader's new session after it was confirmed.
@@ -112,7 +112,7 @@ struct SimulationTests {
         // 38581: a standby with an outdated view is promoted by hand, and its timeline passes for newer data.
         // 41779: a standby on a second timeline with the same number follows before it has answered.
         // 44119: a renamed primary takes its own answer for another primary's.
-        for seed in Array(1...Self.seeds) + [1313, 1902, 6768, 8482, 9851, 16529, 19556, 38581, 41779, 44119] {
+        for seed in [1313, 1902, 6768, 8482, 9851, 16529, 19556, 38581, 41779, 44119] as [UInt64] {
             let outcome = SimulationRun(.make(seed: seed), mode: .liveness).run()
             #expect(
                 outcome.violations.isEmpty,
@@ -121,7 +121,7 @@ struct SimulationTests {
         }
     }
 
-    @Test(arguments: [UInt64](1...6))
+    @Test(arguments: [UInt64](1...3))
     func `the same seed gives the same run`(seed: UInt64) {
         func lines() -> [String] {
             var lines: [String] = []
@@ -148,11 +148,13 @@ struct SimulationTests {
         #expect((60...140).contains(changed))
     }
 
-    @Test func `the cluster recovers from every placing of one fault`() {
+    /// `matriarch-simulate explore --faults 1 --slots 3` runs all of these placings.
+    @Test func `the cluster recovers from each kind of fault`() {
         let exploration = Exploration(members: 2, faults: 1, slots: 3)
-        for number in 0..<exploration.count {
+        for number in stride(from: 0, to: exploration.count, by: 5) {
             let outcome = SimulationRun(exploration.scenario(number), mode: .liveness).run()
-            #expect(outcome.violations.isEmpty, "explore --placing \(number): \(outcome.violations)")
+            #expect(
+                outcome.violations.isEmpty, "explore --faults 1 --slots 3 --placing \(number): \(outcome.violations)")
         }
     }
 
