@@ -154,7 +154,7 @@ def build(sources: dict[pathlib.Path, str], optimizes: bool) -> pathlib.Path:
 
 def check_of(text: str) -> str:
     """The longest part of a violation that has no names or numbers in it, and so is the same in other runs."""
-    first = text.split("; ")[0].removeprefix("a guard with a mad agent: ")
+    first = text.split("; ")[0].split(" ms: ", 1)[-1].removeprefix("a guard with a mad agent: ")
     return max((part.strip(" :,") for part in re.split(r"\S*[\d\"]\S*", first)), key=len)
 
 
