@@ -85,10 +85,22 @@ extension ExcuseReport.Kind {
                     .paused: 50, .unreachableSincePause: 1, .replacedLeader: 2, .lagOfSynchronousStandby: 1,
                     .stopDelayed: 8, .strictWithoutStandby: 18, .stallWithPossibleLoss: 1,
                 ])
-        case .takeovers: ExcuseCounts()
-        case .majorities: ExcuseCounts()
-        case .handovers: ExcuseCounts()
-        case .restores: ExcuseCounts()
+        case .takeovers:
+            ExcuseCounts(
+                runs: 100,
+                [
+                    .residualRisk: 5, .serverByHand: 1, .replacedLeader: 36, .synchronyTurnedOff: 13,
+                    .clientWaitsWithCommits: 2,
+                ])
+        case .majorities: ExcuseCounts(runs: 100, [.possibleTwin: 1])
+        case .handovers:
+            ExcuseCounts(
+                runs: 100,
+                [
+                    .paused: 5, .serverByHand: 5, .synchronyTurnedOff: 1, .clientWaitsWithCommits: 1, .stopDelayed: 16,
+                    .leaderChangedLate: 1,
+                ])
+        case .restores: ExcuseCounts(runs: 100, [:])
         case .schedules: ExcuseCounts()
         }
     }
