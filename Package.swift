@@ -279,12 +279,6 @@ let package = Package(
             dependencies: ["ClusterModel", "PluginInterfaces", "CClusterHarness", "LocalCluster", "TestNetwork"],
             path: "Tests/TestServers", swiftSettings: strict),
 
-        // The same servers for the benchmarks, which are a script.
-        .executableTarget(
-            name: "test-servers", dependencies: ["ClusterModel", "TestServers", argumentParser],
-            path: "Tests/TestServerProgram",
-            swiftSettings: strict),
-
         // Real clusters, and what is done to them.
         .target(
             name: "ClusterHarness", dependencies: ["ClusterModel", "CLibPQ", "CClusterHarness", "TestServers"],
