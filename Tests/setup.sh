@@ -366,7 +366,7 @@ stage_programs() {
     local from=$1 to=$2 program
     mkdir -p "$to"
     chmod 755 "$to"
-    for program in matriarch matriarch-guard crash-test-agent test-servers; do
+    for program in matriarch matriarch-guard crash-test-agent; do
         [[ $program == matriarch* || -x $from/$program ]] || continue
         [[ -x $from/$program ]] || fail_setup "$from/$program was not built" 'See the output of the build above.'
         # A new file each time: the old one may be running.

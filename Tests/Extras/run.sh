@@ -38,7 +38,7 @@ if [[ -z ${MATRIARCH_BIN:-}${MATRIARCH_PACKAGE:-} ]]; then
     ensure_swift
     ensure_installed "${NEEDS_TO_BUILD[@]}"
     for product in matriarch-guard matriarch; do
-        heartbeat "building $product" "${SWIFT_BUILD[@]}" --package-path "$ROOT" --product "$product" ||
+        heartbeat "building $product" build_debug --product "$product" ||
             fail_setup 'the build failed (see above)'
     done
     export MATRIARCH_BIN=$ROOT/.build/debug

@@ -18,7 +18,7 @@ programs=${MATRIARCH_BIN:-}
 if [[ -z $programs ]]; then
     ensure_swift
     ensure_installed "${NEEDS_TO_BUILD[@]}"
-    heartbeat 'building' "${SWIFT_BUILD[@]}" --package-path "$ROOT" || fail_setup 'the build failed (see above)'
+    heartbeat 'building' build_debug || fail_setup 'the build failed (see above)'
     programs=$("${SWIFT_BUILD[@]}" --package-path "$ROOT" --show-bin-path)
 fi
 stage=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-programs.XXXXXX")
