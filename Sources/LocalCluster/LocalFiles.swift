@@ -53,9 +53,9 @@ package func writeFile(_ path: String, _ text: String) throws {
     fputs(text, file)
 }
 
-/// Makes a directory below /tmp, with a name of its own that begins with `matriarch-`.
+/// Makes a directory below TMPDIR or /tmp, with a name of its own that begins with `matriarch-`.
 package func makeTemporaryDirectory(_ name: String) throws -> String {
-    var template = Array("/tmp/matriarch-\(name)-XXXXXX".utf8CString)
+    var template = Array("\(environmentVariable("TMPDIR") ?? "/tmp")/matriarch-\(name)-XXXXXX".utf8CString)
     guard mkdtemp(&template) != nil else {
         throw SystemFailure("no temporary directory: \(String(cString: strerror(errno)))")
     }

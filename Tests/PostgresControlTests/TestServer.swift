@@ -117,7 +117,8 @@ final class TestServer: Sendable {
     }
 
     static func makeRoot() throws -> String {
-        let root = "/tmp/matriarch-test-\(getpid())-\(UInt32.random(in: 0 ... .max))"
+        let temporary = ProcessInfo.processInfo.environment["TMPDIR"] ?? "/tmp"
+        let root = "\(temporary)/matriarch-test-\(getpid())-\(UInt32.random(in: 0 ... .max))"
         try FileManager.default.createDirectory(
             atPath: root, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o755])
         return root
