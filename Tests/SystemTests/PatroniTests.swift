@@ -150,6 +150,7 @@ import Testing
     private static func switchover(
         _ cluster: TestCluster, from old: TestCluster.Member, to new: TestCluster.Member
     ) throws {
+        let logged = old.logText.utf8.count
         // On a busy machine a replica may not be ready at once, and patronictl says so with the status 0.
         try waitUntil("\(new.name) leads", within: 120, every: 2) {
             if try cluster.leader() === new { return true }
@@ -159,6 +160,11 @@ import Testing
             guard result.output.contains("Successfully") else { throw SystemFailure(String(result.output.suffix(600))) }
             try waitUntil("\(new.name) leads, as patronictl says", within: 60) { try cluster.leader() === new }
             return true
+        }
+        // Patroni does not exit if it gets SIGTERM while it is still restarting its server as a standby.
+        try waitUntil("the agent of \(old.name) follows", within: 120, every: 0.5) {
+            String(decoding: old.logText.utf8.dropFirst(logged), as: UTF8.self)
+                .contains("no action. I am (\(old.name)), a secondary")
         }
     }
 }

@@ -60,6 +60,7 @@ import Testing
             "  pgbackrest:",
             "    staging_command: '\(tool) --pg1-path={datadir} --type={type} --target={target} "
                 + "--target-timeline={timeline} --set={backup} restore'",
+            "    keep_existing_recovery_conf: true",
         ]
         plan.postgresqlLines = ["  recovery_conf: {restore_command: '\(tool) archive-get %f %p'}"]
         plan.parameters = ["archive_mode": "'on'", "archive_command": "ARCHIVE_COMMAND"]
