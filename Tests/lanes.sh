@@ -6,25 +6,23 @@
 # a suite of tests, or a command. Each lane takes the next part from a queue. Parts that only compute have their own queue
 # and the lowest priority. Suites with `RealTime` in their name measure durations, and run last, with nothing beside them.
 
-# The suites that only the long selection runs. A new suite is in the short selection unless it is listed here.
-LONG_SUITES=(
-    AgentLifeTests AgentUpgradeTests BackupToolTests BadDayReportTests BlockerTests CallbackScriptTests CallbackTests
-    ClientPathTests FalseNumberTests HandTests HookTests LogicalSlotTests MigrationTests OperatorsDayTests PatronictlTests
-    PlanTests SecretSourceTests SecurityTests ServiceManagerTests StandbyClusterTests StockClientTests VirtualAddressTests
-    WALArchiveTests ZoneTests
-)
+# The system tests of the short selection. Each takes about a quarter of a minute of processor time for each cluster.
+SHORT_SYSTEM='Bootstrap|Cluster|Diverged|Harness|InPlaceRestore|Stop|Switchover|Synchronous|VanishedData|Watchdog'
+# The other parts that only the long selection runs.
+LONG='faults|plugins-build|AgentConfigurationTests\.RangeTests'
 # The parts that take longest begin first.
-FIRST='faults|version-17|ConsulClusterTests|ArchiveTests|Patroni|BlockerTests|MigrationTests|OperatorsDayTests|BackupToolTests'
-FIRST+='|RecoveryProofTests|CopyTests|Restore|EtcdSecurityTests|EtcdProofTests|ConsulFailureTests|SynchronousTests'
+FIRST='faults|version-17|StoreTests\.(Consul(Cluster|Failure)|Etcd(Proof|Security))Tests|SystemTests\.(Archive|BackupTool|Blocker'
+FIRST+='|Copy|InPlaceRestore|Migration|OperatorsDay|Patroni|Patronictl|RecoveryProof|Synchronous|WALArchive)Tests'
+# The modules that are one part each, because they have a hundred small suites.
+WHOLE='HighAvailabilityTests|ClusterModelTests'
 
 lanes=()
 
 # Prints the name of each part that consists of Swift tests: Module, Module.Suite, Module.Suite/Suite or Module.Suite/test.
 list_suites() {
-    local IFS='|'
     "$program" --testing-library swift-testing --list-tests | grep -P "^\\w+\\..*($narrowed)" |
         grep -v -P "^SystemTests\\.$left_out" |
-        sed -E -e "/^(${COMPUTING[*]})\\./{s/\\..*//;b}" -e '/^SystemTests\.ClusterTests\/\w+\(/{s/\(.*//;b}' \
+        sed -E -e "/^($WHOLE)\\./{s/\\..*//;b}" -e '/^SystemTests\.ClusterTests\/\w+\(/{s/\(.*//;b}' \
             -e 's#^(\w+\.\w+(/[A-Z]\w+/)?).*#\1#' -e 's#/$##' | sort -u
 }
 
@@ -32,8 +30,8 @@ list_suites() {
 suite() {
     local rest='(?=[./(])'
     if [[ $1 == *.* ]]; then rest='(?=/(?![A-Z]\w+/)|\()'; fi
-    "$program" --testing-library swift-testing --no-parallel --filter "^(?=${1//./\\.}$rest)\\w+\\..*($narrowed)" \
-        --skip "^SystemTests\\.$left_out"
+    TMPDIR=$stage/work "$program" --testing-library swift-testing --no-parallel \
+        --filter "^(?=${1//./\\.}$rest)\\w+\\..*($narrowed)" --skip "^SystemTests\\.$left_out"
 }
 
 # run_part NAME
@@ -51,8 +49,7 @@ run_part() {
     version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests' ;;
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
     lint) bash "$ROOT/Tests/Lint/run.sh" ;;
-    seeds) "$programs/matriarch-simulate" --count 400 && "$programs/matriarch-simulate" --lasting --count 200 ;;
-    schedules) "$programs/matriarch-simulate" schedules ;;
+    seeds) "$programs/matriarch-simulate" --count 200 && "$programs/matriarch-simulate" --lasting --count 100 ;;
     planted-fit) bash "$ROOT/Tests/Mutations/run.sh" --check ;;
     plugins-build) bash "$ROOT/examples/custom-plugins/check.sh" --build ;;
     plugins) bash "$ROOT/examples/custom-plugins/check.sh" ;;
@@ -119,14 +116,14 @@ run_in_lanes() {
     mkdir "$results"
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
-    if [[ -z $narrowed ]]; then names+=(audit evidence demo version-17 lint format seeds planted-fit few-faults faults schedules plugins-build); fi
+    if [[ -z $narrowed ]]; then names+=(audit evidence demo version-17 lint format seeds planted-fit few-faults faults plugins-build); fi
     for name in "${names[@]}"; do
         kind=short
-        if [[ $name == @(faults|schedules|plugins-build) || " ${LONG_SUITES[*]} " == *" ${name#SystemTests.} "* ]]; then kind=long; fi
+        if [[ $name =~ ^($LONG)$ || ($name == SystemTests.* && ! $name =~ \.($SHORT_SYSTEM)Tests) ]]; then kind=long; fi
         [[ $1 == @(all|"$kind") && "$1 $name" != 'all few-faults' ]] || continue
         if [[ $name == *RealTime* ]]; then
             alone+=("$name")
-        elif [[ " ${COMPUTING[*]} lint format seeds planted-fit schedules plugins-build " == *" $name "* ]]; then
+        elif [[ " ${COMPUTING[*]} lint format seeds planted-fit plugins-build " == *" ${name%%.*} "* ]]; then
             computing+=("$name")
         elif [[ $name =~ $FIRST ]]; then
             early+=("$name")

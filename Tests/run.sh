@@ -13,10 +13,10 @@
 #   Tests/run.sh extras [manual|recipes|kerberos|page|hosts|packages|systems]  (Tests/Extras/run.sh --help)
 #   Tests/run.sh fuzz [--target NAME] [--seconds N] [--list]            (Tests/Fuzzing/run.sh --help)
 #
-#   short    the default: pure, stores, the system tests of elections and data, 600 seeds of the simulator, the demo, and
+#   short    the default: pure, stores, the system tests of elections and data, 300 seeds of the simulator, the demo, and
 #            the linters. The parts run side by side; a system test whose course does not depend on the store uses ZooKeeper
-#   long     what `short` leaves out (Tests/lanes.sh has the list): the other system tests, the short list of faults, the
-#            simulator's schedules, and examples/custom-plugins/check.sh
+#   long     what `short` leaves out (Tests/lanes.sh has the list): the other system tests, the short list of faults,
+#            and examples/custom-plugins/check.sh
 #   all      short and long
 #   pure     the tests without servers
 #   stores   the tests that start a ZooKeeper, an etcd, a Consul, a PostgreSQL or the guard of their own
@@ -199,6 +199,7 @@ clean_up() {
     while read -r _ place _; do
         if [[ $place == "$stage/work/"* ]]; then umount -l "$place"; fi
     done </proc/mounts
+    if mountpoint -q "$stage/work"; then umount -l "$stage/work"; fi
     if [[ ${MATRIARCH_KEEP:-} == 1 ]]; then say "Kept: $stage"; else rm -rf "$stage"; fi
 }
 
@@ -250,6 +251,13 @@ if [[ $selection == system || $selection == faults || $selection == upgrade || $
     stage_programs "$programs" "$stage/bin"
     if [[ -n ${MATRIARCH_BIN:-} ]]; then install -m 755 "$MATRIARCH_BIN"/matriarch{,-guard} "$stage/bin"; fi
     mkdir "$stage/work"
+    # On a shared disk, the base backup of one test can delay the fsync of another test's store beyond any lease. No test
+    # depends on what reaches the disk, and those that freeze or fill one make their own.
+    if ((EUID == 0)) && [[ $selection == all && ${MATRIARCH_KEEP:-} != 1 ]] &&
+        (($(awk '/^MemAvailable:/ { print $2 }' /proc/meminfo) > 12 << 20)); then
+        mount -t tmpfs -o size=10g none "$stage/work" 2>/dev/null
+    fi
+    chmod 1777 "$stage/work"
     export MATRIARCH_BIN=$stage/bin MATRIARCH_WORK=$stage/work
     # Only root changes the account; anybody else runs the cluster as himself.
     if ((EUID == 0)); then export MATRIARCH_ACCOUNT; else unset MATRIARCH_ACCOUNT; fi

@@ -27,6 +27,8 @@ def steps(seeds):
         Step("seeds", "Simulated clusters with random faults", f"{simulate} --count {seeds}"),
         *(Step(f"seeds-{mode}", f"Simulated clusters: {mode}", f"{simulate} --{mode} --count {max(1, seeds // 10)}")
           for mode in modes),
+        Step("seeds-schedules", "Simulated clusters: fixed sequences of faults",
+             f"{simulate} schedules && {simulate} explore --faults 1 --slots 3"),
         *(Step(f"version-{version}", f"PostgreSQL {version}", f"MATRIARCH_STORES=one Tests/run.sh versions {version}")
           for version in VERSIONS),
         Step("restores", "Random restores in place", "Tests/run.sh audit"),
