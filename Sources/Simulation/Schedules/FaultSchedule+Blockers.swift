@@ -91,7 +91,8 @@ extension FaultSchedule {
                 cluster.replicate()
                 cluster.crashPostgres(stage.old)
             }
-            stage.expectGap(below: 4000, during: 20_000)
+            // After a crash, the others do not wait for a candidate that lacks WAL.
+            stage.expectGap(below: stage.placing == 2 ? 1000 : 4000, during: 20_000)
             if cluster.leader == next.name {
                 cluster.complain("\(next.name) leads without 50 MB of WAL: \(cluster.answer(id)?.text ?? "")")
             }

@@ -40,7 +40,7 @@ extension FaultSchedule {
 
     private static let promotedBeforeStoreLoss = FaultSchedule(
         name: "host: a standby is promoted by hand, the store is emptied, and its agent restarts", mode: .on,
-        placings: 2
+        placings: 3
     ) { stage in
         let (cluster, promoted) = (stage.cluster, stage.bystanders[0])
         cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
@@ -48,15 +48,19 @@ extension FaultSchedule {
         stage.wait(11_000)
         cluster.promoteByHand(promoted)
         stage.wait(3000)
-        cluster.killAgent(promoted)
+        // In the last placing, the agent still knows what `/sync` was.
+        if stage.placing < 2 { cluster.killAgent(promoted) }
         for member in cluster.all where member !== promoted { cluster.killHost(member) }
         cluster.emptyStore()
         stage.wait(40_000)
         // Otherwise the cached configurations still have the pause.
         for member in cluster.all where stage.placing == 1 { member.cachedConfiguration?["pause"] = nil }
-        cluster.start(promoted)
+        if stage.placing < 2 { cluster.start(promoted) }
         stage.wait(1000)
         cluster.takeBackPause()
+        if stage.placing == 2 {
+            stage.wait("the cluster is registered again", within: .seconds(5)) { $0.store.initialize != nil }
+        }
         stage.wait(100_000)
         if cluster.leader == promoted.name { cluster.complain("\(promoted.name) leads without acknowledged commits") }
         for member in cluster.all where member !== promoted { cluster.startHost(member) }
@@ -158,12 +162,19 @@ extension FaultSchedule {
     }
 
     private static let hangingRestart = FaultSchedule(
-        name: "host: the leader's PostgreSQL crashes, and its restart waits for a disk", mode: .off, placings: 1
+        name: "host: the leader's PostgreSQL crashes, and its restart waits for a disk", mode: .off, placings: 2
     ) { stage in
         stage.configure { settings, _ in settings.primaryStartTimeout = .seconds(10) }
         stage.wait(100)
         stage.cluster.setStateDisk(of: stage.old, .hanging)
         stage.cluster.crashPostgres(stage.old)
+        if stage.placing == 1 {
+            // The guard does not confirm the end of the term.
+            stage.wait(9900)
+            stage.cluster.freezeGuard(stage.old)
+            stage.wait(300)
+            stage.cluster.thawGuard(stage.old)
+        }
         stage.waitForService(otherThan: stage.old, within: 50_000)
     }
 

@@ -48,7 +48,7 @@ package struct FaultSchedule: Sendable {
 
     package static let all =
         takeovers + majorities + hosts + stalls + blockers + excuses + logicalClients + rollingRestarts + restores
-        + archives + orders + timelines
+        + archives + orders + timelines + migrations + grants + successions
 
     package var name: String
     var members = 3
