@@ -99,8 +99,8 @@ def write(path: pathlib.Path, text: str) -> None:
         path.write_text(text)
 
 
-def plant() -> dict[pathlib.Path, str]:
-    """Returns the sources with every fault in them. Fails if a fault does not fit the source any more."""
+def plant(records: bool) -> dict[pathlib.Path, str]:
+    """Returns the sources with every fault in them. Fails if an entry is incomplete, or does not fit the source."""
     sources = {}
     for module in MODULES:
         for file in sorted((ROOT / "Sources" / module).rglob("*.[sch]*")):
@@ -110,8 +110,10 @@ def plant() -> dict[pathlib.Path, str]:
     for number, fault in enumerate(FAULTS, 1):
         if any(other.name == fault.name for other in FAULTS[:number - 1]):
             problems.append(f"{fault.name}: the name is used twice")
-        if 0 < len(fault.found.by) < 10 or fault.found.ci and not fault.found.by:
+        if 0 < len(fault.found.by) < 10:
             problems.append(f"{fault.name}: `by` must name the check that finds it, in ten characters or more")
+        if not records and (not fault.found.by or fault.found.at is None):
+            problems.append(f"{fault.name}: it lacks `by` or `at`; run this with --record --only {fault.name}")
         edit = (fault.path, fault.find, fault.replace)
         for path, old, new in [edit] if isinstance(fault.find, str) else zip(*edit, strict=True):
             key = pathlib.Path("Sources") / path
@@ -121,7 +123,7 @@ def plant() -> dict[pathlib.Path, str]:
             else:
                 problems.append(f"{fault.name}: its text occurs {text.count(old)} times in {key}")
     if problems:
-        fail("Tests/Mutations/mutations.py does not fit the source", *problems)
+        fail("Tests/Mutations/mutations.py has entries that cannot be used", *problems)
     sources[pathlib.Path("Sources/ClusterModel/Planted.swift")] = SWITCH
     sources[pathlib.Path("Sources/CLeaseGuard/planted.c")] = GUARD_SWITCH
     return sources
@@ -163,7 +165,7 @@ def record(name: str, found: Found) -> None:
     path = pathlib.Path(__file__).with_name("mutations.py")
     source = path.read_text()
     words = [json.dumps(found.options)] if found.options else []
-    words += [f"by={json.dumps(found.by)}", f"at={found.at}", *(["ci=True"] if found.ci else [])]
+    words += [f"by={json.dumps(found.by)}", f"at={found.at}"]
     for entry in ast.walk(ast.parse(source)):
         if isinstance(entry, ast.Tuple) and entry.elts and getattr(entry.elts[0], "value", None) == name:
             old = ast.get_source_segment(source, entry) or ""
@@ -238,37 +240,30 @@ class Search:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="Tests/Mutations/run.sh", description=__doc__)
     parser.add_argument("--only", nargs="+", metavar="NAME", help="these faults alone")
-    parser.add_argument("--ci", action="store_true", help="the short list, in a build without optimization")
     parser.add_argument("--unoptimized", action="store_true", help="a build that takes less time, and runs more slowly")
-    parser.add_argument("--seeds", type=int, help="seeds for each fault at most (12000; with --ci 300)")
+    parser.add_argument("--seeds", type=int, default=12000, help="seeds for each fault at most (12000)")
     parser.add_argument("--record", action="store_true", help="write each new `at` and missing `by` into mutations.py")
-    parser.add_argument("--check", action="store_true", help="test that every fault fits the source; builds nothing")
+    parser.add_argument("--check", action="store_true", help="test that every entry is usable; builds nothing")
     parser.add_argument("--list", action="store_true", help="list the faults and end")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1)
     options = parser.parse_args()
     if unknown := set(options.only or []) - {fault.name for fault in FAULTS}:
         fail(f"no such fault: {', '.join(sorted(unknown))}", "See --list.")
-    chosen = [
-        (number, fault) for number, fault in enumerate(FAULTS, 1)
-        if (fault.name in options.only if options.only else fault.found.ci or not options.ci)
-    ]
+    chosen = [(number, fault) for number, fault in enumerate(FAULTS, 1) if fault.name in (options.only or [fault.name])]
     if options.list:
         for number, fault in chosen:
-            print(f"{number:3} {fault.name:32} {'CI' if fault.found.ci else '':2}  {fault.meaning}")
+            print(f"{number:3} {fault.name:32} {fault.meaning}")
         return 0
-    sources = plant()
+    sources = plant(options.record)
     if options.check:
         print(f"all {len(FAULTS)} planted faults fit the source")
         return 0
     print(f"building a copy with {len(FAULTS)} faults that can be switched on", flush=True)
-    program = build(sources, optimizes=not options.ci and not options.unoptimized)
-    seeds = options.seeds or (300 if options.ci else 12000)
+    program = build(sources, optimizes=not options.unoptimized)
 
     def look(number: int, fault: Mutation) -> tuple[Failure | None, str]:
         began = time.monotonic()
-        if not options.record and (not fault.found.by or fault.found.at is None):
-            return None, f"{number:3} {fault.name:32} NOT RECORDED: it lacks `by` or `at`; run this with --record"
-        search = Search(program, number, fault.found, seeds, max(1, options.jobs // len(chosen)))
+        search = Search(program, number, fault.found, options.seeds, max(1, options.jobs // len(chosen)))
         if failure := search.run():
             verdict, text = f"found at {failure.at}" + ("" if failure.at == fault.found.at else " (new)"), failure.text
         else:
