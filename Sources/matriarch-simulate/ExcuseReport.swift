@@ -101,7 +101,14 @@ extension ExcuseReport.Kind {
                     .leaderChangedLate: 1,
                 ])
         case .restores: ExcuseCounts(runs: 100, [:])
-        case .schedules: ExcuseCounts()
+        case .schedules:
+            ExcuseCounts(
+                runs: 646,
+                [
+                    .residualRisk: 10, .paused: 21, .serverByHand: 4, .replacedLeader: 172, .orderedFailover: 6,
+                    .lagOfSynchronousStandby: 5, .synchronyTurnedOff: 30, .onlyAwaitedMembersAreDown: 1,
+                    .unknownTerm: 3, .unlistedName: 1, .notInFailsafeList: 1,
+                ])
         }
     }
 }
