@@ -5,7 +5,8 @@ import Testing
 @testable import LeaseGuard
 
 /// A deadline that no test reaches. If PostgreSQL is stopped before it, there was another reason.
-let distant = Duration.seconds(600)
+/// The guard refuses one that is more than 300 s away.
+let distant = Duration.seconds(280)
 
 /// Replaces a file with a named pipe, which does not answer.
 func hang(_ path: String) async throws {

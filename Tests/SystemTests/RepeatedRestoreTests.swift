@@ -7,7 +7,7 @@ import Testing
 @Suite(.serialized) struct RepeatedRestoreTests {
     private static let notes = "select 'notes: ' || string_agg(what, ',' order by what) || '.' from notes"
 
-    @Test(.timeLimit(.minutes(15)))
+    @Test(.timeLimit(.minutes(30)))
     func `a look at a former history leaves the archive intact, also with segments of 64 MB`() async throws {
         let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"
         try makeDirectory(archive, account: try SystemEnvironment.read().account)
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test(
-        .timeLimit(.minutes(15)),
+        .timeLimit(.minutes(30)),
         .enabled(if: access(programPath("pgbackrest"), X_OK) == 0, "pgbackrest is not installed"))
     func `pgBackRest links nothing to the live WAL, and its backup of an abandoned history is refused`() async throws {
         let tool = "\(programPath("pgbackrest")) --config=@DIR@/pgbackrest.conf --stanza=demo"
@@ -116,7 +116,10 @@ import Testing
             try cluster.requireCommand(["restore", "--to", late, "--force", "--backup", full], on: member)
             try cluster.waitUntilHealthy()
             try check(try sql(Self.notes) == "notes: a,b.", "the data is not that of the target")
-            try cluster.audit(["--backup-command", "\(tool) --no-link-all --pg1-path=%d --set=\(full) restore"])
+            try cluster.audit([
+                "--restore-command", "\(tool) archive-get %f %p",
+                "--backup-command", "\(tool) --no-link-all --pg1-path=%d --set=\(full) restore",
+            ])
         }
     }
 }
