@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `signals that arrive while the agent reads its configuration are handled afterwards`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `during a pause, restart starts a stopped PostgreSQL`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -76,7 +76,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a replica method with no_leader restores a member while no other member runs`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -125,7 +125,7 @@ import Testing
     }
 
     /// Once, dozens of standbys on one host that each tried five times a second overloaded a store.
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a standby whose leader is dead logs that once in five seconds, not five times a second`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

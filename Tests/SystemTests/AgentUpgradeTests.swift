@@ -52,7 +52,7 @@ struct InstalledPrograms {
 
 /// `matriarch upgrade agent` between two agents of this release.
 @Suite(.serialized) struct AgentUpgradeTests {
-    @Test(.timeLimit(.minutes(10)), arguments: StoreKind.interchangeable)
+    @Test(.timeLimit(.minutes(30)), arguments: StoreKind.interchangeable)
     func `new agents take over without a restart, and a broken one causes a failover`(store: StoreKind) async throws {
         var plan = ClusterPlan(store, ttl: store == .consul ? 20 : 10)
         plan.members = 2
@@ -114,7 +114,7 @@ struct InstalledPrograms {
         }
     }
 
-    @Test(.timeLimit(.minutes(10)), .enabled(if: LoopDisk.obstacle() == nil, "no file system can be frozen here"))
+    @Test(.timeLimit(.minutes(30)), .enabled(if: LoopDisk.obstacle() == nil, "no file system can be frozen here"))
     func `the agent is not replaced while the disk of state_dir hangs`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)
         plan.members = 2

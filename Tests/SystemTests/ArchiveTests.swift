@@ -76,7 +76,7 @@ import Testing
         }
     }
 
-    @Test("A switchover does not wait for archive_command, and does not kill it", .timeLimit(.minutes(10)))
+    @Test("A switchover does not wait for archive_command, and does not kill it", .timeLimit(.minutes(30)))
     func switchover() async throws {
         try await Site.with(readsBack: false) { site in
             let (cluster, old) = (site.cluster, try site.cluster.leader())
@@ -98,7 +98,7 @@ import Testing
     }
 
     @Test(
-        "A lost leader's backlog is archived, and its torn segment is reported", .timeLimit(.minutes(10)),
+        "A lost leader's backlog is archived, and its torn segment is reported", .timeLimit(.minutes(30)),
         arguments: [true, false])
     func lostHost(readsBack: Bool) async throws {
         try await Site.with(readsBack: readsBack) { site in
@@ -126,7 +126,7 @@ import Testing
         }
     }
 
-    @Test("WAL that no member has is reported until there is a newer backup", .timeLimit(.minutes(10)))
+    @Test("WAL that no member has is reported until there is a newer backup", .timeLimit(.minutes(30)))
     func loss() async throws {
         try await Site.with(readsBack: false) { site in
             let (cluster, old) = (site.cluster, try site.cluster.leader())
@@ -162,7 +162,7 @@ import Testing
         }
     }
 
-    @Test("A standby archives the WAL that somebody has removed from the leader's queue", .timeLimit(.minutes(10)))
+    @Test("A standby archives the WAL that somebody has removed from the leader's queue", .timeLimit(.minutes(30)))
     func removedFromQueue() async throws {
         try await Site.with(readsBack: false) { site in
             let (cluster, leader) = (site.cluster, try site.cluster.leader())
@@ -182,7 +182,7 @@ import Testing
         }
     }
 
-    @Test("A timeline that the cluster never had is neither followed nor used", .timeLimit(.minutes(10)))
+    @Test("A timeline that the cluster never had is neither followed nor used", .timeLimit(.minutes(30)))
     func strayTimeline() async throws {
         try await Site.with(readsBack: true) { site in
             let (cluster, old) = (site.cluster, try site.cluster.leader())

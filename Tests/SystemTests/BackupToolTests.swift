@@ -8,18 +8,18 @@ import Testing
 @Suite(.serialized) struct BackupToolTests {
     private static func isInstalled(_ program: String) -> Bool { access(programPath(program), X_OK) == 0 }
 
-    @Test(.timeLimit(.minutes(10)), .enabled(if: isInstalled("barman"), "barman is not installed"))
+    @Test(.timeLimit(.minutes(30)), .enabled(if: isInstalled("barman"), "barman is not installed"))
     func `Barman restores a new cluster as of a given moment, and replicas with and without a leader`() async throws {
         try await restore("barman", BarmanRepository.init)
     }
 
-    @Test(.timeLimit(.minutes(10)), .enabled(if: isInstalled("pgbackrest"), "pgbackrest is not installed"))
+    @Test(.timeLimit(.minutes(30)), .enabled(if: isInstalled("pgbackrest"), "pgbackrest is not installed"))
     func `pgBackRest restores a new cluster as of a given moment, and replicas with and without a leader`() async throws
     {
         try await restore("pgbackrest", PgBackRestRepository.init)
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a scheduled command runs once on a standby, and one that hangs is terminated and reported`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

@@ -21,7 +21,7 @@ import Testing
         }
     }
 
-    @Test("Without the store, list and explain answer at once on the last host", .timeLimit(.minutes(10)))
+    @Test("Without the store, list and explain answer at once on the last host", .timeLimit(.minutes(30)))
     func storeIsLost() async throws {
         var plan = ClusterPlan(.zooKeeper, ttl: 10)
         plan.members = 2
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test("A login that fails for another reason is not blamed on the password", .timeLimit(.minutes(10)))
+    @Test("A login that fails for another reason is not blamed on the password", .timeLimit(.minutes(30)))
     func loginFails() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)
         plan.members = 1

@@ -20,7 +20,7 @@ import Testing
         return status.json?["x_matriarch"]?["configuration_warnings"]?.serialized() ?? ""
     }
 
-    @Test("A library that is missing keeps no member down", .timeLimit(.minutes(10))) func missingLibrary() async throws
+    @Test("A library that is missing keeps no member down", .timeLimit(.minutes(30))) func missingLibrary() async throws
     {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

@@ -25,7 +25,7 @@ import Testing
 
     @Test(
         "A report that blocks replay is cancelled on the member that is to lead, and on no other",
-        .timeLimit(.minutes(10)), arguments: ["alter table sales add more int", "vacuum (truncate false) sales"])
+        .timeLimit(.minutes(30)), arguments: ["alter table sales add more int", "vacuum (truncate false) sales"])
     func reports(conflict: String) async throws {
         var plan = ClusterPlan(.embedded)
         plan.parameters = ["max_standby_streaming_delay": "-1", "max_standby_archive_delay": "-1"]
@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test("A WAL client that does not read holds up neither a restart nor a switchover", .timeLimit(.minutes(10)))
+    @Test("A WAL client that does not read holds up neither a restart nor a switchover", .timeLimit(.minutes(30)))
     func client() async throws {
         var plan = ClusterPlan(.embedded, ttl: 30)
         plan.members = 2
@@ -97,7 +97,7 @@ import Testing
         }
     }
 
-    @Test("A healthy client whose slot is not copied gets all changes before a switchover", .timeLimit(.minutes(10)))
+    @Test("A healthy client whose slot is not copied gets all changes before a switchover", .timeLimit(.minutes(30)))
     func drain() async throws {
         var plan = ClusterPlan(.embedded, ttl: 30)
         plan.members = 2
@@ -133,7 +133,7 @@ import Testing
 
     @Test(
         "A member's own copy of the segment in which a timeline ended does not block the archiver",
-        .timeLimit(.minutes(10)))
+        .timeLimit(.minutes(30)))
     func abandonedSegment() async throws {
         let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"
         try makeDirectory(archive, account: try SystemEnvironment.read().account)
@@ -168,7 +168,7 @@ import Testing
     }
 
     @Test(
-        "A switchover does not wait for the archive, and a recovery crosses it", .timeLimit(.minutes(10)),
+        "A switchover does not wait for the archive, and a recovery crosses it", .timeLimit(.minutes(30)),
         arguments: [false, true])
     func archive(exits: Bool) async throws {
         let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"

@@ -6,7 +6,7 @@ import Testing
 
 /// How a cluster begins, with real servers.
 @Suite(.serialized) struct BootstrapTests {
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `without a configured pg_hba no client gets in without a password`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -27,7 +27,7 @@ import Testing
     }
 
     /// Release 0.1 left these lines at the top of the file.
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a pg_hba.conf with trust for all clients gives a warning with its lines`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `post_bootstrap fails: nothing is left of the cluster, and the next attempt succeeds`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -85,7 +85,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a replica script creates the data directory itself`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

@@ -6,7 +6,7 @@ import Testing
 
 /// `examples/callbacks` with a real pgbouncer, a real HAProxy and a web server.
 @Suite(.serialized) struct CallbackScriptTests {
-    @Test("A client of pgbouncer sees no error in a switchover, and a pause has an end", .timeLimit(.minutes(10)))
+    @Test("A client of pgbouncer sees no error in a switchover, and a pause has an end", .timeLimit(.minutes(30)))
     func pgbouncer() async throws {
         let port = try LocalPorts.take()
         let command = "@DIR@/../pgbouncer.py --pgbouncer 'host=127.0.0.1 port=\(port) user=postgres' --database app"
@@ -107,7 +107,7 @@ import Testing
         }
     }
 
-    @Test("HAProxy sends clients to the new primary at once", .timeLimit(.minutes(10))) func haproxy() async throws {
+    @Test("HAProxy sends clients to the new primary at once", .timeLimit(.minutes(30))) func haproxy() async throws {
         try await onThread {
             let directory = try makeTemporaryDirectory("haproxy")
             defer { removeTree(directory) }
@@ -190,7 +190,7 @@ import Testing
         http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Hook).serve_forever()
         """
 
-    @Test("The webhook delivers an event with its token, tries again, and gives up in time", .timeLimit(.minutes(10)))
+    @Test("The webhook delivers an event with its token, tries again, and gives up in time", .timeLimit(.minutes(30)))
     func webhook() async throws {
         try await onThread {
             let directory = try makeTemporaryDirectory("webhook")

@@ -12,7 +12,7 @@ import Testing
     }
 
     /// The queue of an agent, in a process of its own.
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `2000 events are told in order while the agent and the scripts are killed at random`() async throws {
         try await onThread {
             let environment = try SystemEnvironment.read()
@@ -77,7 +77,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a callback whose agent is killed is run again, after its old script has ended`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1

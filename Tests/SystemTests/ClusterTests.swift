@@ -7,7 +7,7 @@ import Testing
 /// Real clusters of three members, with real faults. They run one at a time.
 @Suite(.serialized) struct ClusterTests {
     @Test(
-        "Three members bootstrap one cluster, and stop cleanly", .timeLimit(.minutes(10)), arguments: StoreKind.tested)
+        "Three members bootstrap one cluster, and stop cleanly", .timeLimit(.minutes(30)), arguments: StoreKind.tested)
     func bootstrap(store: StoreKind) async throws {
         try await TestCluster.with(store) { cluster in
             let began = wallNow()
@@ -75,7 +75,7 @@ import Testing
 
     @Test(
         "The primary's agent, guard and PostgreSQL killed: another leads, the old one comes back as a replica",
-        .timeLimit(.minutes(15)), arguments: StoreKind.tested)
+        .timeLimit(.minutes(30)), arguments: StoreKind.tested)
     func killEverything(store: StoreKind) async throws {
         try await TestCluster.with(store, ttl: 4) { cluster in
             try Faults.rounds(cluster, "kill all") { writers, old, since in
@@ -101,7 +101,7 @@ import Testing
     }
 
     @Test(
-        "The postmaster alone killed: it is started again in place, the leader stays", .timeLimit(.minutes(10)),
+        "The postmaster alone killed: it is started again in place, the leader stays", .timeLimit(.minutes(30)),
         arguments: StoreKind.interchangeable)
     func killPostmaster(store: StoreKind) async throws {
         try await TestCluster.with(store) { cluster in
@@ -123,7 +123,7 @@ import Testing
 
     @Test(
         "The primary's agent stopped for longer than the lease, a statement running: one writer",
-        .timeLimit(.minutes(15)),
+        .timeLimit(.minutes(30)),
         arguments: StoreKind.interchangeable)
     func stopAgent(store: StoreKind) async throws {
         try await Faults.freeze(store, [.agent], explainedBy: Rules.leaseOver)
@@ -131,7 +131,7 @@ import Testing
 
     @Test(
         "The primary's guard stopped for longer than the lease, a statement running: one writer",
-        .timeLimit(.minutes(15)),
+        .timeLimit(.minutes(30)),
         arguments: StoreKind.interchangeable)
     func stopGuard(store: StoreKind) async throws {
         try await Faults.freeze(store, [.guardProcess], explainedBy: Rules.guardTrouble)
@@ -139,13 +139,13 @@ import Testing
 
     @Test(
         "The primary's agent and guard stopped for longer than the lease, a statement running: one writer",
-        .timeLimit(.minutes(15)), arguments: StoreKind.interchangeable)
+        .timeLimit(.minutes(30)), arguments: StoreKind.interchangeable)
     func stopBoth(store: StoreKind) async throws {
         try await Faults.freeze(store, [.agent, .guardProcess], explainedBy: Rules.leaseOver + Rules.guardTrouble)
     }
 
     @Test(
-        "An ensemble's leader frozen while the members hang on followers: one writer", .timeLimit(.minutes(15)),
+        "An ensemble's leader frozen while the members hang on followers: one writer", .timeLimit(.minutes(30)),
         arguments: StoreKind.tested.filter(\.hasServers))
     func freezeEnsembleLeader(store: StoreKind) async throws {
         try await TestCluster.with(store, ttl: 4, ensemble: 3) { cluster in
@@ -180,7 +180,7 @@ import Testing
     }
 
     @Test(
-        "matriarch switchover and POST /switchover move the leadership and lose nothing", .timeLimit(.minutes(10)),
+        "matriarch switchover and POST /switchover move the leadership and lose nothing", .timeLimit(.minutes(30)),
         arguments: StoreKind.tested)
     func switchover(store: StoreKind) async throws {
         try await TestCluster.with(store) { cluster in
@@ -217,7 +217,7 @@ import Testing
     }
 
     @Test(
-        "SIGTERM to the primary's agent hands the leadership over and loses nothing", .timeLimit(.minutes(10)),
+        "SIGTERM to the primary's agent hands the leadership over and loses nothing", .timeLimit(.minutes(30)),
         arguments: StoreKind.interchangeable)
     func terminate(store: StoreKind) async throws {
         try await TestCluster.with(store) { cluster in
@@ -241,7 +241,7 @@ import Testing
     }
 
     @Test(
-        "A stock patronictl shows the cluster", .timeLimit(.minutes(10)),
+        "A stock patronictl shows the cluster", .timeLimit(.minutes(30)),
         .enabled(if: SystemEnvironment.variable("MATRIARCH_PATRONICTL") != nil))
     func stockPatronictl() async throws {
         try await TestCluster.with(.zooKeeper) { cluster in

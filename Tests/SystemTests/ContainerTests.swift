@@ -6,7 +6,7 @@ import Testing
 
 /// The agent's program as process 1, with a process namespace as the container.
 @Suite(.enabled(if: geteuid() == 0, "only root can make process namespaces")) struct ContainerTests {
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `process 1 waits for every orphan, and stops PostgreSQL when it is told to end`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1

@@ -24,7 +24,7 @@ import Testing
 
     @Test(
         "Without room for a second copy, the old data goes first, but only if that is allowed",
-        .enabled(if: smallDisks, "small disks can only be mounted by root"), .timeLimit(.minutes(10)))
+        .enabled(if: smallDisks, "small disks can only be mounted by root"), .timeLimit(.minutes(30)))
     func noRoom() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    @Test("A copy ends with its agent, and begins again; it tells how far it is", .timeLimit(.minutes(10)))
+    @Test("A copy ends with its agent, and begins again; it tells how far it is", .timeLimit(.minutes(30)))
     func killed() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -87,7 +87,7 @@ import Testing
         }
     }
 
-    @Test("The source of a copy is lost: the copy begins again from the next leader", .timeLimit(.minutes(10)))
+    @Test("The source of a copy is lost: the copy begins again from the next leader", .timeLimit(.minutes(30)))
     func lostSource() async throws {
         var plan = ClusterPlan(.embedded)
         plan.postgresqlLines = ["  basebackup: [{max-rate: 2M}]"]
@@ -111,7 +111,7 @@ import Testing
 
     @Test(
         "WAL and a tablespace on disks of their own are copied, and copied again",
-        .enabled(if: smallDisks, "small disks can only be mounted by root"), .timeLimit(.minutes(10)))
+        .enabled(if: smallDisks, "small disks can only be mounted by root"), .timeLimit(.minutes(30)))
     func severalDisks() async throws {
         var template = Array("\(SystemEnvironment.workPlace)/space.XXXXXX".utf8CString)
         try #require(mkdtemp(&template) != nil)

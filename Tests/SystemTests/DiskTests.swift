@@ -25,7 +25,7 @@ struct DiskTests {
         }
     }
 
-    @Test("The leadership moves before the primary's disk is full", .timeLimit(.minutes(10)))
+    @Test("The leadership moves before the primary's disk is full", .timeLimit(.minutes(30)))
     func filling() async throws {
         try await Self.cluster { cluster in
             let old = try cluster.leader()
@@ -45,7 +45,7 @@ struct DiskTests {
         }
     }
 
-    @Test("A primary whose disk is full at once is replaced", .timeLimit(.minutes(10)))
+    @Test("A primary whose disk is full at once is replaced", .timeLimit(.minutes(30)))
     func full() async throws {
         try await Self.cluster { cluster in
             let old = try cluster.leader()

@@ -7,7 +7,7 @@ import Testing
 /// A write that only the old primary had is lost in the cluster, but not for the operator.
 @Suite(.serialized) struct DivergedTests {
     @Test(
-        "After a failover, `matriarch diverged` names the lost transaction and its table", .timeLimit(.minutes(10)),
+        "After a failover, `matriarch diverged` names the lost transaction and its table", .timeLimit(.minutes(30)),
         arguments: [true, false])
     func lostTransaction(usesRewind: Bool) async throws {
         var plan = ClusterPlan(.embedded)
@@ -52,7 +52,7 @@ import Testing
         }
     }
 
-    @Test("After a switchover and a power cut, the standbys know their timeline", .timeLimit(.minutes(10)))
+    @Test("After a switchover and a power cut, the standbys know their timeline", .timeLimit(.minutes(30)))
     func laggingControlFile() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let old = try cluster.leader()

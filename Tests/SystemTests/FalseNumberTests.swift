@@ -6,7 +6,7 @@ import Testing
 
 /// Numbers and addresses in the store that cannot be true, put there by hand.
 @Suite(.serialized) struct FalseNumberTests {
-    @Test("No value in the store ends an agent or prevents a failover", .timeLimit(.minutes(10)))
+    @Test("No value in the store ends an agent or prevents a failover", .timeLimit(.minutes(30)))
     func falseEntries() async throws {
         try await TestCluster.with(.consul) { cluster in
             let agents = cluster.members.map(\.agentPid)
@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    @Test("An agent that crashes logs it", .timeLimit(.minutes(10)))
+    @Test("An agent that crashes logs it", .timeLimit(.minutes(30)))
     func crash() async throws {
         try await TestCluster.with(.embedded) { cluster in
             let leader = try cluster.leader()

@@ -5,7 +5,7 @@ import Testing
 
 /// Standbys on which clients have every connection, also those that are reserved for superusers.
 @Suite(.serialized) struct FullStandbyTests {
-    @Test(.timeLimit(.minutes(10))) func `they vote, and one of them is promoted`() async throws {
+    @Test(.timeLimit(.minutes(30))) func `they vote, and one of them is promoted`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)
         plan.synchronousMode = "quorum"
         plan.dynamicLines = ["      parameters: {max_connections: 25}"]

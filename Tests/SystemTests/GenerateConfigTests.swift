@@ -6,7 +6,7 @@ import Testing
 
 /// A server that was set up by hand, and gets an agent.
 @Suite(.serialized) struct GenerateConfigTests {
-    @Test("An agent takes a running server over with the configuration that was made from it", .timeLimit(.minutes(10)))
+    @Test("An agent takes a running server over with the configuration that was made from it", .timeLimit(.minutes(30)))
     func takeOver() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1

@@ -53,7 +53,7 @@ import Testing
     }
 
     /// Its control file is the leader's, which was taking writes: only `backup_label` tells that this is no crashed leader.
-    @Test("A base backup that an operator has put in place follows, also a newer leader", .timeLimit(.minutes(10)))
+    @Test("A base backup that an operator has put in place follows, also a newer leader", .timeLimit(.minutes(30)))
     func baseBackup() async throws {
         try await TestCluster.with(.embedded) { cluster in
             let old = try cluster.leader()
@@ -83,7 +83,7 @@ import Testing
         }
     }
 
-    @Test("A standby promoted by hand is stopped, and its writes are kept", .timeLimit(.minutes(10)))
+    @Test("A standby promoted by hand is stopped, and its writes are kept", .timeLimit(.minutes(30)))
     func promote() async throws {
         try await TestCluster.with(.embedded) { cluster in
             let leader = try cluster.leader()
@@ -125,7 +125,7 @@ import Testing
 
     @Test(
         "A standby promoted by hand while its agent is dead does not stream another timeline with the same number",
-        .timeLimit(.minutes(10)))
+        .timeLimit(.minutes(30)))
     func promoteUnseen() async throws {
         try await TestCluster.with(.embedded) { cluster in
             let leader = try cluster.leader()

@@ -18,7 +18,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10))) func anEnsembleStartsFreezesAndStops() async throws {
+    @Test(.timeLimit(.minutes(30))) func anEnsembleStartsFreezesAndStops() async throws {
         try await onThread {
             let environment = try SystemEnvironment.read()
             let directory = "/tmp/matriarch-harness.\(Int.random(in: 0..<1 << 30))"

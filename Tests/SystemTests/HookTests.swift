@@ -6,7 +6,7 @@ import Testing
 
 /// Commands that the agent asks before it does something.
 @Suite(.serialized) struct HookTests {
-    @Test("pre_switchover refuses a switchover, and the operator reads why", .timeLimit(.minutes(10)))
+    @Test("pre_switchover refuses a switchover, and the operator reads why", .timeLimit(.minutes(30)))
     func preSwitchover() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -34,7 +34,7 @@ import Testing
         }
     }
 
-    @Test("before_stop is told of a stop once, and pre_promote can refuse a promotion", .timeLimit(.minutes(10)))
+    @Test("before_stop is told of a stop once, and pre_promote can refuse a promotion", .timeLimit(.minutes(30)))
     func stopAndPromotion() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

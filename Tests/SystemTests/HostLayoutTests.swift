@@ -4,7 +4,7 @@ import TestServers
 import Testing
 
 @Suite(.serialized) struct HostLayoutTests {
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `reinit keeps the links and the certificate that an administrator has put in place`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

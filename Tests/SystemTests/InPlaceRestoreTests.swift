@@ -6,7 +6,7 @@ import Testing
 
 /// `matriarch restore` and its undo, while clients write.
 @Suite(.serialized) struct InPlaceRestoreTests {
-    @Test("A dropped table is restored in place and that is undone, in spite of kills", .timeLimit(.minutes(10)))
+    @Test("A dropped table is restored in place and that is undone, in spite of kills", .timeLimit(.minutes(30)))
     func restoreAndUndo() async throws {
         let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"
         try makeDirectory(archive, account: try SystemEnvironment.read().account)

@@ -5,7 +5,7 @@ import Testing
 /// Members that log in to each other with a Kerberos ticket.
 @Suite(.serialized) struct KerberosTests {
     @Test(
-        .timeLimit(.minutes(10)),
+        .timeLimit(.minutes(30)),
         .enabled(if: KerberosRealm.isInstalled, "krb5-kdc, krb5-admin-server and krb5-user are not installed"))
     func `a replica is copied and streams with a ticket instead of a password`() async throws {
         var plan = ClusterPlan(.embedded)

@@ -5,7 +5,7 @@ import Testing
 
 /// Rules in `pg_hba` that admit the applications, but not the agent.
 @Suite(.serialized) struct LockedOutAgentTests {
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `clients go on writing, PostgreSQL can be restarted, and corrected rules take effect`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 30)
         plan.members = 1

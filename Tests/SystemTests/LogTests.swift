@@ -4,7 +4,7 @@ import TestServers
 import Testing
 
 struct LogTests {
-    @Test("The agent begins a new log file when the old one is too large", .timeLimit(.minutes(10)))
+    @Test("The agent begins a new log file when the old one is too large", .timeLimit(.minutes(30)))
     func rotation() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1

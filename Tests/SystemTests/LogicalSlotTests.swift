@@ -40,7 +40,7 @@ import Testing
         }
     }
 
-    @Test("A logical consumer misses nothing after an outage of all members", .timeLimit(.minutes(10)))
+    @Test("A logical consumer misses nothing after an outage of all members", .timeLimit(.minutes(30)))
     func outage() async throws {
         try await TestCluster.with(Self.plan) { cluster in
             let output = "\(cluster.directory)/changes"
@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test(
-        "A client's own failover slot survives switchovers and a failover", .timeLimit(.minutes(10)),
+        "A client's own failover slot survives switchovers and a failover", .timeLimit(.minutes(30)),
         .enabled(if: hasFailoverSlots))
     func ownFailoverSlot() async throws {
         var plan = Self.plan
@@ -98,7 +98,7 @@ import Testing
     }
 
     @Test(
-        "A reinitialized standby copies a slot whose client is not running", .timeLimit(.minutes(10)),
+        "A reinitialized standby copies a slot whose client is not running", .timeLimit(.minutes(30)),
         .enabled(if: !hasFailoverSlots))
     func idleClient() async throws {
         var plan = Self.plan

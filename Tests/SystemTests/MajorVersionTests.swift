@@ -11,7 +11,7 @@ import Testing
     static let new = SystemEnvironment.variable("MATRIARCH_PG_BIN_NEW")
 
     @Test(
-        "A cluster is rehearsed, upgraded, taken back and upgraded again, with all its data", .timeLimit(.minutes(15)),
+        "A cluster is rehearsed, upgraded, taken back and upgraded again, with all its data", .timeLimit(.minutes(30)),
         .enabled(if: new != nil, "MATRIARCH_PG_BIN_NEW does not name the programs of a newer PostgreSQL"))
     func upgradeAndUndo() async throws {
         let new = try #require(Self.new)

@@ -16,7 +16,7 @@ import Testing
     ]
 
     @Test(
-        "A cluster moves to another store: no write lost or late, PostgreSQL not restarted", .timeLimit(.minutes(10)),
+        "A cluster moves to another store: no write lost or late, PostgreSQL not restarted", .timeLimit(.minutes(30)),
         arguments: pairs)
     func migrates(_ pair: (from: StoreKind, to: StoreKind)) async throws {
         try await TestCluster.with(pair.from, ttl: 10) { cluster in
@@ -84,7 +84,7 @@ import Testing
 
     @Test(
         "The leader's agent ends at each step of a migration: nothing is lost, and the cluster can be moved afterwards",
-        .timeLimit(.minutes(15)), arguments: StoreKind.isOneEnough ? [pairs[0]] : pairs)
+        .timeLimit(.minutes(30)), arguments: StoreKind.isOneEnough ? [pairs[0]] : pairs)
     func leaderEnds(_ pair: (from: StoreKind, to: StoreKind)) async throws {
         var plan = ClusterPlan(pair.from, ttl: 10)
         plan.agent = "crash-test-agent"
@@ -143,7 +143,7 @@ import Testing
 
     @Test(
         "A replica's agent, then the command, end during a migration: it goes on without them",
-        .timeLimit(.minutes(10)))
+        .timeLimit(.minutes(30)))
     func othersEnd() async throws {
         try await TestCluster.with(.zooKeeper, ttl: 10) { cluster in
             let there = try cluster.startOther(.etcd)

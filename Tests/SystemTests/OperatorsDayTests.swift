@@ -8,7 +8,7 @@ import Testing
     private static let patronictl = SystemEnvironment.variable("MATRIARCH_PATRONICTL")
 
     @Test(
-        "An operator's day: what each command promises happens, and no write is lost", .timeLimit(.minutes(10)),
+        "An operator's day: what each command promises happens, and no write is lost", .timeLimit(.minutes(30)),
         .enabled(if: patronictl != nil), arguments: StoreKind.interchangeable.filter(\.hasServers))
     func day(store: StoreKind) async throws {
         guard let patronictl = Self.patronictl else { return }

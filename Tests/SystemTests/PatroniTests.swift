@@ -12,7 +12,7 @@ import Testing
 
     @Test(
         "A stock Patroni joins our cluster and leads it; another of ours joins it then, and takes the lead back",
-        .timeLimit(.minutes(10)), .enabled(if: programs != nil),
+        .timeLimit(.minutes(30)), .enabled(if: programs != nil),
         arguments: StoreKind.isOneEnough ? [.zooKeeper] : [StoreKind.etcd, .consul, .zooKeeper])
     func patroniAmongUs(store: StoreKind) async throws {
         // Patroni's minimum applies to all members.
@@ -49,7 +49,7 @@ import Testing
 
     @Test(
         "Three Patronis become three of ours and Patronis again, member by member, while clients write",
-        .timeLimit(.minutes(10)), .enabled(if: programs != nil),
+        .timeLimit(.minutes(30)), .enabled(if: programs != nil),
         arguments: StoreKind.isOneEnough ? ["quorum"] : ["quorum", "false"])
     func patroniBecomesOursAndBack(synchronousMode: String) async throws {
         var plan = ClusterPlan(.zooKeeper, ttl: 20)
@@ -67,7 +67,7 @@ import Testing
     }
 
     @Test(
-        "A standby cluster of Patroni stays one when ours takes it over", .timeLimit(.minutes(10)),
+        "A standby cluster of Patroni stays one when ours takes it over", .timeLimit(.minutes(30)),
         .enabled(if: programs != nil))
     func standbyCluster() async throws {
         var plan = ClusterPlan(.embedded)

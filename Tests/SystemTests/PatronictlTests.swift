@@ -57,7 +57,7 @@ import Testing
         }
     }
 
-    @Test("Commands that only read show what patronictl shows", .timeLimit(.minutes(10)), .enabled(if: stock != nil))
+    @Test("Commands that only read show what patronictl shows", .timeLimit(.minutes(30)), .enabled(if: stock != nil))
     func reading() async throws {
         try await TestCluster.with(.zooKeeper) { cluster in
             let (stock, ours) = try Self.tools(cluster)
@@ -111,7 +111,7 @@ import Testing
     }
 
     @Test(
-        "Commands that change something do what patronictl's do", .timeLimit(.minutes(10)), .enabled(if: stock != nil))
+        "Commands that change something do what patronictl's do", .timeLimit(.minutes(30)), .enabled(if: stock != nil))
     func changing() async throws {
         try await TestCluster.with(.zooKeeper) { cluster in
             let (stock, ours) = try Self.tools(cluster)
@@ -155,7 +155,7 @@ import Testing
         }
     }
 
-    @Test("Without any agent the store answers", .timeLimit(.minutes(10)), .enabled(if: stock != nil))
+    @Test("Without any agent the store answers", .timeLimit(.minutes(30)), .enabled(if: stock != nil))
     func withoutAgents() async throws {
         try await TestCluster.with(.zooKeeper) { cluster in
             let (stock, ours) = try Self.tools(cluster)

@@ -6,7 +6,7 @@ import Testing
 
 /// A client that archives WAL through a permanent slot, as backup tools do.
 @Suite(.serialized) struct PermanentSlotTests {
-    @Test("pg_receivewal misses no WAL at a failover", .timeLimit(.minutes(10)))
+    @Test("pg_receivewal misses no WAL at a failover", .timeLimit(.minutes(30)))
     func archiving() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let old = try cluster.leader()

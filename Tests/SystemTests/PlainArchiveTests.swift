@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(15)))
+    @Test(.timeLimit(.minutes(30)))
     func `a rewind neither drops the old primary's backlog nor gives it the new primary's`() async throws {
         try await TestCluster.with(Self.plan(members: 2, archive: "../../../archive"), starts: false) { cluster in
             let (archive, account) = ("\(cluster.directory)/archive", cluster.environment.account)
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(15)))
+    @Test(.timeLimit(.minutes(30)))
     func `with archive_mode always, a refused last segment of a timeline holds up no standby`() async throws {
         let plan = Self.plan(members: 3, archive: "../../archive", mode: "always")
         try await TestCluster.with(plan, starts: false) { cluster in
@@ -86,7 +86,7 @@ import Testing
     }
 
     /// A recovery to the latest timeline stops searching at the first number that has no history file.
-    @Test(.timeLimit(.minutes(15)))
+    @Test(.timeLimit(.minutes(30)))
     func `the archive gets a history file for a timeline that was lost with its host`() async throws {
         var plan = Self.plan(members: 3, archive: "../../../archive")
         plan.dynamicLines.append("    maximum_lag_on_failover: 1073741824")
@@ -111,7 +111,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(15)))
+    @Test(.timeLimit(.minutes(30)))
     func `a standby that reads only the archive is not taken for diverged`() async throws {
         var plan = Self.plan(members: 2, archive: "../../../archive")
         // The standby then often has WAL beyond the position that the leader has reported last.

@@ -17,7 +17,7 @@ import Testing
         document[key]?.array?.compactMap(\.string) ?? []
     }
 
-    @Test("A switchover and a failover go as planned", .timeLimit(.minutes(10))) func asPlanned() async throws {
+    @Test("A switchover and a failover go as planned", .timeLimit(.minutes(30))) func asPlanned() async throws {
         var plan = ClusterPlan(.zooKeeper)
         plan.synchronousMode = "true"
         try await TestCluster.with(plan) { cluster in

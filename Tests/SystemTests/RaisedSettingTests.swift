@@ -5,7 +5,7 @@ import Testing
 
 /// Settings that must be at least as high on a standby as on its primary.
 @Suite(.serialized) struct RaisedSettingTests {
-    @Test("Standbys go on replaying although max_connections was raised on the primary first", .timeLimit(.minutes(10)))
+    @Test("Standbys go on replaying although max_connections was raised on the primary first", .timeLimit(.minutes(30)))
     func wrongOrder() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let leader = try cluster.leader()

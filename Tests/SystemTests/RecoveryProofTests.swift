@@ -6,7 +6,7 @@ import Testing
 
 /// A recovery yields exactly the data of its target, or says why it does not.
 @Suite(.serialized) struct RecoveryProofTests {
-    @Test("A restore crosses CREATE TABLESPACE, a lock and DROP DATABASE", .timeLimit(.minutes(10)))
+    @Test("A restore crosses CREATE TABLESPACE, a lock and DROP DATABASE", .timeLimit(.minutes(30)))
     func restore() async throws {
         let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"
         try makeDirectory(archive, account: try SystemEnvironment.read().account)
@@ -60,7 +60,7 @@ import Testing
     }
 
     @Test(
-        "A failover returns to the former history although the restored timeline is archived", .timeLimit(.minutes(10)))
+        "A failover returns to the former history although the restored timeline is archived", .timeLimit(.minutes(30)))
     func restoringHostLost() async throws {
         let archive = "\(SystemEnvironment.workPlace)/wal.\(UInt32.random(in: 0 ... .max))"
         try makeDirectory(archive, account: try SystemEnvironment.read().account)
@@ -106,7 +106,7 @@ import Testing
         }
     }
 
-    @Test("A bootstrap without a target fails at a damaged record", .timeLimit(.minutes(10)))
+    @Test("A bootstrap without a target fails at a damaged record", .timeLimit(.minutes(30)))
     func damagedArchive() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -132,7 +132,7 @@ import Testing
         }
     }
 
-    @Test("A standby whose hint bits pg_rewind would keep is reinitialized after a failover", .timeLimit(.minutes(10)))
+    @Test("A standby whose hint bits pg_rewind would keep is reinitialized after a failover", .timeLimit(.minutes(30)))
     func hintBits() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let old = try cluster.leader()

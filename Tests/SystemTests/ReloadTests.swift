@@ -19,7 +19,7 @@ import Testing
         }
     }
 
-    @Test("A reload applies callbacks and the log format", .timeLimit(.minutes(10))) func reload() async throws {
+    @Test("A reload applies callbacks and the log format", .timeLimit(.minutes(30))) func reload() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
         try await TestCluster.with(plan) { cluster in

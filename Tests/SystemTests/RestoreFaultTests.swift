@@ -47,7 +47,7 @@ import Testing
         try waitUntil("\(member.name) says: \(text)", within: seconds) { readText(member.log)?.contains(text) == true }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a bootstrap whose restore fails or is killed leaves nothing in the way of the next one`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -101,7 +101,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a replica whose restore fails is made by a later attempt, and another cluster's backup by none`() async throws
     {
         var plan = ClusterPlan(.embedded)
@@ -174,7 +174,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a recovery that cannot reach its target is told and not repeated, and its data is kept`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1

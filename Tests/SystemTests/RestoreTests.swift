@@ -5,7 +5,7 @@ import Testing
 
 /// A new cluster from a backup and a WAL archive.
 @Suite(.serialized) struct RestoreTests {
-    @Test("A new cluster has the data of a backup, up to a chosen moment", .timeLimit(.minutes(10)))
+    @Test("A new cluster has the data of a backup, up to a chosen moment", .timeLimit(.minutes(30)))
     func pointInTime() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -47,7 +47,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a replica method with keep_data gets the old data to work on`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

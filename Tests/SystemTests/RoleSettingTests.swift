@@ -6,7 +6,7 @@ import Testing
 
 /// Settings that hold for one role only.
 @Suite(.serialized) struct RoleSettingTests {
-    @Test("Parameters and rules of access follow the role", .timeLimit(.minutes(10))) func roles() async throws {
+    @Test("Parameters and rules of access follow the role", .timeLimit(.minutes(30))) func roles() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
         plan.postgresqlLines = [

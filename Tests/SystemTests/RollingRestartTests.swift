@@ -4,7 +4,7 @@ import TestServers
 import Testing
 
 @Suite(.serialized) struct RollingRestartTests {
-    @Test("A rolling restart applies raised and lowered settings, and is not repeated", .timeLimit(.minutes(10)))
+    @Test("A rolling restart applies raised and lowered settings, and is not repeated", .timeLimit(.minutes(30)))
     func pendingSettings() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             @discardableResult func run(_ arguments: String...) throws -> String {

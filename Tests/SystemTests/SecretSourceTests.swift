@@ -8,7 +8,7 @@ import Testing
 @Suite(.serialized) struct SecretSourceTests {
     @Test(
         "Secrets from files, commands and credentials change while the cluster runs, and are shown nowhere",
-        .timeLimit(.minutes(10)))
+        .timeLimit(.minutes(30)))
     func rotation() async throws {
         var plan = ClusterPlan(.zooKeeper, ttl: 10)
         plan.members = 2

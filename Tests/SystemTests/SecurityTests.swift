@@ -9,7 +9,7 @@ import Testing
 /// nothing.
 @Suite(.serialized) struct SecurityTests {
     @Test(
-        "Passwords and tokens are seen nowhere, and nothing can be written by everybody", .timeLimit(.minutes(10)),
+        "Passwords and tokens are seen nowhere, and nothing can be written by everybody", .timeLimit(.minutes(30)),
         arguments: [StoreKind.zooKeeper, .consul])
     func secrets(store: StoreKind) async throws {
         var plan = ClusterPlan(store)

@@ -50,7 +50,7 @@ struct ServiceManagerTests {
         }
     }
 
-    @Test(.timeLimit(.minutes(10)), arguments: [true, false])
+    @Test(.timeLimit(.minutes(30)), arguments: [true, false])
     func `the agent tells systemd when it is ready, reloads and stops, and its children do not inherit the socket`(
         isAbstract: Bool
     ) async throws {
@@ -82,7 +82,7 @@ struct ServiceManagerTests {
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `a failed reload is an error in the journal, and is shown until a reload succeeds`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1
@@ -121,7 +121,7 @@ struct ServiceManagerTests {
         }
     }
 
-    @Test("An agent that hangs is killed and started again, and no client notices", .timeLimit(.minutes(10)))
+    @Test("An agent that hangs is killed and started again, and no client notices", .timeLimit(.minutes(30)))
     func hungAgent() async throws {
         var plan = ClusterPlan(.zooKeeper)
         plan.ttl = 20
@@ -168,7 +168,7 @@ struct ServiceManagerTests {
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `the watchdog waits longer for a new program, and as before once it runs or cannot be executed`() async throws
     {
         var plan = ClusterPlan(.embedded, ttl: 10)

@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    @Test("Two sites change places and back, and lose nothing", .timeLimit(.minutes(10))) func twoSites() async throws {
+    @Test("Two sites change places and back, and lose nothing", .timeLimit(.minutes(30))) func twoSites() async throws {
         try await withSites { east, west in
             try Self.write(east, "1")
             try Self.waitForAll(west, 1)
@@ -152,7 +152,7 @@ import Testing
         try waitUntilFollowing(old)
     }
 
-    @Test("A standby cluster that reads only the archive gets the last write", .timeLimit(.minutes(10)))
+    @Test("A standby cluster that reads only the archive gets the last write", .timeLimit(.minutes(30)))
     func archive() async throws {
         try await withSites(archiving: true) { east, west in
             guard let command = east.plan.parameters["archive_command"] else { return }

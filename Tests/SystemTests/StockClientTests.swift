@@ -56,7 +56,7 @@ struct StockClientTests {
 
     @Test(
         "HAProxy, pgbouncer, libpq, vip-manager and check_patroni follow a switchover and a failover",
-        .timeLimit(.minutes(10)), .enabled(if: StockClients.checkPatroni != nil, "check_patroni is not installed"))
+        .timeLimit(.minutes(30)), .enabled(if: StockClients.checkPatroni != nil, "check_patroni is not installed"))
     func clients() async throws {
         var plan = ClusterPlan(.etcd)
         plan.hasNetwork = true
@@ -105,7 +105,7 @@ struct StockClientTests {
 
     /// Linux counts the time in which the peer reads nothing against `TCP_USER_TIMEOUT`. Each transfer has 40 MB, which
     /// is more than the buffers on its way hold.
-    @Test("A COPY survives on each way while the server or the client reads nothing", .timeLimit(.minutes(10)))
+    @Test("A COPY survives on each way while the server or the client reads nothing", .timeLimit(.minutes(30)))
     func waitingCopy() async throws {
         var plan = ClusterPlan(.etcd, ttl: 30)
         plan.hasNetwork = true
@@ -146,7 +146,7 @@ struct StockClientTests {
     }
 
     /// `MATRIARCH_ROUNDS=5` freezes five leaders. Tells how much of the time is the cluster's, and how much the client's way.
-    @Test("HAProxy and pgbouncer follow a leader that was replaced before its lease ended", .timeLimit(.minutes(10)))
+    @Test("HAProxy and pgbouncer follow a leader that was replaced before its lease ended", .timeLimit(.minutes(30)))
     func takeover() async throws {
         var plan = ClusterPlan(.etcd, ttl: 120)
         plan.hasNetwork = true

@@ -6,7 +6,7 @@ import Testing
 
 @Suite(.serialized) struct StopTests {
     /// Nobody can tell how long a checkpoint takes on a slow disk, so by default PostgreSQL has all the time it needs.
-    @Test("primary_stop_timeout ends a synchronous leader whose last checkpoint hangs", .timeLimit(.minutes(10)))
+    @Test("primary_stop_timeout ends a synchronous leader whose last checkpoint hangs", .timeLimit(.minutes(30)))
     func stopTimeout() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

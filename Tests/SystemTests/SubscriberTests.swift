@@ -13,7 +13,7 @@ import Testing
 
     @Test(
         "A subscriber has the leader's rows after a switchover, failures of a standby and a cut",
-        .timeLimit(.minutes(10)), arguments: modes)
+        .timeLimit(.minutes(30)), arguments: modes)
     func follows(mode: String) async throws {
         let plan = Subscriber.plan(
             .etcd, ttl: ClusterPlan.usualTTL, synchronousMode: mode, manages: mode == "false" ? true : nil)

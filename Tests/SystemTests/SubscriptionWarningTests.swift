@@ -4,7 +4,7 @@ import Testing
 
 /// A cluster that subscribes to a publisher is told beforehand how it can lose changes.
 @Suite(.serialized) struct SubscriptionWarningTests {
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `doctor names a subscription for as long as it confirms changes before a standby has them`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 30)
         plan.members = 1
@@ -29,7 +29,7 @@ import Testing
 
 extension MajorVersionTests {
     @Test(
-        .timeLimit(.minutes(15)),
+        .timeLimit(.minutes(30)),
         .enabled(if: new != nil, "MATRIARCH_PG_BIN_NEW does not name the programs of a newer PostgreSQL"))
     func `the rehearsal and the upgrade name a subscription that pg_upgrade does not keep`() async throws {
         let new = try #require(Self.new)

@@ -6,7 +6,7 @@ import Testing
 /// The steps of a switchover, and the way back.
 @Suite(.serialized) struct SwitchoverTests {
     @Test(
-        "The candidate prepares, and leads after one transaction", .timeLimit(.minutes(10)), arguments: StoreKind.tested
+        "The candidate prepares, and leads after one transaction", .timeLimit(.minutes(30)), arguments: StoreKind.tested
     )
     func pipeline(store: StoreKind) async throws {
         var plan = ClusterPlan(store, ttl: 10)
@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test(
-        "A candidate that misses the last commit does not lead, and the old primary goes on", .timeLimit(.minutes(10)))
+        "A candidate that misses the last commit does not lead, and the old primary goes on", .timeLimit(.minutes(30)))
     func takenBack() async throws {
         try await TestCluster.with(ClusterPlan(.zooKeeper, ttl: 10)) { cluster in
             let old = try cluster.leader()

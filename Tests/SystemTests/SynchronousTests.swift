@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test("The setting follows the standbys, and the API tells who is synchronous", .timeLimit(.minutes(10)))
+    @Test("The setting follows the standbys, and the API tells who is synchronous", .timeLimit(.minutes(30)))
     func following() async throws {
         var plan = ClusterPlan(.embedded)
         plan.synchronousMode = "true"

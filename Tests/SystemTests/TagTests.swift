@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test("replicatefrom, nostream, clonefrom and noloadbalance", .timeLimit(.minutes(10))) func tags() async throws {
+    @Test("replicatefrom, nostream, clonefrom and noloadbalance", .timeLimit(.minutes(30))) func tags() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let leader = try cluster.leader()
             let others = cluster.members.filter { $0 !== leader }

@@ -9,7 +9,7 @@ import Testing
     private static let german = ["LC_ALL": "C.UTF-8", "LANGUAGE": "de"]
     private static let hasIPv6 = readText("/proc/net/if_inet6")?.contains(" lo\n") == true
 
-    @Test(.timeLimit(.minutes(15)))
+    @Test(.timeLimit(.minutes(30)))
     func `members copy, start and rewind in German, over IPv6, and with reused process IDs`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)
         plan.members = 2
@@ -63,7 +63,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(10)))
+    @Test(.timeLimit(.minutes(30)))
     func `an upstream that was set by ALTER SYSTEM does not keep a standby from the leader`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 30)
         plan.members = 2

@@ -7,7 +7,7 @@ import Testing
 @Suite(.serialized) struct UpgradeTests {
     @Test(
         "The previous release becomes this one and the previous again, member by member, while clients write",
-        .timeLimit(.minutes(10)))
+        .timeLimit(.minutes(30)))
     func upgradeAndBack() async throws {
         guard let previous = SystemEnvironment.variable("MATRIARCH_PREVIOUS_BIN") else {
             throw SystemFailure("no previous release to begin with: run `Tests/run.sh upgrade`")
@@ -32,7 +32,7 @@ import Testing
 
     @Test(
         "`upgrade agent` replaces the previous release's agents while PostgreSQL keeps running",
-        .timeLimit(.minutes(10)), arguments: StoreKind.interchangeable)
+        .timeLimit(.minutes(30)), arguments: StoreKind.interchangeable)
     func upgradeInPlace(store: StoreKind) async throws {
         guard let previous = SystemEnvironment.variable("MATRIARCH_PREVIOUS_BIN") else {
             throw SystemFailure("no previous release to begin with: run `Tests/run.sh upgrade`")

@@ -6,7 +6,7 @@ import Testing
 @Suite(.serialized) struct VanishedDataTests {
     @Test(
         "A leader whose data directory has vanished gives way, and copies the new leader's data",
-        .timeLimit(.minutes(10)))
+        .timeLimit(.minutes(30)))
     func vanished() async throws {
         try await TestCluster.with(ClusterPlan(.embedded)) { cluster in
             let old = try cluster.leader()

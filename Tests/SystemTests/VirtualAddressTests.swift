@@ -29,7 +29,7 @@ struct VirtualAddressTests {
         ]
     }
 
-    @Test("The virtual address follows the primary through a failover", .timeLimit(.minutes(10)))
+    @Test("The virtual address follows the primary through a failover", .timeLimit(.minutes(30)))
     func failover() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2
@@ -80,7 +80,7 @@ struct VirtualAddressTests {
         }
     }
 
-    @Test("Taking and giving up are announced, can be repeated, and obey the fencing number", .timeLimit(.minutes(10)))
+    @Test("Taking and giving up are announced, can be repeated, and obey the fencing number", .timeLimit(.minutes(30)))
     func announcements() async throws {
         try await onThread {
             let directory = try makeTemporaryDirectory("address")

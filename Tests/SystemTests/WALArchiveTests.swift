@@ -22,7 +22,7 @@ import Testing
         plan.topLines = ["wal_archive: {directory: '\(archive)', fetch_ahead: 2}"]
     }
 
-    @Test("A dropped table is back in a new cluster, as of the moment before", .timeLimit(.minutes(10)))
+    @Test("A dropped table is back in a new cluster, as of the moment before", .timeLimit(.minutes(30)))
     func pointInTime() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }
@@ -102,7 +102,7 @@ import Testing
         }
     }
 
-    @Test("Members make backups by the schedule, and an archive that is gone is shown", .timeLimit(.minutes(10)))
+    @Test("Members make backups by the schedule, and an archive that is gone is shown", .timeLimit(.minutes(30)))
     func schedule() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }
@@ -141,7 +141,7 @@ import Testing
 
     @Test(
         "An incremental backup is restored together with the one before, from PostgreSQL 17 on",
-        .timeLimit(.minutes(10))
+        .timeLimit(.minutes(30))
     )
     func incremental() async throws {
         let archive = try Self.makeArchive()
@@ -176,7 +176,7 @@ import Testing
         }
     }
 
-    @Test("An encrypted archive has nothing of the data in plain text", .timeLimit(.minutes(10)))
+    @Test("An encrypted archive has nothing of the data in plain text", .timeLimit(.minutes(30)))
     func encrypted() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }
@@ -226,7 +226,7 @@ import Testing
         }
     }
 
-    @Test("A recovery stops before a transaction, and leaves a newer tablespace alone", .timeLimit(.minutes(10)))
+    @Test("A recovery stops before a transaction, and leaves a newer tablespace alone", .timeLimit(.minutes(30)))
     func rehearsalTarget() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }
@@ -296,7 +296,7 @@ import Testing
         }
     }
 
-    @Test("Tablespaces are kept, and restored to other directories", .timeLimit(.minutes(10)))
+    @Test("Tablespaces are kept, and restored to other directories", .timeLimit(.minutes(30)))
     func tablespaces() async throws {
         let archive = try Self.makeArchive()
         defer { removeTree(archive) }

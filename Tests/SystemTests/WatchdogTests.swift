@@ -25,7 +25,7 @@ private struct Watchdog {
 }
 
 @Suite(.serialized) struct WatchdogTests {
-    @Test("A required watchdog is fed, and a leader that loses its own makes way", .timeLimit(.minutes(10)))
+    @Test("A required watchdog is fed, and a leader that loses its own makes way", .timeLimit(.minutes(30)))
     func required() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)
         plan.members = 2

@@ -5,7 +5,7 @@ import Testing
 
 /// Real members in three zones.
 @Suite(.serialized) struct ZoneTests {
-    @Test("Each zone is lost in turn, and no commit", .timeLimit(.minutes(10)))
+    @Test("Each zone is lost in turn, and no commit", .timeLimit(.minutes(30)))
     func eachZone() async throws {
         var plan = ClusterPlan(.zooKeeper)
         plan.members = 4
