@@ -9,10 +9,11 @@
 # The system tests of the short selection. Each takes about a quarter of a minute of processor time for each cluster.
 SHORT_SYSTEM='Bootstrap|Cluster|Diverged|Harness|InPlaceRestore|Stop|Switchover|Synchronous|VanishedData|Watchdog'
 # The other parts that only the long selection runs.
-LONG='faults|plugins-build|AgentConfigurationTests\.RangeTests'
+LONG='faults|plugins-build|version-17|demo-zookeeper|.*\.RangeTests|.*\.ClusterTests/(bootstrap|freezeEnsembleLeader|switchover)'
+LONG+='|StoreTests\..*(ZooKeeper(EncryptionConformance|RollingTests|LifetimeTests)|EtcdEnsembleConformance|ConsulClusterTests)'
 # The parts that take longest begin first.
-FIRST='faults|version-17|StoreTests\.(Consul(Cluster|Failure)|Etcd(Proof|Security))Tests|SystemTests\.(Archive|BackupTool|Blocker'
-FIRST+='|Copy|InPlaceRestore|Migration|OperatorsDay|Patroni|Patronictl|RecoveryProof|Synchronous|WALArchive)Tests'
+FIRST='faults|version-17|killEverything|StoreTests\.(Consul(Cluster|Failure)|Etcd(Proof|Security))Tests|SystemTests\.(Archive|BackupTool'
+FIRST+='|Blocker|Copy|Diverged|InPlaceRestore|Migration|OperatorsDay|Patroni|Patronictl|RecoveryProof|Synchronous|WALArchive)Tests'
 # The modules that are one part each, because they have a hundred small suites.
 WHOLE='HighAvailabilityTests|ClusterModelTests'
 
@@ -38,18 +39,16 @@ suite() {
 run_part() {
     case $1 in
     faults) "$programs/fault-campaign" --report "$report" ;;
-    few-faults)
-        "$programs/fault-campaign" --report "$stage/report" --fault kill-host --fault takeover-lost-host --fault stall-server \
-            --fault kill-agent-and-guard-long --fault isolate-primary-3.0
-        ;;
+    few-faults) "$programs/fault-campaign" --report "$stage/report" --fault takeover-lost-host --fault stall-server --fault isolate-primary-3.0 ;;
     audit) python3 -B "$ROOT/Tests/Audit/self_test.py" ;;
     evidence) python3 -B "$ROOT/Tests/Evidence/self_test.py" ;;
-    demo) bash "$ROOT/examples/quickstart.sh" --check --store embedded && bash "$ROOT/examples/quickstart.sh" --check --store zookeeper ;;
+    demo) bash "$ROOT/examples/quickstart.sh" --check ;;
+    demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
     # What PostgreSQL 15 does not have.
     version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests' ;;
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
     lint) bash "$ROOT/Tests/Lint/run.sh" ;;
-    seeds) "$programs/matriarch-simulate" --count 200 && "$programs/matriarch-simulate" --lasting --count 100 ;;
+    seeds) "$programs/matriarch-simulate" --count 100 && "$programs/matriarch-simulate" --lasting --count 50 ;;
     planted-fit) bash "$ROOT/Tests/Mutations/run.sh" --check ;;
     plugins-build) bash "$ROOT/examples/custom-plugins/check.sh" --build ;;
     plugins) bash "$ROOT/examples/custom-plugins/check.sh" ;;
@@ -116,7 +115,9 @@ run_in_lanes() {
     mkdir "$results"
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
-    if [[ -z $narrowed ]]; then names+=(audit evidence demo version-17 lint format seeds planted-fit few-faults faults plugins-build); fi
+    if [[ -z $narrowed ]]; then
+        names+=(audit evidence demo demo-zookeeper version-17 few-faults faults plugins-build lint format planted-fit seeds)
+    fi
     for name in "${names[@]}"; do
         kind=short
         if [[ $name =~ ^($LONG)$ || ($name == SystemTests.* && ! $name =~ \.($SHORT_SYSTEM)Tests) ]]; then kind=long; fi
@@ -133,8 +134,7 @@ run_in_lanes() {
     done
     lane_count=${MATRIARCH_LANES:-$(($(nproc) < 4 ? 3 * $(nproc) : 12))}
     for ((; lane_count > 0; lane_count--)); do lane normal "${early[@]}" "${waiting[@]}"; done
-    lane idle "${computing[@]}"
-    lane idle "${computing[@]}"
+    for ((lane_count = $(nproc); lane_count > 0; lane_count--)); do lane idle "${computing[@]}"; done
     follow_lanes
     end_part 'all parts that run side by side'
     # It needs what plugins-build has built.

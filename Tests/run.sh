@@ -13,9 +13,9 @@
 #   Tests/run.sh extras [manual|recipes|kerberos|page|hosts|packages|systems]  (Tests/Extras/run.sh --help)
 #   Tests/run.sh fuzz [--target NAME] [--seconds N] [--list]            (Tests/Fuzzing/run.sh --help)
 #
-#   short    the default: pure, stores, the system tests of elections and data, 300 seeds of the simulator, the demo, and
+#   short    the default: pure, most of stores, the system tests of elections and data, 150 seeds, the demo, and
 #            the linters. The parts run side by side; a system test whose course does not depend on the store uses ZooKeeper
-#   long     what `short` leaves out (Tests/lanes.sh has the list): the other system tests, the short list of faults,
+#   long     what `short` leaves out (Tests/lanes.sh has the list): the other tests with servers, the short list of faults,
 #            and examples/custom-plugins/check.sh
 #   all      short and long
 #   pure     the tests without servers
