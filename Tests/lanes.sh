@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The selections `short`, `long` and `all` of Tests/run.sh, which sources this file and sets these variables:
-# shellcheck disable=SC2153,SC2154 # ROOT, COMPUTING, stage, program, programs, report, narrowed, left_out, log
+# shellcheck disable=SC2153,SC2154 # ROOT, COMPUTING, stage, program, programs, report, narrowed, left_out, log, failures
 #
 # Most tests wait for servers, so several parts run side by side. A part is a process with its own ports and directories:
 # a suite of tests, or a command. Each lane takes the next part from a queue. Parts that only compute have their own queue
@@ -17,12 +17,11 @@ FIRST+='|Blocker|Copy|Diverged|InPlaceRestore|Migration|OperatorsDay|Patroni|Pat
 # The modules that are one part each, because they have a hundred small suites.
 WHOLE='HighAvailabilityTests|ClusterModelTests'
 
-lanes=()
+lanes=() ended=0
 
 # Prints the name of each part that consists of Swift tests: Module, Module.Suite, Module.Suite/Suite or Module.Suite/test.
 list_suites() {
-    "$program" --testing-library swift-testing --list-tests | grep -P "^\\w+\\..*($narrowed)" |
-        grep -v -P "^SystemTests\\.$left_out" |
+    grep -P "^\\w+\\..*($narrowed)" "$stage/tests" | grep -v -P "^SystemTests\\.$left_out" |
         sed -E -e "/^($WHOLE)\\./{s/\\..*//;b}" -e '/^SystemTests\.ClusterTests\/\w+\(/{s/\(.*//;b}' \
             -e 's#^(\w+\.\w+(/[A-Z]\w+/)?).*#\1#' -e 's#/$##' | sort -u
 }
@@ -38,14 +37,17 @@ suite() {
 # run_part NAME
 run_part() {
     case $1 in
-    faults) "$programs/fault-campaign" --report "$report" ;;
+    faults)
+        rm -f "$report"/{embedded,zooKeeper,etcd,consul}-*.{svg,tsv,log}
+        "$programs/fault-campaign" --report "$report"
+        ;;
     few-faults) "$programs/fault-campaign" --report "$stage/report" --fault takeover-lost-host --fault stall-server --fault isolate-primary-3.0 ;;
     audit) python3 -B "$ROOT/Tests/Audit/self_test.py" ;;
     evidence) python3 -B "$ROOT/Tests/Evidence/self_test.py" ;;
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;
     demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
     # What PostgreSQL 15 does not have.
-    version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests' ;;
+    version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests|ownFailoverSlot' ;;
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
     lint) bash "$ROOT/Tests/Lint/run.sh" ;;
     seeds) "$programs/matriarch-simulate" --count 100 && "$programs/matriarch-simulate" --lasting --count 50 ;;
@@ -86,6 +88,7 @@ follow_lanes() {
             [[ -e $file ]] || continue
             read -r status seconds name <"$file"
             rm "$file"
+            ended=$((ended + 1))
             mv "${file%/*}/output" "$log"
             say "Tested: $name"
             cat "$log"
@@ -113,6 +116,9 @@ run_in_lanes() {
     local name kind lane_count early=() waiting=() computing=() alone=() names=()
     results=$stage/results
     mkdir "$results"
+    if ! "$program" --testing-library swift-testing --list-tests >"$stage/tests" || [[ ! -s $stage/tests ]]; then
+        fail_setup 'the program of the tests does not list them (see above)'
+    fi
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
@@ -142,4 +148,9 @@ run_in_lanes() {
     lane normal "${alone[@]}"
     follow_lanes
     end_part 'all parts that run alone'
+    if ((ended != ${#early[@]} + ${#waiting[@]} + ${#computing[@]} + ${#alone[@]})); then
+        echo "A lane ended early, so only $ended parts have a result." >>"$failures"
+        # shellcheck disable=SC2034 # Tests/run.sh reads it.
+        broken=1
+    fi
 }

@@ -138,6 +138,9 @@ while (($#)); do
     shift
 done
 
+if ((${#options[@]})) && [[ $extent == @(short|long) ]]; then
+    fail_setup "$extent does not take ${options[0]}" 'Options of swift test need one of: pure, stores, system, all.'
+fi
 if ((${#campaign[@]})) && [[ $selection != faults ]]; then
     fail_setup "${campaign[0]} belongs to the faults" 'Tests/run.sh faults, with that option.'
 fi
@@ -407,6 +410,7 @@ account_faults() {
     closing=$(grep -a -E '^ *[0-9]+ passed, [0-9]+ failed, ' "$log" | tail -n 1)
     if [[ $closing =~ ([0-9]+)\ passed,\ ([0-9]+)\ failed,\ ([0-9]+)\ measured ]]; then
         passed=$((passed + BASH_REMATCH[1] + BASH_REMATCH[3])) failed=$((failed + BASH_REMATCH[2]))
+        if (($1 && !BASH_REMATCH[2])); then broken=1; fi
         grep -a -E '^ *FAILED ' "$log" >>"$failures"
     else
         say "error: the faults ended with status $status before they were through"
@@ -419,7 +423,6 @@ account_faults() {
 # knows have one part run after another.
 program=$("${SWIFT_BUILD[@]}" --show-bin-path 2>/dev/null)/matriarchPackageTests.xctest
 if [[ $selection == all ]] && ((!${#options[@]})) && [[ -x $program ]]; then
-    rm -f "$report"/{embedded,zooKeeper,etcd,consul}-*.{svg,tsv,log} 2>/dev/null
     export NO_COLOR=1 MATRIARCH_STORES=${MATRIARCH_STORES:-one}
     say 'Testing, with parts side by side'
     run_in_lanes "$extent"
