@@ -83,10 +83,13 @@ class Evidence:
         log = self.place / f"{step.name}-{failures + 1}.log"
         self.place.mkdir(parents=True, exist_ok=True)
         print(f"{step.name}: {step.command}\n    output: {log}", flush=True)
+        # These variables could select other programs or fewer tests.
+        allowed = ("MATRIARCH_ACCOUNT", "MATRIARCH_HOSTS", "MATRIARCH_LANES")
+        variables = {name: value for name, value in os.environ.items() if name in allowed or "MATRIARCH_" not in name}
         began = time.monotonic()
         with log.open("wb") as output:
             process = subprocess.Popen(
-                ["bash", "-c", step.command], cwd=self.root, env={**os.environ, "CI": "true"}, process_group=0,
+                ["bash", "-c", step.command], cwd=self.root, env={**variables, "CI": "true"}, process_group=0,
                 stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
         while (status := process.poll()) is None and not self.is_interrupted:
             time.sleep(0.1)

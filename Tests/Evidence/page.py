@@ -20,7 +20,8 @@ def verdict(result):
     failures = result["failures"]
     if not result["passed"]:
         return "**failed**" + (f" {failures} times" if failures > 1 else "")
-    return "passed" + (f" **in attempt {failures + 1}**" if failures else "")
+    omitted = result["figures"]["faults not run"]
+    return "passed" + f" **in attempt {failures + 1}**" * bool(failures) + f", without {omitted} faults" * bool(omitted)
 
 
 def totals(results):
@@ -33,8 +34,8 @@ def totals(results):
     planted = f"{total('planted faults found')} of {total('planted faults')}" if total("planted faults") else NOT_TESTED
     return table(
         ["What", "Number"],
-        ["Tests that passed, counted in each step that ran them", number("tests")],
-        ["Tests that failed", f"{total('failed tests'):,}"],
+        ["Tests and faults that passed, counted in each step that ran them", number("tests")],
+        ["Tests and faults that failed in the last attempt of their step", f"{total('failed tests'):,}"],
         ["Seeds of the simulator", number("seeds")],
         ["Planted faults that the simulator found", planted],
         ["Faults that the fault campaign injected into real clusters", number("injected faults")],

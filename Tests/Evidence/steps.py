@@ -31,9 +31,11 @@ def steps(seeds):
              f"{simulate} schedules && {simulate} explore --faults 1 --slots 3"),
         *(Step(f"version-{version}", f"PostgreSQL {version}", f"MATRIARCH_STORES=one Tests/run.sh versions {version}")
           for version in VERSIONS),
+        Step("version-upgrade", "A major upgrade to PostgreSQL 17",
+             "MATRIARCH_PG_BIN_NEW=$PWD/.build/postgresql/17/bin Tests/run.sh system --filter MajorVersionTests"),
         Step("restores", "Random restores in place", "Tests/run.sh audit"),
         Step("archive", "The WAL archive after changes of leader", "Tests/run.sh archive"),
-        Step("upgrade", "Upgrade from the previous release, and downgrade", "Tests/run.sh upgrade"),
+        Step("upgrade", "Upgrade from the previous release of Matriarch, and downgrade", "Tests/run.sh upgrade"),
         Step("backups", "Scheduled backups with pgBackRest and S3", "Tests/run.sh backups"),
         Step("sites", "Two data centres", "Tests/run.sh sites"),
         *(Step(name, title, f"Tests/run.sh extras {name}") for name, title in (
@@ -58,8 +60,11 @@ def figures(output):
     def total(*patterns):
         return sum(int(number) for pattern in patterns for number in find(pattern))
 
-    # A run of tests may contain others, and prints its own result last.
-    closing = find(r"^ *(\d+) passed, (\d+) failed")[-1:]
+    # A run of tests may contain others, and prints its own result last. The simulator's campaigns count as seeds.
+    is_simulation = find(r"^\d+ runs (?:in|of) ") and not find(r"^Tested: ")
+    closing = [] if is_simulation else find(r"^ *(\d+) passed, (\d+) failed")[-1:]
+    # The summary repeats the lines of the faults that have failed.
+    output = output.rpartition("\nWhat failed:")[0] or output
     planted = find(r"^(\d+) of (\d+) planted faults found")[-1:]
     return {
         "tests": sum(int(passed) for passed, _ in closing),
@@ -68,6 +73,7 @@ def figures(output):
         "planted faults found": sum(int(found) for found, _ in planted),
         "planted faults": sum(int(count) for _, count in planted),
         "injected faults": len(find(r"^ *(?:PASSED|FAILED|MEASURED) ")),
+        "faults not run": total(r" measured only, (\d+) not run"),
         "commits": total(r" \d+ lost of (\d+),", r"(\d+) commits, \d+ lost", r"^(\d+) commits were acknowledged"),
         "audits": len(find(r"The audit has passed|the audit passes|^ok: the audit: |^ +\d+  ok +\d+ s  ")),
         "release": "".join(find(r"^PostgreSQL (\d[\w.]*) \(/")[:1]),
