@@ -177,7 +177,7 @@ for option in ${options[@]+"${options[@]}"}; do
 done
 
 build=(build_debug)
-if ((${#build_options[@]})); then build=("${SWIFT_BUILD[@]}" "${build_options[@]}"); fi
+if ((${#build_options[@]})); then build=("${SWIFT_BUILD[@]/--disable-index-store/--auto-index-store}" "${build_options[@]}"); fi
 
 # The tests end what they start; should their process crash, what it left behind works in this directory.
 clean_up() {
@@ -410,7 +410,10 @@ account_faults() {
     closing=$(grep -a -E '^ *[0-9]+ passed, [0-9]+ failed, ' "$log" | tail -n 1)
     if [[ $closing =~ ([0-9]+)\ passed,\ ([0-9]+)\ failed,\ ([0-9]+)\ measured ]]; then
         passed=$((passed + BASH_REMATCH[1] + BASH_REMATCH[3])) failed=$((failed + BASH_REMATCH[2]))
-        if (($1 && !BASH_REMATCH[2])); then broken=1; fi
+        if (($1 && !BASH_REMATCH[2])); then
+            broken=1
+            echo "The faults ended with status $1." >>"$failures"
+        fi
         grep -a -E '^ *FAILED ' "$log" >>"$failures"
     else
         say "error: the faults ended with status $status before they were through"

@@ -79,6 +79,8 @@ fi
 # build_debug OPTION...: `swift build`.
 build_debug() {
     if ((!is_lean)); then "${SWIFT_BUILD[@]}" --package-path "$ROOT" "$@"; return; fi
+    # SwiftPM looks for XCTest's tests in the index. There are none, but it fails if the directory is missing.
+    mkdir -p "$ROOT/.build/$(uname -m)-unknown-linux-gnu/debug/index/store"
     build_with_headers -O0 "$ROOT/.build/debug.pch" "${SWIFT_BUILD[@]}" --package-path "$ROOT" "$@"
 }
 
