@@ -96,6 +96,40 @@
             await store.close()
         }
 
+        @Test func `the service is registered again with a new token`() async throws {
+            let guarded = try await ConsulSecurityTests.Guarded.started()
+            let server = guarded.server
+            defer { server.stop() }
+            let rules = """
+                key_prefix "service/demo/" { policy = "write" } session_prefix "" { policy = "write" }
+                service_prefix "" { policy = "write" }
+                """
+            let first = try await guarded.token("first", rules)
+            let second = try await guarded.token("second", rules)
+            func ask(_ method: String, _ path: String) -> String {
+                ConsulRequests.request(
+                    method, "/v1/agent/\(path)", port: server.ports.http, token: ConsulSecurityTests.Guarded.master)
+                    ?? ""
+            }
+            let store = try open(["host": server.address, "token": first, "register_service": "true"])
+            let (session, _) = try await holder(store)
+            let member: JSONValue = [
+                "conn_url": "postgres://127.0.0.1:1/postgres", "api_url": "http://127.0.0.1:1/patroni",
+                "state": "running", "role": "primary",
+            ]
+            #expect(
+                await commit(store, .put("members/pg1", bytes(member.serialized()), .session(session.id))).isCommitted)
+            try #require(await eventually(within: patience) { ask("GET", "services").contains("demo/pg1") })
+            // Consul does not show a registration's token, so this makes the next registration visible.
+            try #require(ask("PUT", "service/deregister/demo/pg1").hasPrefix("HTTP/1.1 200"))
+            #expect(try guarded.delete(first))
+            let changed = section(["host": server.address, "token": second, "register_service": "true"])
+            #expect(try warnings(await store.reconfigure(changed)) == "")
+            #expect(await eventually(within: patience) { ask("GET", "services").contains("demo/pg1") })
+            await session.close(abandon: false)
+            await store.close()
+        }
+
         @Test func anotherHost() async throws {
             let cluster = try await ConsulCluster.started()
             defer { cluster.stop() }

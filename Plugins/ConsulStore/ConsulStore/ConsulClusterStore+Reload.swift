@@ -46,6 +46,7 @@
                     }
                 }
                 client.adopt(trial)
+                if taken.token != former.token { registrar?.noteNewToken() }
                 // The watch's query is still waiting on the old endpoint.
                 watch.doubt()
                 settings.withLock { $0 = taken }

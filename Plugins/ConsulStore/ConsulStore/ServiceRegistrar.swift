@@ -22,6 +22,8 @@
         private struct State {
             var wish: ServiceRecord.Wish = .nothing
             var done: ServiceRecord.Wish = .nothing
+            /// Counts the changes of the token.
+            var round = 0
             var lifetime = Duration.seconds(15)
             var task: Task<Void, Never>?
             var isStopped = false
@@ -57,6 +59,15 @@
                     member: member, scope: scope, name: memberName, settings: settings, lifetime: lifetime))
         }
 
+        /// Registers the service again, because Consul keeps using the token with which it was registered.
+        func noteNewToken() {
+            want(
+                state.withLock { state in
+                    (state.done, state.round) = (.nothing, state.round + 1)
+                    return state.wish
+                })
+        }
+
         private func want(_ wish: ServiceRecord.Wish) {
             if wish == .nothing { return }
             state.withLock { state in
@@ -87,6 +98,7 @@
                     return state.wish
                 }
                 guard let wish else { return }
+                let round = state.withLock { $0.round }
                 if let error = await carryOut(wish) {
                     logger.warning("cannot update the service in Consul's catalogue: \(error)")
                     do { try await Task.sleep(for: pause, clock: .continuous) } catch {
@@ -95,7 +107,7 @@
                     }
                     pause = min(pause * 2, Self.longestPause)
                 } else {
-                    state.withLock { $0.done = wish }
+                    state.withLock { if $0.round == round { $0.done = wish } }
                     pause = Self.shortestPause
                 }
             }
