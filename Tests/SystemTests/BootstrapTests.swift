@@ -63,7 +63,8 @@ import Testing
             let script = """
                 #!/bin/sh
                 psql="\(cluster.environment.postgres)/psql -X -v ON_ERROR_STOP=1"
-                $psql "$1" -c 'create role replicator replication' -c 'create database application' || exit 2
+                $psql "$1" -c 'create role replicator replication' || exit 2
+                $psql -h \(member.directory) -p \(member.postgresPort) -U postgres -c 'create database application' || exit 2
                 test -e "$0.tried" && exit 0
                 touch "$0.tried"
                 exit 3

@@ -121,6 +121,28 @@ import Testing
         }
     }
 
+    @Test(.timeLimit(.minutes(30)))
+    func `a copy follows its client in a quiet cluster, although ZooKeeper does not notify`() async throws {
+        var plan = ClusterPlan(.zooKeeper)
+        (plan.members, plan.dynamicLines) = (2, Self.plan.dynamicLines)
+        try await TestCluster.with(plan) { cluster in
+            try Self.waitUntilReady(cluster)
+            let leader = try cluster.leader()
+            let standby = try #require(cluster.members.first { $0 !== leader })
+            let position = "select confirmed_flush_lsn from pg_replication_slots where slot_name = 'audit'"
+            // The first rounds may profit from the frequent reads of a member that has just started.
+            for round in 1...5 {
+                _ = try cluster.query(leader, "create table round\(round) as select 1")
+                _ = try cluster.query(leader, "select count(*) from pg_logical_slot_get_changes('audit', null, null)")
+                let reached = try cluster.query(leader, position)
+                // Without a reason, a member reads the store only every ten minutes.
+                try waitUntil("the copy has reached \(reached)", within: 120, every: 0.2) {
+                    try cluster.query(standby, "select (\(position)) >= '\(reached)'") == "t"
+                }
+            }
+        }
+    }
+
     /// This program came with version 17, as failover slots did.
     private static var hasFailoverSlots: Bool {
         (try? SystemEnvironment.read()).map { access($0.postgres + "/pg_createsubscriber", X_OK) == 0 } ?? false
