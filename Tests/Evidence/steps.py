@@ -32,6 +32,7 @@ def steps(seeds):
         *(Step(f"version-{version}", f"PostgreSQL {version}", f"MATRIARCH_STORES=one Tests/run.sh versions {version}")
           for version in VERSIONS),
         Step("version-upgrade", "A major upgrade to PostgreSQL 17",
+             "Tests/run.sh versions 17 --filter ParameterCheck && "
              "MATRIARCH_PG_BIN_NEW=$PWD/.build/postgresql/17/bin Tests/run.sh system --filter MajorVersionTests"),
         Step("restores", "Random restores in place", "Tests/run.sh audit"),
         Step("archive", "The WAL archive after changes of leader", "Tests/run.sh archive"),
