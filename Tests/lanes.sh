@@ -7,10 +7,10 @@
 # and the lowest priority. Suites with `RealTime` in their name measure durations, and run last, with nothing beside them.
 
 # The system tests of the short selection. Each takes about a quarter of a minute of processor time for each cluster.
-SHORT_SYSTEM='Bootstrap|Cluster|Diverged|Harness|InPlaceRestore|Stop|Switchover|Synchronous|VanishedData|Watchdog'
+SHORT_SYSTEM='Cluster|Diverged|Harness|InPlaceRestore|Stop|Switchover|Synchronous|VanishedData|Watchdog'
 # The other parts that only the long selection runs.
-LONG='faults|plugins-build|version-17|demo-zookeeper|.*\.RangeTests|.*\.ClusterTests/(bootstrap|freezeEnsembleLeader|switchover)'
-LONG+='|StoreTests\..*(ZooKeeper(EncryptionConformance|RollingTests|LifetimeTests)|EtcdEnsembleConformance|ConsulClusterTests)'
+LONG='faults|plugins-build|version-17|demo-zookeeper|.*\.(Range|Takeover)Tests|.*\.ClusterTests/(bootstrap|freezeEnsembleLeader|switchover)'
+LONG+='|StoreTests\..*(ZooKeeper(EncryptionConformance|RollingTests|LifetimeTests)|EtcdEnsembleConformance|Consul(Cluster|Reload)Tests)'
 # The parts that take longest begin first.
 FIRST='faults|version-17|killEverything|StoreTests\.(Consul(Cluster|Failure)|Etcd(Proof|Security))Tests|SystemTests\.(Archive|BackupTool'
 FIRST+='|Blocker|Copy|Diverged|InPlaceRestore|Migration|OperatorsDay|Patroni|Patronictl|RecoveryProof|Synchronous|WALArchive)Tests'

@@ -177,7 +177,7 @@ for option in ${options[@]+"${options[@]}"}; do
 done
 
 build=(build_debug)
-if ((${#build_options[@]})); then build=("${SWIFT_BUILD[@]/--disable-index-store/--auto-index-store}" "${build_options[@]}"); fi
+if ((${#build_options[@]})); then build=("${SWIFT_BUILD[@]}" "${build_options[@]}"); fi
 
 # The tests end what they start; should their process crash, what it left behind works in this directory.
 clean_up() {

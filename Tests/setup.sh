@@ -73,14 +73,16 @@ SWIFT_RELEASE_BUILD=("${SWIFT_BUILD[@]}" "${LEAN_BUILD[@]}" -c release)
 is_lean=0
 if [[ ${CI:-} == true ]] || ! grep -qs '"-g"' "$ROOT"/.build/{debug,plugin-tools}.yaml; then
     is_lean=1
-    SWIFT_BUILD=(env MATRIARCH_OPTIMIZED_RULES=1 "${SWIFT_BUILD[@]:1}" "${LEAN_BUILD[@]}" --disable-index-store)
+    SWIFT_BUILD=(env MATRIARCH_OPTIMIZED_RULES=1 "${SWIFT_BUILD[@]:1}" "${LEAN_BUILD[@]}")
+    # .ci/run asks for this in a new clone. The first build and the simulator are faster, and a build after a change is slower.
+    if [[ -e $ROOT/.build/whole-modules ]]; then
+        SWIFT_BUILD+=(-Xswiftc -whole-module-optimization -Xswiftc -disable-batch-mode -Xswiftc -num-threads -Xswiftc "$(nproc)")
+    fi
 fi
 
 # build_debug OPTION...: `swift build`.
 build_debug() {
     if ((!is_lean)); then "${SWIFT_BUILD[@]}" --package-path "$ROOT" "$@"; return; fi
-    # SwiftPM looks for XCTest's tests in the index. There are none, but it fails if the directory is missing.
-    mkdir -p "$ROOT/.build/$(uname -m)-unknown-linux-gnu/debug/index/store"
     build_with_headers -O0 "$ROOT/.build/debug.pch" "${SWIFT_BUILD[@]}" --package-path "$ROOT" "$@"
 }
 
