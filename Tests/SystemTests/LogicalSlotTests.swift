@@ -124,7 +124,7 @@ import Testing
     @Test(.timeLimit(.minutes(30)))
     func `a copy follows its client in a quiet cluster, although ZooKeeper does not notify`() async throws {
         var plan = ClusterPlan(.zooKeeper)
-        (plan.members, plan.dynamicLines) = (2, Self.plan.dynamicLines)
+        (plan.members, plan.synchronousMode, plan.dynamicLines) = (2, "true", Self.plan.dynamicLines)
         try await TestCluster.with(plan) { cluster in
             try Self.waitUntilReady(cluster)
             let leader = try cluster.leader()
