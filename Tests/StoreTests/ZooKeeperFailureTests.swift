@@ -127,7 +127,8 @@
             defer { server.stop() }
             let store = openZooKeeper([server.address], root: root())
             let log = SignalLog(store)
-            let session = try await session(store)
+            // The library waits for a part of this time if a server that is starting accepts a connection without answering.
+            let session = try await session(store, lifetime: .seconds(20))
             #expect(await commit(store, .create("sync", bytes("0"), .permanent)).isCommitted)
             server.freeze()
             // This request stays in the library's queue of unanswered requests.
@@ -148,6 +149,7 @@
                     != nil)
             let count = log.count
             try server.start()
+            try await server.waitUntilServing()
             #expect(await log.first(after: count, within: patience) { $0 == .connected } != nil)
             let snapshot = try await session.resolve(TransactionID(1), .all, within: patience)
             #expect(snapshot.text("sync") == "0")

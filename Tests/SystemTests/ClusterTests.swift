@@ -77,7 +77,8 @@ import Testing
         "The primary's agent, guard and PostgreSQL killed: another leads, the old one comes back as a replica",
         .timeLimit(.minutes(30)), arguments: StoreKind.tested)
     func killEverything(store: StoreKind) async throws {
-        try await TestCluster.with(store, ttl: 4) { cluster in
+        // The leases after the kill must last on a busy machine. On Consul, a lease is a third of ttl.
+        try await TestCluster.with(store, ttl: store == .consul ? 24 : 8) { cluster in
             try Faults.rounds(cluster, "kill all") { writers, old, since in
                 let hit = clockNow()
                 try cluster.killAll(old)

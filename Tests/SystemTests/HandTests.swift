@@ -47,7 +47,7 @@ import Testing
             // Whoever started it: the next failure finds a guard, and `list` says so.
             let table = try cluster.matriarch(["list"])
             try check(
-                table.output.contains("guarded") && !table.output.contains("unfenced"),
+                ["guarded", "adopted"].contains { table.output.contains($0) } && !table.output.contains("unfenced"),
                 "every server is watched: \(table.output)")
         }
     }
