@@ -34,7 +34,7 @@ import Testing
         }
     }
 
-    @Test("before_stop is told of a stop once, and pre_promote can refuse a promotion", .timeLimit(.minutes(30)))
+    @Test("before_stop runs once for a stop, and pre_promote can refuse a promotion", .timeLimit(.minutes(30)))
     func stopAndPromotion() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 2

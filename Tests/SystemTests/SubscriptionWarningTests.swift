@@ -2,7 +2,7 @@ import ClusterHarness
 import TestServers
 import Testing
 
-/// A cluster that subscribes to a publisher is told beforehand how it can lose changes.
+/// The commands report in advance how a cluster that subscribes to a publisher can lose changes.
 @Suite(.serialized) struct SubscriptionWarningTests {
     @Test(.timeLimit(.minutes(30)))
     func `doctor names a subscription for as long as it confirms changes before a standby has them`() async throws {
