@@ -1,7 +1,7 @@
 ---
 namespace: matriarch
 name: postgresql
-version: 0.2.1
+version: 0.3.0
 readme: README.md
 authors:
   - The Matriarch authors
