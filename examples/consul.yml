@@ -17,7 +17,7 @@ restapi:
 consul:
   # The Consul agent on this host. Use `hosts` to list other Consul agents for the time when this one is down.
   # If `checks` is not empty, or if the token cannot register a node, set `leave_on_terminate = false` in Consul's
-  # configuration. Otherwise stopping the Consul agent invalidates the session. See docs/consul.md.
+  # configuration. Otherwise stopping the Consul agent invalidates the session. See docs/tasks/consul.md.
   url: https://127.0.0.1:8501
   # hosts: [127.0.0.1:8501, 10.0.0.21:8501, 10.0.0.22:8501]   # instead of url, with scheme: https
   cacert: /etc/matriarch/consul-ca.pem

@@ -38,6 +38,6 @@ extension StoreFinding {
         StoreFinding(
             .warning,
             "every client of the store can change \(keys), and can therefore run commands as postgres on all members",
-            remedy: remedy + "; docs/security.md has the steps in an order that locks no member out")
+            remedy: remedy + "; docs/tasks/security.md has the steps in an order that locks no member out")
     }
 }

@@ -145,7 +145,7 @@ class Restores:
         finally:
             self.cluster.note(f"{act.host.name}$ matriarch {words}\n{log.read_text()}[status {command.poll()}]")
 
-    # What docs/restore.md tells the operator to do
+    # What docs/tasks/restore.md tells the operator to do
 
     def bring_back(self, host):
         host.boot()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes the table in docs/failures.md: does each failure to a real cluster in each replication mode, with the fault campaign.
+"""Makes the table in docs/concepts/failures.md: does each failure to a real cluster in each replication mode, with the fault campaign.
 
   sudo Tests/Benchmarks/failures.py            takes a quarter of an hour
   Tests/Benchmarks/failures.py --reports DIR   only reads DIR/MODE/report.json
@@ -75,7 +75,7 @@ def main():
         for mode in MODES:
             options = [f"--fault={row[0]}" for row in FAILURES] + [f"--synchronous={mode}"] * (mode != "false")
             subprocess.run([ROOT / "Tests/run.sh", "faults", f"--report={reports / mode}", *options], check=True)
-    page = ROOT / "docs/failures.md"
+    page = ROOT / "docs/concepts/failures.md"
     before, mark, rest = page.read_text().partition("failures.py -->\n")
     page.write_text(before + mark + table(reports) + "\n\n" + rest.partition("\n\n")[2])
 

@@ -78,7 +78,7 @@ class Browser:
         assert self.value("document.documentElement.scrollWidth") <= width, f"the page is wider than {width} pixels"
         image = self.call("Page.captureScreenshot", captureBeyondViewport=True, clip={
             "x": 0, "y": 0, "width": width, "height": self.value("document.documentElement.scrollHeight"), "scale": 1})
-        place = ROOT / "docs" if os.environ.get("MATRIARCH_RECORD") == "1" else pathlib.Path()
+        place = ROOT / "docs/tasks" if os.environ.get("MATRIARCH_RECORD") == "1" else pathlib.Path()
         (place / f"page-{name}.png").write_bytes(base64.b64decode(image["data"]))
 
 

@@ -110,7 +110,7 @@ class Client:
         self.reloads.append((began, time.monotonic()))
 
     def errors(self):
-        """Also returns how many new connections failed in a reload, which docs/members.md allows."""
+        """Also returns how many new connections failed in a reload, which docs/tasks/members.md allows."""
         errors = [(name, at, message) for name in self.names for at, message in self.ledger.errors(name)]
         counted = [(name, message) for name, at, message in errors
                    if name != "newcomer" or not any(began < at < ended for began, ended in self.reloads)]

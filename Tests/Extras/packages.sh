@@ -48,7 +48,7 @@ sign_release() {
 # verify DIRECTORY KEY: with the commands of the manual.
 verify() (
     cd "$1" && cp "$2" matriarch.asc &&
-        sed -n '/^## Verifying downloaded files/,/^## /p' "$ROOT/docs/releases.md" | awk '/^```/ {on = !on; next} on' | bash -e
+        sed -n '/^## Verifying downloaded files/,/^## /p' "$ROOT/docs/tasks/releases.md" | awk '/^```/ {on = !on; next} on' | bash -e
 )
 
 check_checksums() {

@@ -21,7 +21,7 @@ import Testing
 
     @Test(arguments: ["settings", "messages"])
     func `a generated page has a row for everything`(name: String) throws {
-        let file = Self.root.appending(path: "docs/\(name).md")
+        let file = Self.root.appending(path: "docs/reference/\(name).md")
         let found = try text(file)
         let mark = try #require(found.firstRange(of: "-->\n\n"))
         let wanted =

@@ -1,4 +1,4 @@
-"""The section "The agent" of docs/upgrades.md on the reference cluster, while clients write. Then a power cut."""
+"""The section "The agent" of docs/tasks/upgrades.md on the reference cluster, while clients write. Then a power cut."""
 
 import contextlib
 import itertools

@@ -85,7 +85,7 @@ def is_subscriber_ahead(leader):
 
 
 def resubscribe(cluster, leader):
-    """What docs/logical-replication.md prescribes for a slot that was dropped."""
+    """What docs/tasks/logical-replication.md prescribes for a slot that was dropped."""
     unsubscribe()
     leader.as_postgres(f"matriarch edit-config --force -s slots.{SLOT}=null")
     wait("no member has the slot", lambda: not any(cluster.has_slot(host, SLOT) for host in MEMBERS))

@@ -1,4 +1,4 @@
-"""How long each kind of act may stop writes, and the row of docs/failures.md that this follows from.
+"""How long each kind of act may stop writes, and the row of docs/concepts/failures.md that this follows from.
 
 A bound is about twice the row's figure for `quorum`, and a second for the hosts that share this machine's processors.
 Where the agents wait for a setting, the bound has that time as the manual gives it. No bound follows from a result.
@@ -33,10 +33,10 @@ HELD_SWITCHOVER = Bound(3, "a switchover while a logical subscriber does not con
 REPLICA_RESTART = Bound(NOTHING, "a standby's agent, PostgreSQL or host restarts")
 ROUTINE = Bound(NOTHING, "a reload, a pause or a backup")
 
-# Disks are checked every 2 s (docs/stalls.md), and may be short of space for 10 s (docs/configuration.md).
+# Disks are checked every 2 s (docs/tasks/stalls.md), and may be short of space for 10 s (docs/tasks/configuration.md).
 CHECK = 2
 SHORTAGE = 10
-# An election waits 2 s for a member that does not respond (docs/elections.md).
+# An election waits 2 s for a member that does not respond (docs/concepts/elections.md).
 ELECTION = 2 + HOST_LOST.seconds
 DISK_FULL = Bound(CHECK + SHORTAGE + 5, "the leader's disk is full")
 # `limits` adds primary_stall_timeout.
@@ -57,7 +57,7 @@ CAUTION = 600
 STORE_ELECTION = Bound(3, "the leader's host reboots, and ZooKeeper's leader runs on the same host")
 STORE_SILENCE = Bound(5, "the leader's host goes down, and ZooKeeper's leader runs on the same host")
 
-# What a path adds, by docs/load-balancers.md: to find the new primary, and to give up on a silent host. libpq then
+# What a path adds, by docs/tasks/load-balancers.md: to find the new primary, and to give up on a silent host. libpq then
 # spends its connect_timeout on that host once more.
 FINDING = {"direct": 0, "haproxy": 1, "pgbouncer": 1, "libpq": 1}
 GIVING_UP = {"direct": 0, "haproxy": 4, "pgbouncer": 4, "libpq": 8}
@@ -83,5 +83,5 @@ def limits(bound, with_store_leader, takeovers, stalls):
 
 
 def rows_not_in_manual():
-    page = (ROOT / "docs/failures.md").read_text()
+    page = (ROOT / "docs/concepts/failures.md").read_text()
     return [one.row for one in globals().values() if isinstance(one, Bound) and f"| {one.row} |" not in page]

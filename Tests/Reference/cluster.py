@@ -1,4 +1,4 @@
-"""The cluster of docs/first-cluster.md, and the ways in which a test may depart from it."""
+"""The cluster of docs/tutorial/first-cluster.md, and the ways in which a test may depart from it."""
 
 import base64
 import dataclasses

@@ -1,4 +1,4 @@
-"""The ZooKeeper ensemble of docs/zookeeper.md, on the members' hosts."""
+"""The ZooKeeper ensemble of docs/tasks/zookeeper.md, on the members' hosts."""
 
 import contextlib
 import re
@@ -66,6 +66,6 @@ def clear():
 
 
 def enable_netty(host):
-    """What docs/tls.md prescribes for Debian 12, before TLS can be turned on."""
+    """What docs/tasks/tls.md prescribes for Debian 12, before TLS can be turned on."""
     jars = re.search(r"append `(:\S+)` to `CLASSPATH`", manual.page("tls.md"))[1]
     host.run(f"echo 'CLASSPATH=$CLASSPATH{jars}' >>/etc/zookeeper/conf/environment")

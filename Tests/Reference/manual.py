@@ -7,7 +7,9 @@ from hosts import ROOT, Failure
 
 
 def page(name):
-    return (ROOT / "docs" / name).read_text()
+    """The page of this name, in whichever part of the manual it is."""
+    [path] = (ROOT / "docs").glob(f"*/{name}")
+    return path.read_text()
 
 
 def blocks(name, heading):

@@ -1,4 +1,4 @@
-"""A minor update of PostgreSQL as docs/upgrades.md describes it, judged by a client of pgbouncer."""
+"""A minor update of PostgreSQL as docs/tasks/upgrades.md describes it, judged by a client of pgbouncer."""
 
 import itertools
 import os
@@ -21,7 +21,7 @@ LONGEST_WAIT = 1.0
 
 
 def hold_clients():
-    """Sets up pgbouncer and the members as docs/load-balancers.md describes."""
+    """Sets up pgbouncer and the members as docs/tasks/load-balancers.md describes."""
     APPLICATION.run("echo 'admin_users = postgres' >>/etc/pgbouncer/pgbouncer.ini; systemctl reload pgbouncer")
     hooks = yaml.safe_load(manual.block("load-balancers.md", "What clients notice", "yaml", "pre_switchover"))
     for host in MEMBERS:

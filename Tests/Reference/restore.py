@@ -1,4 +1,4 @@
-"""docs/restore.md on the reference cluster: a dropped table is restored in place, and the restore is undone."""
+"""docs/tasks/restore.md on the reference cluster: a dropped table is restored in place, and the restore is undone."""
 
 import itertools
 import re

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The reference cluster: docs/first-cluster.md on hosts with a real systemd. README.md beside this file describes it.
+# The reference cluster: docs/tutorial/first-cluster.md on hosts with a real systemd. README.md beside this file describes it.
 #
 #   sudo Tests/run.sh extras hosts                              a switchover and a power cut, judged by the clients;
 #                                                               then the Ansible collection. --manual runs only the former

@@ -109,6 +109,6 @@ def run(acts, options):
             break
         soak.perform(number, act, chance)
     for row in bounds.rows_not_in_manual():
-        print(f"note: docs/failures.md has no row '{row}'")
+        print(f"note: docs/concepts/failures.md has no row '{row}'")
     verdicts = [reference.verdict(soak.counts[what], what) for what in (BY_HAND, FAILED_ACTS, LONG_GAPS)]
     return reference.judge(soak.cluster, soak.ledger) and all(verdicts)

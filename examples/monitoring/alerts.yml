@@ -1,4 +1,4 @@
-# Alerting rules for Prometheus. docs/monitoring.md explains how to install them.
+# Alerting rules for Prometheus. docs/tasks/monitoring.md explains how to install them.
 groups:
   - name: matriarch
     interval: 5s

@@ -2,7 +2,7 @@
 #
 # Guarantee: the slot is copied to the standbys, so that its client can continue on the next leader. A logical client
 #            skips no change in a switchover. In a failover, that holds only with PostgreSQL 17 or later, and with either
-#            a synchronous mode or `manage_synchronized_standby_slots: true`. See docs/logical-replication.md.
+#            a synchronous mode or `manage_synchronized_standby_slots: true`. See docs/tasks/logical-replication.md.
 # Trade-off: while its client is down, a slot retains WAL on the primary and on every standby. `matriarch list` and the
 #            log warn a day before a disk is full. To limit the WAL that each slot retains, set `max_slot_wal_keep_size`
 #            in `postgresql.parameters`. Beyond that limit PostgreSQL removes the WAL, and the client must start over.

@@ -7,7 +7,7 @@
 #
 # For a new standby cluster, put this section under `bootstrap.dcs` in each member's configuration file. To convert an
 # existing cluster that holds a copy of the same data, run `matriarch demote-cluster`. After `matriarch promote-cluster`,
-# it accepts writes again. docs/sites.md explains how to swap the sites, and how to make them partners.
+# it accepts writes again. docs/tasks/sites.md explains how to swap the sites, and how to make them partners.
 standby_cluster:
   host: 10.1.0.1,10.1.0.2,10.1.0.3 # all servers of the source cluster; the standby leader streams from the primary
   port: 5432

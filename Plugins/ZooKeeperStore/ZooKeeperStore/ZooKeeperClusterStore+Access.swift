@@ -54,7 +54,7 @@
                     .warning,
                     "every client of the store can change \(open.joined(separator: " and ")), and can therefore plant the "
                         + "configuration of a cluster that is created there later",
-                    remedy: "run setAcl without -R on each such node in zkCli.sh: see docs/security.md")
+                    remedy: "run setAcl without -R on each such node in zkCli.sh: see docs/tasks/security.md")
             ]
         }
 

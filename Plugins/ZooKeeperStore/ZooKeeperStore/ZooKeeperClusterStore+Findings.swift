@@ -44,7 +44,8 @@
                 "if the host of ZooKeeper's leader is lost, no failover is possible for syncLimit times tickTime (\(time))",
                 remedy: silence ?? .seconds(10) <= .seconds(3)
                     ? nil
-                    : "docs/zookeeper.md has settings with 2.5 s, which the Ansible collection gives a new ensemble")
+                    : "docs/tasks/zookeeper.md has settings with 2.5 s, "
+                        + "which the Ansible collection gives a new ensemble")
         }
 
         /// One server's answer.

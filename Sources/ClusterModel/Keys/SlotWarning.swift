@@ -64,7 +64,8 @@ public struct SlotWarning: Hashable, Sendable {
             }
         if isRepeated { sentences.append("An earlier failover may have affected it too: see `matriarch history`.") }
         return sentences + [
-            "See docs/logical-replication.md. To dismiss this warning, run `matriarch flush slot-warning --slot \(slot)`."
+            "See docs/tasks/logical-replication.md. "
+                + "To dismiss this warning, run `matriarch flush slot-warning --slot \(slot)`."
         ]
     }
 

@@ -5,7 +5,7 @@ extension RuleTable {
 
         site.refused
         A demotion or a promotion of the site would lose commits, or would leave two sites that accept writes. If `standby_cluster` was changed directly in the store, the leader undoes that change.
-        Remove the cause that the message states, or repeat the command with the option that it names. See [Two data centres](sites.md#refusals).
+        Remove the cause that the message states, or repeat the command with the option that it names. See [Two data centres](../tasks/sites.md#refusals).
 
         site.interrupted
         The leader or the configuration changed during the checks of a demotion or a promotion. A change that is in the store is checked again, after a pause only when you resume.

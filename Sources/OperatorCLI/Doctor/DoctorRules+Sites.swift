@@ -80,7 +80,7 @@ extension DoctorRules {
                 .zones, .warning,
                 "judging by their addresses, \(count) of the store's \(total) servers are in zone \(zone): if that zone is "
                     + "lost, the store has no majority and there is no failover",
-                remedy: "spread the store's servers over three places; see docs/sites.md")
+                remedy: "spread the store's servers over three places; see docs/tasks/sites.md")
         }
     }
 }

@@ -35,7 +35,8 @@ package enum FaultKind: String, CaseIterable, Sendable {
     // Residual risks: tried only on request, and counted separately.
     case freezeGuardAndServer, pauseHost
 
-    /// Whether docs/safety.md lists this fault under "Not covered". Its effect is measured, and nothing is promised.
+    /// Whether docs/concepts/safety.md lists this fault under "Not covered". Its effect is measured, and
+    /// nothing is promised.
     package var isResidual: Bool { self == .freezeGuardAndServer || self == .pauseHost }
 
     /// Faults for a cluster that moves to another store. They are added to the others, see `Scenario`.

@@ -1,6 +1,6 @@
 public import ClusterModel
 
-/// The deadlines of one term, computed from the last valid renewal. See "Deadlines" in docs/safety.md.
+/// The deadlines of one term, computed from the last valid renewal. See "Deadlines" in docs/concepts/safety.md.
 ///
 /// T is the granted lifetime, and E is the earliest time at which the store can give the leader key to another member:
 /// `end` E' = E - (5 ms + T/100), `kill` K = E' - 150 ms, `quit` Q = E' - B with B = T/8 held within 400 ms...2 s,

@@ -116,7 +116,7 @@ extension World {
         // PostgreSQL refuses to drop such a copy.
         if let sample, sample.isInRecovery, sample.slots.contains(where: { $0.name == name && $0.isSynced }) {
             return "it is a copy that advances with the primary's slot, and only while this standby streams directly "
-                + "from the primary; see docs/logical-replication.md"
+                + "from the primary; see docs/tasks/logical-replication.md"
         }
         return settings.slots.isPermanent(name)
             ? "if it is not needed, remove it from `slots` in the dynamic configuration"

@@ -6,7 +6,7 @@
 - name: Refuse an unsupported system
   ansible.builtin.assert:
     that: ansible_facts.distribution == 'Debian' and ansible_facts.distribution_major_version in ['12', '13']
-    fail_msg: This collection supports only Debian 12 and 13. On other systems, follow the manual steps of docs/first-cluster.md.
+    fail_msg: This collection supports only Debian 12 and 13. On other systems, follow the manual steps of docs/tutorial/first-cluster.md.
     quiet: true
 
 - name: Refuse an inventory without members or without a package

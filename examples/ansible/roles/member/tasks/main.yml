@@ -9,7 +9,7 @@
 - name: Write the files
   ansible.builtin.import_tasks: files.yml
 
-# The order is that of docs/passwords.md: files, reload, roles, reload. A new member starts last, because it needs the new
+# The order is that of docs/tasks/passwords.md: files, reload, roles, reload. A new member starts last, because it needs the new
 # passwords and its line in the leader's pg_hba.conf.
 - name: Reload the agent if its files have changed
   ansible.builtin.script: reload.sh {{ member_stamp }}

@@ -10,7 +10,7 @@ files() { property "$1" EnvironmentFiles | while read -r file _; do grep -ls '^P
 if [ "$(property "$unit" LoadState)" = not-found ]; then
     echo "There is no unit $unit. Set matriarch_patroni_unit."
 elif [ "$(property "$unit" User)" != postgres ]; then
-    echo "The unit $unit does not run as the user postgres. Follow docs/patroni.md instead of this playbook."
+    echo "The unit $unit does not run as the user postgres. Follow docs/tasks/patroni.md instead of this playbook."
 elif [ "$(variables "$unit")" != "$(variables matriarch)" ] || [ "$(files "$unit")" != "$(files matriarch)" ]; then
     echo "The unit $unit sets PATRONI_* variables. Set the same ones with: systemctl edit matriarch"
 else

@@ -73,7 +73,7 @@
       ansible.builtin.fail:
         msg: >-
           /etc/matriarch/ca.crt on {{ inventory_hostname }} does not trust {{ matriarch_tls_directory }}/{{ inventory_hostname }}.crt.
-          To change the certificate authority, follow docs/ansible.md. {{ prepare_trust.stderr }}
+          To change the certificate authority, follow docs/tasks/ansible.md. {{ prepare_trust.stderr }}
       when: prepare_trust.rc | default(0) != 0
 
 # The store has its own copy of this password, in its users or in the access control lists of its nodes.
@@ -91,7 +91,7 @@
         msg: >-
           The store's password differs from the one on {{ inventory_hostname }}, and this playbook cannot change it. Restore
           {{ matriarch_credentials_directory }}/store or matriarch_secrets.store from /etc/matriarch/secrets/store on that host,
-          without ZooKeeper's prefix "matriarch:". To change the password, see docs/ansible.md.
+          without ZooKeeper's prefix "matriarch:". To change the password, see docs/tasks/ansible.md.
       vars:
         item: store
         text: "{{ matriarch_secret }}\n"
