@@ -12,42 +12,30 @@ import subprocess
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MODES = ("false", "true", "quorum")
-LAST = "the most recent commits"
+LAST = "recent commits"
 WAITS = "**The standbys wait for the lease to expire.**"
 
-# The fault, its name for operators, what an asynchronous cluster can lose, what happens, what the operator does.
+# The fault, its name for operators, what an asynchronous cluster can lose, what happens.
 FAILURES = [
-    ("terminate-agent", "you stop the leader's agent", "none", "The agent performs a switchover before it exits.", "Nothing."),
+    ("terminate-agent", "you stop the leader's agent", "none", "The agent performs a switchover before it exits."),
     ("kill-postmaster", "PostgreSQL crashes on the leader", "none",
-     "The agent restarts PostgreSQL. If the restart exceeds `primary_start_timeout` or fails repeatedly, a standby is promoted.",
-     "Read PostgreSQL's log."),
+     "The agent restarts PostgreSQL. If that exceeds `primary_start_timeout` or fails repeatedly, a standby is promoted."),
     ("kill-agent", "the leader's agent crashes and is restarted at once", "none",
-     "PostgreSQL keeps running, and the new agent renews the lease. If the agent is still down shortly before the lease expires, "
-     "the guard stops PostgreSQL, and a standby is promoted.",
-     "Report the bug."),
+     "PostgreSQL keeps running, and the new agent renews the lease."),
     ("stop-agent-3.0", "the leader's agent hangs", LAST,
-     "PostgreSQL keeps accepting writes until the guard stops it, shortly before the lease expires. A standby is then promoted. "
-     "The downtime is only the gap between the stop and the promotion.",
-     "Use the supplied systemd unit. It restarts a hung agent after a quarter of `ttl`, which avoids the failover."),
-    ("kill-host", "the leader's host is down", LAST, WAITS + " They then promote the standby that wins the [election](elections.md).",
-     "Start the host. Its member rejoins automatically."),
+     "PostgreSQL accepts writes until shortly before the lease expires. A standby is then promoted."),
+    ("kill-host", "the leader's host is down", LAST, WAITS + " They then elect a leader."),
     ("isolate-primary-3.0", "the leader's host is running but unreachable (a network partition)",
-     "the writes that the old primary accepted during the partition",
-     WAITS + " By then the old primary has been stopped by its own agent or guard, and a standby is promoted.", "Repair the network."),
+     "commits during the partition", WAITS + " By then, the old primary has been stopped."),
     ("isolate-replica", "a standby's host is down or unreachable", "none",
-     "The primary stops waiting for that standby, and retains WAL for it in a replication slot. If it is the only "
-     "synchronous standby and its host drops off the network, commits wait until the agent has detected that.",
-     "Bring the host back within `member_slots_ttl`. After that, the standby may have to be reinitialized."),
-    ("kill-store-leader", "the store's own leader is down", "none",
-     "The other servers of the store elect a new leader, and the agents reconnect.", "Start that server of the store again."),
+     "The primary stops waiting for that standby, and retains WAL for it for `member_slots_ttl`."),
+    ("kill-store-leader", "the store's own leader is down", "none", "The store's other servers elect a new leader."),
     ("store-lost", "the whole store is down for 12 s, without `failsafe_mode`", "none",
-     "The leader cannot renew its lease, so its agent stops the primary. The members hold an election when the store is back.",
-     "Start the store. See [Outages of the store](outages.md)."),
+     "The primary is stopped until the [store is back](../tasks/outages.md)."),
     ("store-lost-5-failsafe", "the whole store is down for 20 s, with `failsafe_mode`", "none",
-     "The primary keeps running as long as the leader can reach all other members.", "Start the store."),
+     "The primary keeps running while the leader can reach all other members."),
     ("disk-full-primary", "the leader's disk is full", LAST + ", if PostgreSQL crashes",
-     "The leader switches over when less than `minimum_free_space` is left. If PostgreSQL crashes first, a standby is promoted.",
-     "Free disk space."),
+     "The leader [switches over](../tasks/full-disk.md). If PostgreSQL crashes first, a standby is promoted."),
 ]
 
 
@@ -58,11 +46,11 @@ def table(reports):
             assert run["outcome"] == "passed", f"{run['fault']} with synchronous_mode {mode}: {run['failures']}"
             runs[run["fault"], mode] = run["longest_without_writes_ms"] / 1000
     lines = [
-        "| Failure | `false` | `true` | `quorum` | Data loss with `false` | What happens | What you do |",
-        "| --- " * 7 + "|"]
-    for fault, title, loss, agent, operator in FAILURES:
+        "| Failure | `false` | `true` | `quorum` | Data loss with `false` | What happens |",
+        "| --- " * 6 + "|"]
+    for fault, title, loss, effect in FAILURES:
         times = ["0" if runs[fault, mode] < 0.1 else f"{runs[fault, mode]:.1f}" for mode in MODES]
-        lines.append("| " + " | ".join([title, *times, loss, agent, operator]) + " |")
+        lines.append("| " + " | ".join([title, *times, loss, effect]) + " |")
     return "\n".join(lines)
 
 

@@ -19,7 +19,8 @@ class Bound:
 
 
 NOTHING = 1.0
-SWITCHOVER = Bound(2, "a switchover")
+# An agent that is stopped performs a switchover.
+SWITCHOVER = Bound(2, "you stop the leader's agent")
 AGENT_STOPPED = Bound(2, "you stop the leader's agent")
 SERVER_CRASH = Bound(5, "PostgreSQL crashes on the leader, and the database has many files")
 AGENT_CRASH = Bound(NOTHING, "the leader's agent crashes and is restarted at once")
@@ -33,7 +34,7 @@ HELD_SWITCHOVER = Bound(3, "a switchover while a logical subscriber does not con
 REPLICA_RESTART = Bound(NOTHING, "a standby's agent, PostgreSQL or host restarts")
 ROUTINE = Bound(NOTHING, "a reload, a pause or a backup")
 
-# Disks are checked every 2 s (docs/tasks/stalls.md), and may be short of space for 10 s (docs/tasks/configuration.md).
+# Disks are checked every 2 s (docs/tasks/stalls.md), and may be short of space for 10 s (docs/tasks/full-disk.md).
 CHECK = 2
 SHORTAGE = 10
 # An election waits 2 s for a member that does not respond (docs/concepts/elections.md).
