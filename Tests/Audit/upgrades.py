@@ -1,4 +1,4 @@
-"""A major upgrade as docs/tasks/upgrades.md describes it, between rounds of work."""
+"""A major upgrade as docs/tasks/major-upgrade.md describes it, between rounds of work."""
 
 import model
 import workload

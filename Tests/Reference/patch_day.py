@@ -1,4 +1,4 @@
-"""A minor update of PostgreSQL as docs/tasks/upgrades.md describes it, judged by a client of pgbouncer."""
+"""A minor update of PostgreSQL as docs/tasks/minor-upgrade.md describes it, judged by a client of pgbouncer."""
 
 import itertools
 import os
@@ -15,7 +15,7 @@ from database import value
 from hosts import APPLICATION, MEMBERS, SHARE, WORK, Failure, on_each, wait
 from ledger import describe
 
-SECTION = "A new minor version of PostgreSQL"
+SECTION = "Install and restart"
 OUTDATED = "PostgreSQL is outdated on pg1, pg2 and pg3"
 LONGEST_WAIT = 1.0
 
@@ -36,7 +36,7 @@ def hold_clients():
 def install_update():
     """The hosts have no mirror, so the manual's command gets the packages as files."""
     shutil.copytree(WORK / "update", SHARE / "update")
-    command = manual.block("upgrades.md", SECTION, "sh", "apt install")
+    command = manual.block("minor-upgrade.md", SECTION, "sh", "apt install")
     command = re.sub(r"\b(postgresql\S+|libpq5)", r"/mnt/share/update/\1_*.deb", command)
     on_each(MEMBERS, lambda host: host.run(command, seconds=600))
 
@@ -64,7 +64,7 @@ def run(options):
 
     start, wall = time.monotonic(), time.time()
     try:
-        print(leader.as_postgres(manual.block("upgrades.md", SECTION, "sh", "--switchover"), seconds=600), end="")
+        print(leader.as_postgres(manual.block("minor-upgrade.md", SECTION, "sh", "--switchover"), seconds=600), end="")
         took = time.monotonic() - start
         successor = application.settle(cluster, ledger, 120)
     finally:

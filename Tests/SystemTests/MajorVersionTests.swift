@@ -98,7 +98,7 @@ import Testing
         try cluster.matriarchWithoutURL(["upgrade"] + arguments, within: 300)
     }
 
-    /// The whole procedure, as `docs/tasks/upgrades.md` has it.
+    /// The whole procedure, as `docs/tasks/major-upgrade.md` has it.
     private func run(
         _ cluster: TestCluster, _ leader: TestCluster.Member, _ replicas: [TestCluster.Member], _ new: String,
         _ transfer: String
