@@ -127,8 +127,7 @@
             defer { server.stop() }
             let store = openZooKeeper([server.address], root: root())
             let log = SignalLog(store)
-            // The library waits for a part of this time if a server that is starting accepts a connection without answering.
-            let session = try await session(store, lifetime: .seconds(20))
+            let session = try await session(store)
             #expect(await commit(store, .create("sync", bytes("0"), .permanent)).isCommitted)
             server.freeze()
             // This request stays in the library's queue of unanswered requests.
@@ -155,6 +154,17 @@
             #expect(snapshot.text("sync") == "0")
             #expect([nil, "1"].contains(snapshot.text("config")))
             #expect(snapshot["config"]?.version.number ?? 0 == 0)
+            await store.close()
+        }
+
+        /// A server that is starting can do this. The library alone would wait for 400 s.
+        @Test func aConnectionThatTheServerIgnoresIsReplaced() async throws {
+            let proxy = try FaultProxy(to: try await SharedZooKeeper.shared.server().port)
+            defer { proxy.close() }
+            proxy.ignoreNextConnection()
+            let store = openZooKeeper([proxy.address], root: root()) { $0.connectTimeout = .seconds(1) }
+            _ = try await session(store, lifetime: .seconds(600))
+            #expect(await commit(store, .create("sync", bytes("0"), .permanent)).isCommitted)
             await store.close()
         }
 

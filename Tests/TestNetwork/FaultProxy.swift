@@ -68,6 +68,7 @@ public final class FaultProxy: Sendable {
             var waiters: [@Sendable () -> Void] = []
             var connections = 0
             var accepted = 0
+            var ignoresNext = false
         }
 
         let state = Mutex(State())
@@ -143,6 +144,9 @@ public final class FaultProxy: Sendable {
 
     /// How many connections were accepted so far.
     public var accepted: Int { shared.state.withLock { $0.accepted } }
+
+    /// The next connection is accepted and stays open, but nothing ever passes.
+    package func ignoreNextConnection() { shared.state.withLock { $0.ignoresNext = true } }
 
     /// Sets the fault; in force when this returns.
     public func set(_ fault: Fault) async {

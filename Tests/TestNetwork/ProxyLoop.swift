@@ -11,6 +11,7 @@ final class ProxyLoop: @unchecked Sendable {
     private let shared: FaultProxy.Shared
     private let closeDelay: Duration
     private var connections: [Connection] = []
+    private var ignored: [Int32] = []
     private var fault = FaultProxy.Fault.none
     private var noise = SystemRandomNumberGenerator()
     private var buffer = [UInt8](repeating: 0, count: 64 * 1024)
@@ -72,7 +73,7 @@ final class ProxyLoop: @unchecked Sendable {
             shared.state.withLock { $0.connections = connections.count }
         }
         for connection in connections { end(connection, reset: false) }
-        Glibc.close(listener)
+        for descriptor in ignored + [listener] { Glibc.close(descriptor) }
         let waiters = shared.state.withLock { state in
             state.isClosed = true
             state.connections = 0
@@ -152,6 +153,10 @@ final class ProxyLoop: @unchecked Sendable {
             _ = fcntl(client, F_SETFD, FD_CLOEXEC)
             _ = fcntl(client, F_SETFL, O_NONBLOCK)
             shared.state.withLock { $0.accepted += 1 }
+            if shared.state.withLock({ exchange(&$0.ignoresNext, with: false) }) {
+                ignored.append(client)
+                continue
+            }
             if fault == .cut || fault == .reset {
                 close(client, reset: fault == .reset)
                 continue

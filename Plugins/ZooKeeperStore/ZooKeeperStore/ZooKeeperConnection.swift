@@ -166,8 +166,10 @@
         }
 
         /// While disconnected, ensures that the library does not wait for a server that accepts connections but never
-        /// answers.
-        private func watchOver(generation: Int) {
+        /// answers. A server that is starting may ignore one connection and serve all later ones (ZOOKEEPER-5051).
+        ///
+        /// - Parameter missed: how many checks in a row have found a working server, and this handle unconnected.
+        private func watchOver(generation: Int, missed: Int = 0) {
             let delay = max(route.connectTimeout, .milliseconds(100))
             queue.asyncAfter(deadline: .now() + .nanoseconds(Int(delay.nanosecondsClamped))) { [weak self] in
                 guard let self else { return }
@@ -180,21 +182,26 @@
                 }
                 guard let handle else { return }
                 offerServers(handle)
-                if !noteSetBack() { watchOver(generation: generation) }
+                let answers = ServerProbe.askAll(state.withLock { $0.servers }, within: route.probeLimit)
+                guard !noteSetBack(answers) else { return }
+                let missed = answers.contains { $0?.role != nil } ? missed + 1 : 0
+                // Each attempt gets twice the time of the previous one, so that a slow server is reached too.
+                if missed > 1, missed.nonzeroBitCount == 1 {
+                    let offered = state.withLock { $0.generation == generation ? $0.offered : nil }
+                    if let offered { handle.setServers(offered) }
+                }
+                watchOver(generation: generation, missed: missed)
             }
         }
 
         /// If the servers were emptied or restored, they reject a client that has seen newer data, and the library
         /// never reports this. The handle is abandoned (returns true) if a majority of the servers is working and
         /// older, twice in a row.
-        private func noteSetBack() -> Bool {
-            let servers = state.withLock { $0.servers }
+        private func noteSetBack(_ answers: [ServerProbe?]) -> Bool {
             let seen = newest()
-            guard seen > 0, !settings.isBehindProxy, !servers.isEmpty else { return false }
-            let serving = ServerProbe.askAll(servers, within: route.probeLimit).compactMap { $0 }
-                .filter { $0.role != nil }
-            let isBehind =
-                serving.count * 2 > servers.count && serving.allSatisfy { ($0.newest ?? .max) < seen }
+            guard seen > 0, !settings.isBehindProxy else { return false }
+            let serving = answers.compactMap { $0 }.filter { $0.role != nil }
+            let isBehind = serving.count * 2 > answers.count && serving.allSatisfy { ($0.newest ?? .max) < seen }
             let now = SystemClock.now()
             let isCertain = state.withLock { state in
                 guard isBehind else {
