@@ -10,7 +10,8 @@ public struct SwitchoverCommand: AsyncParsableCommand {
         abstract: "Make another member the leader, now or at a given time.",
         discussion: """
             The leader shuts down cleanly, the candidate is promoted once it has received all WAL, and the old leader \
-            becomes its replica. No data is lost. Asks for missing values and for confirmation, unless --force is given.
+            becomes its replica. No data is lost, unless the cluster is paused and replication is asynchronous. Asks for \
+            missing values and for confirmation, unless --force is given.
 
             Examples:
               matriarch switchover -c /etc/matriarch.yml
