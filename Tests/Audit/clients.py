@@ -14,8 +14,8 @@ END = b"END OF ANSWER\n"
 class Session:
     """A psql, which ends at the first error and so never reconnects."""
 
-    def __init__(self, host):
-        self.name = host.name
+    def __init__(self, host, seconds=90):
+        self.name, self.seconds = host.name, seconds
         self.process = subprocess.Popen([*host.psql(), "-v", "ON_ERROR_STOP=1"], bufsize=0, stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
@@ -26,7 +26,7 @@ class Session:
         except BrokenPipeError:
             raise Failure(f"{self.name}: the session has ended before: {statements}") from None
         while not answer.endswith(END):
-            is_ready = select.select([self.process.stdout], [], [], 90)[0]
+            is_ready = select.select([self.process.stdout], [], [], self.seconds)[0]
             if not (more := is_ready and os.read(self.process.stdout.fileno(), 65536)):
                 raise Failure(f"{self.name}: {statements}: {answer.decode().strip() or 'no answer'}")
             answer += more

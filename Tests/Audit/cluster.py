@@ -1,6 +1,7 @@
-"""Three members with real agents, each on a host that consists of a mount, a process and an IPC namespace."""
+"""Members with real agents, each on a host that consists of a mount, a process and an IPC namespace."""
 
 import dataclasses
+import datetime
 import json
 import os
 import pathlib
@@ -8,7 +9,6 @@ import shlex
 import shutil
 import signal
 import subprocess
-import time
 import urllib.request
 
 import machine
@@ -31,11 +31,14 @@ class Plan:
 class Host:
     """`cluster.spaces` is another directory on each host, so that tablespaces have the same path on all of them."""
 
-    def __init__(self, cluster, number):
-        self.cluster, self.name = cluster, f"pg{number}"
-        self.port, self.rest_port = cluster.ports[number], cluster.ports[3 + number]
+    CALL_SECONDS = 300
+
+    def __init__(self, cluster, name, port, rest_port, address="127.0.0.1", network=None):
+        """The tests reach the host at `address`. Its programs run in the network namespace `network`, if it has one."""
+        self.cluster, self.name, self.port, self.rest_port, self.address = cluster, name, port, rest_port, address
+        self.network = [f"--net=/run/netns/{network}"] if network else []
         self.disk, self.file = cluster.work / self.name, cluster.work / f"{self.name}.yml"
-        self.conninfo = f"host=127.0.0.1 port={self.port} user=postgres"
+        self.conninfo = f"host={address} port={self.port} user=postgres"
         self.init = self.agent = None
 
     def boot(self):
@@ -61,17 +64,20 @@ class Host:
     def inside(self, *command):
         spaces = f"/proc/{self.init.pid}/ns"
         return ["nsenter", f"--mount={spaces}/mnt", f"--ipc={spaces}/ipc", f"--pid={spaces}/pid_for_children",
-                *self.cluster.account.prefix, "env", "-i", "-C", str(self.cluster.work), "PATH=/usr/bin:/bin",
-                f"HOME={self.disk}", *self.cluster.environment(self), *map(str, command)]
+                *self.network, *self.cluster.account.prefix, "env", "-i", "-C", str(self.cluster.work),
+                "PATH=/usr/bin:/bin", f"HOME={self.disk}", *self.cluster.environment(self), *map(str, command)]
+
+    def spawn(self, log, *command):
+        with log.open("a") as output:
+            return subprocess.Popen(self.inside(*command), stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                                    start_new_session=True)
 
     def launch(self, log, *words):
         """Starts `matriarch` in the background."""
-        with log.open("a") as output:
-            return subprocess.Popen(self.inside(self.cluster.plan.programs / "matriarch", *words),
-                                    stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
+        return self.spawn(log, self.cluster.plan.programs / "matriarch", *words)
 
     def call(self, *command):
-        status, output = machine.run(self.inside(*command), seconds=300)
+        status, output = machine.run(self.inside(*command), seconds=self.CALL_SECONDS)
         self.cluster.note(f"{self.name}$ {shlex.join(map(str, command))}\n{output}[status {status}]")
         return status, output
 
@@ -108,30 +114,30 @@ class Host:
             raise Failure(f"{self.name}, database {database}: {output.strip()}")
         return output.strip()
 
-    def get(self, path):
+    def get(self, path, parse=json.loads):
         """The REST API's document, if its status is 200."""
         try:
             opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-            with opener.open(f"http://127.0.0.1:{self.rest_port}{path}", timeout=5) as answer:
-                return json.load(answer)
+            with opener.open(f"http://{self.address}:{self.rest_port}{path}", timeout=5) as answer:
+                return parse(answer.read())
         except (OSError, ValueError):
             return None
 
 
 class Cluster:
-    def __init__(self, plan, account, parent):
+    def __init__(self, plan, account, parent, size=3):
         self.plan, self.account, self.postgres = plan, account, plan.postgres
         self.work, self.ports = account.workplace(parent), machine.Ports()
         self.logs, self.spaces, self.archive, self.backups = (
             account.directory(self.work / name) for name in ("logs", "spaces", "archive", "backups"))
         self.locations = []
-        self.hosts = [Host(self, number) for number in (1, 2, 3)]
+        self.hosts = [Host(self, f"pg{n}", self.ports[n], self.ports[3 + n]) for n in range(1, size + 1)]
         self.delayed = self.hosts[2] if plan.is_unusual else None
         self.candidates = [host for host in self.hosts if host is not self.delayed]
 
     def note(self, text):
         with (self.logs / "campaign.log").open("a") as log:
-            print(time.strftime("%T"), text, file=log)
+            print(datetime.datetime.now().time().isoformat("milliseconds"), text, file=log)
 
     def configure(self, host, delay="0"):
         plan, wal = self.plan, {"waldir": str(host.disk / "wal")}
@@ -237,11 +243,13 @@ class Cluster:
     def audit_options(self):
         return ["--backups", self.backups if self.plan.is_plain else self.archive]
 
+    def audit_command(self):
+        return ["env", f"PGPASSWORD={PASSWORD}", machine.PYTHON, machine.AUDIT.name, "--pg-bin", self.postgres, "--dir",
+                self.work, *self.audit_options(), *(f"{host.name}={host.conninfo}" for host in self.hosts)]
+
     def audit(self):
         self.set_delay("0")
-        status, output = self.settle().call(
-            f"PGPASSWORD={PASSWORD}", machine.PYTHON, machine.AUDIT.name, "--pg-bin", self.postgres, "--dir", self.work,
-            *self.audit_options(), *(f"{host.name}={host.conninfo}" for host in self.hosts))
+        status, output = self.settle().call(*self.audit_command())
         if status or "omitted" in output or "not apply" in output:
             raise Failure(output.strip())
 

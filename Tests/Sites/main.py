@@ -49,11 +49,11 @@ def two_sites(world):
 
 def disturbed_swap(old, new, fault, chance):
     """Runs the command with a fault that begins at a random moment. Returns its exit status."""
-    with contextlib.ExitStack() as faults, (old.world.logs / "campaign.log").open("a") as log:
+    with contextlib.ExitStack() as faults:
         if fault == "slow link":
             faults.enter_context(new.slowed(chance.choice(["500kbit", "2mbit", "4mbit"])))
-        command = subprocess.Popen(old.command("swap-sites", "--force", "--partner-url", new.members[0].url),
-                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        command = old.members[0].launch(old.world.logs / "campaign.log", "swap-sites", "--force", "--partner-url",
+                                        new.members[0].url, "-c", old.members[0].file)
         # Half of the faults begin when the primary stops, which is when they can do most harm.
         if fault != "slow link" and chance.random() < 0.5:
             while command.poll() is None and any(member.get("/primary") for member in old.members):
@@ -109,7 +109,8 @@ def disasters(world):
     east.operate("edit-config", "--force", "-s", f"partner.urls={follower.url}")
     for place, role in [(east, "west: standby"), (west, "east: primary")]:
         wait(f"{place.name} shows its partner", lambda place=place, role=role: role in place.call("list")[1])
-    require('matriarch_partner_at_risk_bytes{' in world.settle().get("/metrics"), "the metrics lack the data at risk")
+    metrics = world.settle().get("/metrics", bytes.decode)
+    require("matriarch_partner_at_risk_bytes{" in metrics, "the metrics lack the data at risk")
     west.operate("promote-cluster", "--force", expects="--replace-partner", fails=True)
 
     writers = Writers(world)
@@ -236,7 +237,7 @@ def main():
             print(f"FAILED: {failure}\nThe logs are in {options.logs / name}", flush=True)
             status = 1
         finally:
-            world.end(name)
+            world.dismantle(options.logs / name)
     return status
 
 

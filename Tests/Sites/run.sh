@@ -9,8 +9,7 @@ source "$ROOT/Tests/setup.sh"
 
 ((EUID == 0)) || fail_setup 'the campaign needs root' 'Each data centre runs in namespaces of its own.'
 ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_AUDIT[@]}" "${NEEDS_TO_CUT[@]}" \
-    'iproute2|command -v ip' 'vde2|command -v dpipe' 'vde-wirefilter|command -v wirefilter' \
-    'python3-psycopg2|/usr/bin/python3 -c "import psycopg2"'
+    'iproute2|command -v ip' 'vde2|command -v dpipe' 'vde-wirefilter|command -v wirefilter'
 export PYTHONPATH=$ROOT/Tests/Audit PATH=$PATH:/usr/sbin
 if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec /usr/bin/python3 -B "$HERE/main.py" --help; fi
 ensure_account

@@ -3,15 +3,16 @@
 import collections
 import contextlib
 import itertools
+import socket
 import threading
 import time
 
-import psycopg2
+from clients import Session
 from machine import Failure, wait
 
 Write = collections.namedtuple("Write", "number sent acknowledged server timeline")
-INSERT = """with changed as (update load set filler = md5(random()::text) || repeat('x', 900) where id = %(row)s)
-    insert into ledger values (%(number)s) returning substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)"""
+INSERT = """with changed as (update load set filler = md5(random()::text) || repeat('x', 900) where id = {row})
+    insert into ledger values ({number}) returning substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)"""
 
 
 class Writers:
@@ -20,28 +21,28 @@ class Writers:
         world.settle().sql("""drop table if exists ledger, load; create table ledger (number bigint primary key);
             create table load as select id, '' filler from generate_series(0, 4999) id; create index on load (id)""")
         self.threads = [threading.Thread(target=self.write, args=(member,), daemon=True)
-                        for member in world.members for _ in range(2)]
+                        for member in world.hosts for _ in range(2)]
         for thread in self.threads:
             thread.start()
 
     def write(self, member):
         while not self.stopping.wait(0.02):
-            with (contextlib.suppress(psycopg2.Error),
-                  contextlib.closing(psycopg2.connect(member.conninfo)) as connection):
-                connection.autocommit = True
-                cursor, is_standby = connection.cursor(), True
-                while not self.stopping.wait(0.01):
-                    if is_standby:
-                        cursor.execute("select pg_is_in_recovery()")
-                        is_standby = cursor.fetchone()[0]
-                    if not is_standby:
-                        number, sent = next(self.numbers), time.monotonic()
-                        cursor.execute(INSERT, {"number": number, "row": number * 37 % 5000})
-                        # PostgreSQL warns if it has stopped waiting for a synchronous standby.
-                        if not connection.notices:
-                            self.writes.append(
-                                Write(number, sent, time.monotonic(), member, int(cursor.fetchone()[0], 16)))
-                        connection.notices.clear()
+            with contextlib.suppress(Failure, OSError):
+                # Starting psql this often for a server that is down would slow the other members.
+                socket.create_connection((member.address, member.port), 2).close()
+                with contextlib.closing(Session(member, seconds=None)) as session:
+                    self.write_in(session, member)
+
+    def write_in(self, session, member):
+        is_standby = True
+        while not self.stopping.wait(0.01):
+            if is_standby := is_standby and session("select pg_is_in_recovery()") != "f":
+                continue
+            number, sent = next(self.numbers), time.monotonic()
+            answer = session(INSERT.format(number=number, row=number * 37 % 5000))
+            # PostgreSQL adds a warning if it has stopped waiting for a synchronous standby.
+            if answer.isalnum():
+                self.writes.append(Write(number, sent, time.monotonic(), member, int(answer, 16)))
 
     def since(self, start):
         return [write for write in list(self.writes) if write.acknowledged > start]
@@ -62,7 +63,7 @@ class Writers:
             thread.join(30)
 
     def lost(self):
-        rows = {number for (number,) in self.world.settle().sql("select number from ledger")}
+        rows = set(map(int, self.world.settle().sql("select number from ledger").split()))
         return [write for write in self.writes if write.number not in rows]
 
     def doubles(self):
