@@ -50,6 +50,7 @@ run_part() {
     version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests|ownFailoverSlot' ;;
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
     lint) bash "$ROOT/Tests/Lint/run.sh" ;;
+    manual) bash "$ROOT/examples/packages/manual.sh" "$stage/manual" ;;
     seeds) "$programs/matriarch-simulate" --count 100 && "$programs/matriarch-simulate" --lasting --count 50 ;;
     planted-fit) bash "$ROOT/Tests/Mutations/run.sh" --check ;;
     plugins-build) bash "$ROOT/examples/custom-plugins/check.sh" --build ;;
@@ -122,7 +123,7 @@ run_in_lanes() {
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
-        names+=(audit evidence demo demo-zookeeper version-17 few-faults faults plugins-build lint format planted-fit seeds)
+        names+=(audit evidence demo demo-zookeeper version-17 few-faults faults plugins-build lint manual format planted-fit seeds)
     fi
     for name in "${names[@]}"; do
         kind=short
@@ -130,7 +131,7 @@ run_in_lanes() {
         [[ $1 == @(all|"$kind") && "$1 $name" != 'all few-faults' ]] || continue
         if [[ $name == *RealTime* ]]; then
             alone+=("$name")
-        elif [[ " ${COMPUTING[*]} lint format seeds planted-fit plugins-build " == *" ${name%%.*} "* ]]; then
+        elif [[ " ${COMPUTING[*]} lint manual format seeds planted-fit plugins-build " == *" ${name%%.*} "* ]]; then
             computing+=("$name")
         elif [[ $name =~ $FIRST ]]; then
             early+=("$name")

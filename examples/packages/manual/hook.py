@@ -1,0 +1,113 @@
+"""Adapts MkDocs to Markdown that is written for the repository, and to a site that is read from file://."""
+
+import json
+import logging
+import os
+import re
+import shutil
+from collections import Counter
+from pathlib import Path
+from typing import Any
+
+from mkdocs.structure.files import File
+
+log = logging.getLogger("mkdocs.hooks.manual")
+INDEX, CHANGELOG = "README.md", "CHANGELOG.md"
+TABLES = ("reference/settings.md", "reference/messages.md")
+# The search results for the rows of these pages.
+rows: list[dict[str, str]] = []
+# The anchors of the current page.
+anchors: Counter[str] = Counter()
+
+
+def anchor(heading: str, _separator: str) -> str:
+    """The same anchor as GitHub's, also for a repeated heading."""
+    name = re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+    anchors[name] += 1
+    return name if anchors[name] == 1 else f"{name}-{anchors[name] - 1}"
+
+
+def navigation(index: str) -> list[Any]:
+    """Each `- [Title](folder/page.md): description`, below its `## Part` and `### Group`."""
+    top: list[Any] = [{"Contents": INDEX}]
+    headings: list[str] = []
+    for line in index.splitlines():
+        if heading := re.match(r"(###?) (.+)", line):
+            headings[len(heading[1]) - 2:] = [heading[2]]
+        elif item := re.match(r"- \[(.+?)\]\((\w+/[^)#]+\.md)\):", line):
+            section = top
+            for title in headings:
+                if not section or not isinstance(section[-1].get(title), list):
+                    section.append({title: []})
+                section = section[-1][title]
+            section.append({item[1].replace("`", ""): item[2]})
+    return [*top, {"Changelog": CHANGELOG}]
+
+
+def on_config(config: Any) -> None:
+    config.nav = navigation(Path(config.docs_dir, INDEX).read_text("utf-8"))
+    config.mdx_configs["toc"]["slugify"] = anchor
+
+
+def on_files(files: Any, config: Any) -> None:
+    # The other files directly in docs only say where a page has moved.
+    for file in files.documentation_pages():
+        if "/" not in file.src_uri and file.src_uri != INDEX:
+            files.remove(file)
+    files.append(File(CHANGELOG, str(Path(config.docs_dir).parent), config.site_dir, use_directory_urls=False))
+
+
+def on_page_markdown(markdown: str, page: Any, config: Any, **_: Any) -> str:
+    """Makes links relative to the page's place in the site. A link to a file that the site lacks becomes its path."""
+    anchors.clear()
+    docs, source = Path(config.docs_dir), Path(page.file.abs_src_path)
+
+    def rewrite(link: re.Match[str]) -> str:
+        text, path, fragment = link.groups("")
+        target = Path(os.path.normpath(source.parent / path))
+        if target == docs.parent / CHANGELOG:
+            target = docs / CHANGELOG
+        if target.is_relative_to(docs):
+            return f"[{text}]({os.path.relpath(target, (docs / page.file.src_uri).parent)}{fragment})"
+        if not target.exists():
+            log.warning("'%s' links to '%s', which does not exist.", page.file.src_uri, path)
+        name = os.path.relpath(target, docs.parent)
+        return f"`{name}`" if text.strip("`") == name else f"{text} (`{name}`)"
+
+    return re.sub(r"\[([^\[\]]+)\]\(([\w.][\w./+-]*)(#[^)\s]*)?\)", rewrite, markdown)
+
+
+def on_page_content(html: str, page: Any, **_: Any) -> str:
+    """Gives each setting and rule code a search result of its own. As a word in a long table, it would rank last."""
+
+    def index(row: re.Match[str]) -> str:
+        first, *cells = re.findall(r"<td>(.*)</td>", row[1])
+        names = re.findall(r"<code>(.*?)</code>", first)
+        # `bin_dir` must find `postgresql.bin_dir`.
+        title = ", ".join(re.sub(r".*\.(\w+_\w+)$", r"\g<0> (\1)", name) for name in names)
+        text = re.sub(r"<(?!/?code>).*?>", "", " | ".join(filter(None, cells)))
+        place = anchor(names[0].replace(".", "-"), "-")
+        rows.append({"location": f"{page.url}#{place}", "title": title, "text": f"<p>{text}</p>"})
+        return f'<tr id="{place}">{row[1]}'
+
+    # In a table, GitHub removes the backslash before a bar, also in code.
+    html = re.sub(r"<td.*</td>", lambda cell: cell[0].replace(r"\|", "|"), html)
+    return re.sub(r"(?s)<tr>(\n<td><code>.*?</tr>)", index, html) if page.file.src_uri in TABLES else html
+
+
+def on_post_build(config: Any) -> None:
+    site = Path(config.site_dir)
+    index = json.loads((site / "search/search_index.json").read_text("utf-8"))
+    index["docs"] += rows
+    (site / "search/search_index.json").write_text(json.dumps(index))
+    # From file://, a browser loads scripts, but neither JSON nor a worker. So both are wrapped in scripts.
+    (site / "search/search_index.js").write_text(f"var __index = {json.dumps(index)}")
+    [worker] = site.glob("assets/javascripts/workers/search.*.js")
+    (site / "search/worker.js").write_text(
+        'if (location.protocol == "file:") window.Worker = class extends Worker { constructor() {\n'
+        f"super(URL.createObjectURL(new Blob([{json.dumps(worker.read_text('utf-8'))}]))) }} }}\n", "utf-8")
+    shutil.copy(Path(__file__).with_name("manual.css"), site)
+    # Stemmers of other languages, source maps, and what needs the site's address.
+    shutil.rmtree(site / "assets/javascripts/lunr")
+    for file in (*site.rglob("*.map"), *site.glob("sitemap.*"), site / "404.html"):
+        file.unlink()
