@@ -46,6 +46,8 @@ scratch=$ROOT/.build/packages
 ensure_swift
 work=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-packages.XXXXXX")
 trap 'rm -rf "$work"' EXIT
+# First, so that a dead link is reported before the long build.
+bash "$HERE/manual.sh" "$work/html" >/dev/null
 portable=${MATRIARCH_PORTABLE:-1}
 # The libraries that RHEL 9 lacks, with their Debian packages. sbom.py lists them too.
 declare -A STATIC=([libzookeeper_mt.a]=libzookeeper-mt-dev [libsodium.a]=libsodium-dev)
@@ -117,12 +119,15 @@ gzip -9n "$usr"/share/man/man?/*
 "$matriarch" --generate-completion-script zsh >"$usr/share/zsh/site-functions/_matriarch"
 "$matriarch" --generate-completion-script fish >"$usr/share/fish/vendor_completions.d/matriarch.fish"
 install -m 644 "$ROOT/examples/matriarch.service" "$usr/lib/systemd/system/"
-cp -r "$ROOT"/examples/{zookeeper.yml,zookeeper-kerberos.yml,etcd.yml,consul.yml,backups,callbacks,clients,monitoring,replication} "$doc/examples/"
+cp -r "$ROOT"/examples/{zookeeper.yml,zookeeper-kerberos.yml,etcd.yml,consul.yml} "$doc/examples/"
+cp -r "$ROOT"/examples/{ansible,backups,callbacks,clients,monitoring,replication} "$doc/examples/"
+find "$doc/examples" -name __pycache__ -prune -exec rm -r {} +
+mv "$work/html" "$doc/"
 cp -r "$ROOT"/{README.md,SECURITY.md,docs} "$doc/"
 gzip -9nc "$ROOT/CHANGELOG.md" >"$doc/changelog.gz"
 # The manual links to it under this name.
 cp "$ROOT/CHANGELOG.md" "$doc/"
-# The libraries in the program have licences of their own.
+# The libraries in the program and in the manual's site have licences of their own.
 {
     cat "$ROOT/LICENSE"
     for licence in "$checkouts"/*/{LICENSE,NOTICE,Sources/*/LICENSE}*; do
@@ -132,6 +137,8 @@ cp "$ROOT/CHANGELOG.md" "$doc/"
         printf '\n\n======== %s\n\n' "$library"
         cat "/usr/share/doc/${STATIC[$library]}/copyright"
     done
+    printf '\n\n'
+    cat "$doc/html/licences.txt"
 } >"$doc/copyright"
 if [[ -d $programs/matriarch.product ]]; then
     ensure_installed 'python3|command -v python3'

@@ -142,6 +142,9 @@ try_package() {
     [[ $(stat -c '%U:%G %a' /etc/matriarch) == 'root:postgres 750' ]] || fail 'others can read /etc/matriarch'
     [[ -s /usr/share/doc/matriarch/docs/tutorial/first-cluster.md && -s /usr/share/man/man5/matriarch.yml.5.gz ]] ||
         fail 'the manual is missing'
+    [[ -s /usr/share/doc/matriarch/html/index.html && -s /usr/share/doc/matriarch/html/search/search_index.js ]] ||
+        fail "the manual's site is missing"
+    [[ -x /usr/share/doc/matriarch/examples/ansible/roles/member/files/reload.sh ]] || fail 'the Ansible collection is missing'
     configure
     start pg1
     eventually 60 on_cluster list >/dev/null 2>&1

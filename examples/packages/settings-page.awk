@@ -13,4 +13,4 @@ BEGIN {
     gsub(/&lt;/, "<")
     print ".TP\n.B " $1 "\n\\&" $5 "\nAllowed: " $3 "." ($2 == "" ? "" : " Default: " $2 ".") " Takes effect " $4 "."
 }
-END { print ".SH SEE ALSO\n.BR matriarch (1),\n/usr/share/doc/matriarch/docs" }
+END { print ".SH SEE ALSO\n.BR matriarch (1),\n/usr/share/doc/matriarch/html/index.html" }
