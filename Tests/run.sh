@@ -10,7 +10,7 @@
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/Sanitizers/run.sh --help)
 #   Tests/run.sh versions [13 14 ...]                                  (Tests/Versions/run.sh --help)
-#   Tests/run.sh extras [manual|recipes|kerberos|page|hosts|packages|systems]  (Tests/Extras/run.sh --help)
+#   Tests/run.sh extras [manual|recipes|kerberos|page|site|hosts|packages|systems]  (Tests/Extras/run.sh --help)
 #   Tests/run.sh fuzz [--target NAME] [--seconds N] [--list]            (Tests/Fuzzing/run.sh --help)
 #
 #   short    the default: pure, most of stores, the system tests of elections and data, 150 seeds, the demo, and

@@ -41,7 +41,7 @@ def steps(seeds):
         Step("sites", "Two data centres", "Tests/run.sh sites"),
         *(Step(name, title, f"Tests/run.sh extras {name}") for name, title in (
             ("manual", "The manual's commands"), ("recipes", "The procedures for members, passwords and TLS"),
-            ("kerberos", "ZooKeeper with Kerberos"), ("page", "The web page"))),
+            ("kerberos", "ZooKeeper with Kerberos"), ("page", "The web page"), ("site", "The manual in a browser"))),
         Step("packages", "The packages, also on other systems",
              "examples/packages/build.sh .build/evidence/packages && "
              "Tests/run.sh extras packages .build/evidence/packages"),

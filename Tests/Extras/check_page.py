@@ -1,13 +1,10 @@
 """Follows the page through a real failover and a switchover, in Chromium. Started by run.sh."""
 
 import base64
-import fcntl
-import json
 import os
 import pathlib
-import select
-import subprocess
 
+from chromium import Chromium
 from cluster import others, request
 from common import CLUSTER, begin, configure, edit, end, healthy, ok, shell, wait
 from hosts import MEMBERS, ROOT
@@ -16,42 +13,10 @@ LOGIN = {"Authorization": "Basic " + base64.b64encode(b"operator:change-me").dec
 MARKUP = "<img src=x onerror=alert(1)>"
 
 
-class Browser:
-    """Speaks the DevTools protocol over the descriptors 3 and 4."""
-
+class Browser(Chromium):
     def __init__(self):
-        (theirs, self.orders), (self.answers, out) = os.pipe(), os.pipe()
-        theirs, out = (fcntl.fcntl(one, fcntl.F_DUPFD, 50) for one in (theirs, out))
-        options = "--headless --no-sandbox --no-proxy-server --disable-gpu --hide-scrollbars --remote-debugging-pipe --user-data-dir=browser"
-        subprocess.Popen(["bash", "-c", f"exec chromium {options} 3<&{theirs} 4>&{out} 2>browser.log"], pass_fds=(theirs, out))
-        self.number, self.rest, self.session, self.complaints = 0, b"", {}, []
-        target = self.call("Target.createTarget", url="about:blank")
-        self.session = self.call("Target.attachToTarget", flatten=True, **target)
-        for domain in ("Runtime", "Log", "Network", "Accessibility"):
-            self.call(f"{domain}.enable")
+        super().__init__()
         self.call("Network.setExtraHTTPHeaders", headers=LOGIN)
-        self.call("Emulation.setFocusEmulationEnabled", enabled=True)
-
-    def call(self, method, **params):
-        self.number += 1
-        os.write(self.orders, json.dumps({"id": self.number, "method": method, "params": params, **self.session}).encode() + b"\0")
-        while True:
-            while b"\0" not in self.rest:
-                assert select.select([self.answers], [], [], 60)[0], f"Chromium does not answer {method}"
-                assert (more := os.read(self.answers, 1 << 20)), "Chromium has ended"
-                self.rest += more
-            text, _, self.rest = self.rest.partition(b"\0")
-            message = json.loads(text)
-            if message.get("method") == "Runtime.exceptionThrown" or '"source":"security"' in text.decode():
-                self.complaints.append(message)
-            if message.get("id") == self.number:
-                assert "error" not in message, message
-                return message["result"]
-
-    def value(self, expression):
-        result = self.call("Runtime.evaluate", expression=expression, returnByValue=True)
-        assert "exceptionDetails" not in result, result
-        return result["result"].get("value")
 
     def shows(self, selector, *words):
         def look():
@@ -67,10 +32,6 @@ class Browser:
         wait(f"{word} gets the focus", lambda: self.value(
             f"[...document.querySelectorAll('{selector}')].find(one => one.innerText.includes('{word}')).focus(); true"), 60)
         self.key("Enter", 13, text="\r")
-
-    def key(self, name, code, **more):
-        for kind in ("keyDown", "keyUp"):
-            self.call("Input.dispatchKeyEvent", type=kind, key=name, windowsVirtualKeyCode=code, **more)
 
     def picture(self, name, width, colours):
         self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": colours}])
