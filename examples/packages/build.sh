@@ -47,7 +47,10 @@ ensure_swift
 work=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-packages.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 # First, so that a dead link is reported before the long build.
-bash "$HERE/manual.sh" "$work/html" >/dev/null
+bash "$HERE/manual.sh" "$work/html" >/dev/null || {
+    (($? == 2)) || exit 1
+    echo 'warning: without MkDocs, the packages get the manual only as Markdown' >&2
+}
 portable=${MATRIARCH_PORTABLE:-1}
 # The libraries that RHEL 9 lacks, with their Debian packages. sbom.py lists them too.
 declare -A STATIC=([libzookeeper_mt.a]=libzookeeper-mt-dev [libsodium.a]=libsodium-dev)
@@ -122,7 +125,7 @@ install -m 644 "$ROOT/examples/matriarch.service" "$usr/lib/systemd/system/"
 cp -r "$ROOT"/examples/{zookeeper.yml,zookeeper-kerberos.yml,etcd.yml,consul.yml} "$doc/examples/"
 cp -r "$ROOT"/examples/{ansible,backups,callbacks,clients,monitoring,replication} "$doc/examples/"
 find "$doc/examples" -name __pycache__ -prune -exec rm -r {} +
-mv "$work/html" "$doc/"
+[[ ! -d $work/html ]] || mv "$work/html" "$doc/"
 cp -r "$ROOT"/{README.md,SECURITY.md,docs} "$doc/"
 gzip -9nc "$ROOT/CHANGELOG.md" >"$doc/changelog.gz"
 # The manual links to it under this name.
@@ -137,8 +140,7 @@ cp "$ROOT/CHANGELOG.md" "$doc/"
         printf '\n\n======== %s\n\n' "$library"
         cat "/usr/share/doc/${STATIC[$library]}/copyright"
     done
-    printf '\n\n'
-    cat "$doc/html/licences.txt"
+    [[ ! -d $doc/html ]] || printf '\n\n%s\n' "$(cat "$doc/html/licences.txt")"
 } >"$doc/copyright"
 if [[ -d $programs/matriarch.product ]]; then
     ensure_installed 'python3|command -v python3'
