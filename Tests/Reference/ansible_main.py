@@ -12,6 +12,13 @@ import ansible_timings as timings
 import hosts
 import options
 
+
+def upgrade_from_repository():
+    """The cluster was installed from the package file."""
+    site.write_inventory(site.with_repository(site.inventory()))
+    return changes.upgrade_package()
+
+
 Step = collections.namedtuple("Step", "name run")
 # The steps up to "lost" need the cluster of "create", and those after "etcd" need its cluster or store.
 STEPS = [
@@ -23,7 +30,7 @@ STEPS = [
     Step("refusals", changes.refuse_changes),
     Step("add", changes.add_member),
     Step("parameter", changes.change_parameter),
-    Step("package", changes.upgrade_package),
+    Step("package", upgrade_from_repository),
     Step("credentials", changes.rotate_credentials),
     Step("remove", changes.remove_member),
     Step("lost", changes.forget_lost_member),

@@ -1,4 +1,4 @@
-"""What a user of the Ansible collection has: empty hosts with ssh, a control node, and a signed apt repository."""
+"""What a user of the Ansible collection has: empty hosts with ssh, a control node, and the package."""
 
 import contextlib
 import functools
@@ -56,7 +56,6 @@ def boot():
     addresses = " ".join(host.address for host in EVERY_HOST)
     key = as_admin(f"""ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
         ssh-keyscan -t ed25519 {addresses} >.ssh/known_hosts 2>/dev/null
-        cp /mnt/share/repository/matriarch.asc .
         cat .ssh/id_ed25519.pub""")
     on_each(EVERY_HOST, lambda host: host.write("/home/admin/.ssh/authorized_keys", key, "admin"))
     APPLICATION.write("/usr/local/bin/client.py", (HERE / "client.py").read_text(), mode="755")
@@ -67,9 +66,10 @@ def boot():
 
 
 def install_collection():
-    shutil.rmtree(SHARE / "examples", ignore_errors=True)
-    shutil.copytree(ROOT / "examples/ansible", SHARE / "examples/ansible")
-    as_admin(f"rm -rf examples .ansible/collections\ncp -r /mnt/share/examples .\n{SETUP}", seconds=600)
+    """From the package, which is all that the reader of the tutorial has."""
+    shutil.copyfile(os.environ["MATRIARCH_PACKAGE"], SHARE / "matriarch.deb")
+    (SHARE / "matriarch.deb").chmod(0o644)
+    as_admin(f"rm -rf .ansible/collections\ncp /mnt/share/matriarch.deb .\n{SETUP}", seconds=600)
 
 
 def publish(package):
@@ -121,9 +121,10 @@ def serve_repository():
             server.shutdown()
 
 
-def first_inventory():
-    """The manual's inventory, with the address of the test's repository."""
-    return re.sub(r"https://\S+", "http://{}:{}".format(*REPOSITORY_ADDRESS), INVENTORY)
+def with_repository(text):
+    """An inventory with the test's repository in place of the package file. The key is put beside it."""
+    as_admin("cp /mnt/share/repository/matriarch.asc .")
+    return re.sub("package_file=.*", "repository=http://{}:{}".format(*REPOSITORY_ADDRESS), text)
 
 
 def inventory():

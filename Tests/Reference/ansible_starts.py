@@ -2,7 +2,6 @@
 
 import os
 import re
-import shutil
 import time
 
 import ansible_cluster as cluster
@@ -10,7 +9,7 @@ import ansible_site as site
 import manual
 import yaml
 from ansible_site import Run, require
-from hosts import APPLICATION, MEMBERS, SHARE, on_each, wait
+from hosts import APPLICATION, MEMBERS, on_each, wait
 from patroni_cluster import UNIT
 
 PATRONI_FILE = "/etc/patroni/config.yml"
@@ -24,7 +23,7 @@ def refuse_other_data():
         traces = on_each(site.EVERY_HOST, lambda host: host.output(search))
         return not any(traces) and not (site.HOME / "credentials").exists()
 
-    site.write_inventory(site.first_inventory())
+    site.write_inventory(site.INVENTORY)
     require(Run("--check").changed > 0 and is_untouched(), "--check must report changes, and make none")
     MEMBERS[1].write("/var/lib/postgresql/14/main/PG_VERSION", "14\n")
     Run(refusal="/var/lib/postgresql/14/main/PG_VERSION")
@@ -34,7 +33,7 @@ def refuse_other_data():
 
 
 def create():
-    inventory = site.first_inventory() + f"matriarch_backup_directory={site.ARCHIVE}\n"
+    inventory = site.INVENTORY + f"matriarch_backup_directory={site.ARCHIVE}\n"
     site.write_inventory(inventory)
     start = time.monotonic()
     end = Run("--diff").output.split("Show the members")[-1]
@@ -142,7 +141,7 @@ def replace_patroni():
     streaming = "select count(*) from pg_stat_replication where sync_state = 'quorum'"
     wait("Patroni's standbys stream", lambda: cluster.psql(cluster.leader(), streaming) == "2", 240, every=2)
     cluster.create_table()
-    site.write_inventory(re.sub(r"(?s)\[matriarch_zookeeper].*(?=\[all:vars])", "", site.first_inventory()))
+    site.write_inventory(re.sub(r"(?s)\[matriarch_zookeeper].*(?=\[all:vars])", "", site.INVENTORY))
     command = manual.block("ansible.md", "Replacing Patroni", "sh").strip()
     target = f"host={','.join(host.address for host in MEMBERS)} {cluster.LOGIN} target_session_attrs=read-write"
     with cluster.writing(switchovers=1, target=target) as client:
@@ -172,14 +171,11 @@ def require_working_cluster():
 
 def create_with_etcd():
     erase()
-    shutil.copyfile(os.environ["MATRIARCH_PACKAGE"], SHARE / "matriarch.deb")
-    (SHARE / "matriarch.deb").chmod(0o644)
-    inventory = site.first_inventory().replace("matriarch_zookeeper", "matriarch_etcd")
-    site.write_inventory(re.sub("repository=.*", "package_file=/mnt/share/matriarch.deb", inventory))
+    site.write_inventory(site.with_repository(site.INVENTORY.replace("matriarch_zookeeper", "matriarch_etcd")))
     Run("--diff")
     key = MEMBERS[0].output(f"{cluster.etcdctl(MEMBERS[0])} get /service/main/config")
     require("Error: etcdserver: permission denied" in key, f"etcd without a password: {key}")
-    return f"a cluster on etcd, from a package file; {require_working_cluster()}"
+    return f"a cluster on etcd, from a signed repository; {require_working_cluster()}"
 
 
 def create_with_site_store():
@@ -188,7 +184,7 @@ def create_with_site_store():
     erase(keep_store=True)
     login = "ETCDCTL_USER=matriarch:$(cat /etc/etcd/store.password)"
     MEMBERS[0].run(f"{login} {cluster.etcdctl(MEMBERS[0])} del --prefix /service/main/")
-    site.write_inventory(re.sub(r"\[matriarch_zookeeper]\n.*\n", "", site.first_inventory()))
+    site.write_inventory(re.sub(r"\[matriarch_zookeeper]\n.*\n", "", site.INVENTORY))
     variables = manual.block("ansible.md", "The site's store and certificates", "yaml")
     variables = re.sub(r"10\.0\.0\.1(\d)", r"10.0.0.\1", variables)
     site.set_variables(f"{variables}vault_etcd_password: '{(site.HOME / 'site/store').read_text().strip()}'\n")

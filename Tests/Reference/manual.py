@@ -30,6 +30,10 @@ def commands(heading, containing=""):
     return block("first-cluster.md", heading, "sh", containing)
 
 
+def all_commands(heading):
+    return "".join(code for kind, code in blocks("first-cluster.md", heading) if kind == "sh")
+
+
 def for_host(host, text):
     """The first member's file, with this host's name and address."""
     return re.sub(r"\b10\.0\.0\.1\b", host.address, text).replace("pg1", host.name)

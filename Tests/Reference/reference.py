@@ -24,7 +24,7 @@ def build():
     application.wait_for_copies_of_slot(cluster)
     leader = application.settle(cluster, ledger)
     APPLICATION.run(manual.commands("Connect through a load balancer"))
-    leader.as_postgres(manual.commands("Make backups"))
+    leader.as_postgres(manual.all_commands("Make backups"))
     application.start_reports()
     print("ok: the cluster has a backup, writers on four paths, a subscriber, and reports on the standbys")
     return cluster, ledger

@@ -58,18 +58,20 @@ trixie)
 *) fail_setup "no such suite: $MATRIARCH_SUITE" 'MATRIARCH_SUITE is bookworm or trixie.' ;;
 esac
 
-# A package with only the programs of MATRIARCH_BIN, the unit, and the libraries that a debug build takes from Swift.
+# A package with only the programs of MATRIARCH_BIN, the unit, the Ansible collection, and the libraries that a debug
+# build takes from Swift.
 wrap_programs() (
     set -e
     umask 022
     tree=$work/wrapped
     rm -rf "$tree"
     install -D -t "$tree/usr/bin" "$MATRIARCH_BIN"/matriarch{,-guard}
-    mkdir -p "$tree"/{DEBIAN,usr/lib/systemd/system}
+    mkdir -p "$tree"/{DEBIAN,usr/lib/systemd/system,usr/share/doc/matriarch/examples}
+    cp -r "$ROOT/examples/ansible" "$tree/usr/share/doc/matriarch/examples/"
     sed s,/usr/local/bin/,/usr/bin/, "$ROOT/examples/matriarch.service" >"$tree/usr/lib/systemd/system/matriarch.service"
     ldd "$MATRIARCH_BIN/matriarch" | sed -n 's,.* => \(/.*/swift/[^ ]*\) .*,\1,p' | xargs -r cp -L -t "$tree/usr/lib"
     printf '%s\n' 'Package: matriarch' 'Version: 0' "Architecture: $(dpkg --print-architecture)" 'Maintainer: none' \
-        'Description: programs under test' >"$tree/DEBIAN/control"
+        "Depends: $(IFS=, && echo "${LIBRARIES[*]}")" 'Description: programs under test' >"$tree/DEBIAN/control"
     dpkg-deb -Znone --build "$tree" "$1" >/dev/null
     rm -rf "$tree"
 )

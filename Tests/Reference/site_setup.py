@@ -13,11 +13,10 @@ def install(package=None, keeps_logs=False):
     """Installs the package under test, unless another one is given."""
     if not keeps_logs:
         shutil.rmtree(LOGS, ignore_errors=True)
-    for directory in ("packages", "wal", "ledger"):
+    for directory in ("wal", "ledger"):
         (SHARE / directory).mkdir(parents=True)
-    for directory in (SHARE, SHARE / "packages"):
-        directory.chmod(0o755)
-    shutil.copyfile(package or os.environ["MATRIARCH_PACKAGE"], SHARE / "packages/matriarch_tested.deb")
+    SHARE.chmod(0o755)
+    shutil.copyfile(package or os.environ["MATRIARCH_PACKAGE"], SHARE / "matriarch.deb")
     on_each(ALL, lambda host: host.switch_on())
     on_each(ALL, lambda host: host.write("/usr/local/bin/client.py", (HERE / "client.py").read_text(), mode="755"))
     on_each(ALL, lambda host: application() if host is APPLICATION else member(host))
@@ -32,9 +31,7 @@ def member(host):
 
 def install_package(host):
     host.write("/etc/apt/apt.conf.d/yes", 'APT::Get::Assume-Yes "true";\n')
-    # The package is built already.
-    steps = [line for line in manual.commands("Install").splitlines() if "build.sh" not in line]
-    host.run("\n".join(["cd /mnt/share", *steps]))
+    host.run("cd /mnt/share\n" + manual.commands("Install"))
     host.run(f"""mkdir {manual.ARCHIVE}
         echo '/mnt/share/wal {manual.ARCHIVE} none bind' >>/etc/fstab
         systemctl daemon-reload
