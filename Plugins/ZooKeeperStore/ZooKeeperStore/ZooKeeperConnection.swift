@@ -168,7 +168,7 @@
         /// While disconnected, ensures that the library does not wait for a server that accepts connections but never
         /// answers. A server that is starting may ignore one connection and serve all later ones (ZOOKEEPER-5051).
         ///
-        /// - Parameter missed: how many checks in a row have found a working server, and this handle unconnected.
+        /// - Parameter missed: how many checks have found a working server, and this handle unconnected.
         private func watchOver(generation: Int, missed: Int = 0) {
             let delay = max(route.connectTimeout, .milliseconds(100))
             queue.asyncAfter(deadline: .now() + .nanoseconds(Int(delay.nanosecondsClamped))) { [weak self] in
@@ -184,13 +184,13 @@
                 offerServers(handle)
                 let answers = ServerProbe.askAll(state.withLock { $0.servers }, within: route.probeLimit)
                 guard !noteSetBack(answers) else { return }
-                let missed = answers.contains { $0?.role != nil } ? missed + 1 : 0
-                // Each attempt gets twice the time of the previous one, so that a slow server is reached too.
-                if missed > 1, missed.nonzeroBitCount == 1 {
+                let isWorking = answers.contains { $0?.role != nil }
+                // Only one attempt is given up, so that a slow server is reached too.
+                if isWorking, missed == 1 {
                     let offered = state.withLock { $0.generation == generation ? $0.offered : nil }
                     if let offered { handle.setServers(offered) }
                 }
-                watchOver(generation: generation, missed: missed)
+                watchOver(generation: generation, missed: missed + (isWorking ? 1 : 0))
             }
         }
 
