@@ -19,14 +19,18 @@ import Testing
 
     private func text(_ file: URL) throws -> String { try String(contentsOf: file, encoding: .utf8) }
 
-    @Test(arguments: ["settings", "messages"])
+    @Test(arguments: ["settings", "messages", "commands"])
     func `a generated page has a row for everything`(name: String) throws {
         let file = Self.root.appending(path: "docs/reference/\(name).md")
         let found = try text(file)
         let mark = try #require(found.firstRange(of: "-->\n\n"))
-        let wanted =
-            String(found[..<mark.upperBound])
-            + (name == "settings" ? SettingsPage.text(SettingsTable.reference) : RuleTable.markdown)
+        let generated =
+            switch name {
+            case "settings": SettingsPage.text(SettingsTable.reference)
+            case "messages": RuleTable.markdown
+            default: CommandsPage.text
+            }
+        let wanted = String(found[..<mark.upperBound]) + generated
         if ProcessInfo.processInfo.environment["MATRIARCH_RECORD"] == "1" {
             return try wanted.write(to: file, atomically: true, encoding: .utf8)
         }
@@ -101,7 +105,7 @@ import Testing
 
     @Test func `no link is dead`() throws {
         let top = ["README.md", "SECURITY.md", "CHANGELOG.md", "CONTRIBUTING.md"].map { Self.root.appending(path: $0) }
-        for page in top + (try files(in: ["docs", "Sources", "Plugins"], ending: ".md")) {
+        for page in top + (try files(in: ["docs", "Sources", "Plugins", "Tests", "examples"], ending: ".md")) {
             for rest in try text(page).components(separatedBy: "](").dropFirst() where !rest.hasPrefix("http") {
                 let link = rest.prefix { $0 != ")" }.split(separator: "#", omittingEmptySubsequences: false)
                 let target =
