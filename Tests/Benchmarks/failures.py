@@ -1,17 +1,17 @@
 #!/usr/bin/env python3
-"""Makes the table in docs/concepts/failures.md: does each failure to a real cluster in each replication mode, with the fault campaign.
+"""Makes the table in docs/concepts/failures.md: the fault campaign causes each failure in a cluster in quorum mode.
 
-  sudo Tests/Benchmarks/failures.py            takes a quarter of an hour
-  Tests/Benchmarks/failures.py --reports DIR   only reads DIR/MODE/report.json
+  sudo MATRIARCH_BIN=DIR Tests/Benchmarks/failures.py   needs a release build in DIR, and an idle machine
+  Tests/Benchmarks/failures.py --report DIR             only reads DIR/report.json
 """
 
 import argparse
 import json
+import os
 import pathlib
 import subprocess
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-MODES = ("false", "true", "quorum")
 LAST = "recent commits"
 WAITS = "**The standbys wait for the lease to expire.**"
 
@@ -39,33 +39,31 @@ FAILURES = [
 ]
 
 
-def table(reports):
+def table(report):
     runs = {}
-    for mode in MODES:
-        for run in json.loads((reports / mode / "report.json").read_text())["runs"]:
-            assert run["outcome"] == "passed", f"{run['fault']} with synchronous_mode {mode}: {run['failures']}"
-            runs[run["fault"], mode] = run["longest_without_writes_ms"] / 1000
-    lines = [
-        "| Failure | `false` | `true` | `quorum` | Data loss with `false` | What happens |",
-        "| --- " * 6 + "|"]
+    for run in json.loads((report / "report.json").read_text())["runs"]:
+        assert run["outcome"] == "passed", f"{run['fault']}: {run['failures']}"
+        runs[run["fault"]] = run["longest_without_writes_ms"] / 1000
+    lines = ["| Failure | Seconds without writes | Data loss if asynchronous | What happens |", "| --- " * 4 + "|"]
     for fault, title, loss, effect in FAILURES:
-        times = ["0" if runs[fault, mode] < 0.1 else f"{runs[fault, mode]:.1f}" for mode in MODES]
-        lines.append("| " + " | ".join([title, *times, loss, effect]) + " |")
+        seconds = "0" if runs[fault] < 0.1 else f"{runs[fault]:.1f}"
+        lines.append(f"| {title} | {seconds} | {loss} | {effect} |")
     return "\n".join(lines)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--reports", type=pathlib.Path, metavar="DIR")
-    reports = parser.parse_args().reports
-    if not reports:
-        reports = ROOT / ".build/failures"
-        for mode in MODES:
-            options = [f"--fault={row[0]}" for row in FAILURES] + [f"--synchronous={mode}"] * (mode != "false")
-            subprocess.run([ROOT / "Tests/run.sh", "faults", f"--report={reports / mode}", *options], check=True)
+    parser.add_argument("--report", type=pathlib.Path, metavar="DIR")
+    report = parser.parse_args().report
+    if not report:
+        if "MATRIARCH_BIN" not in os.environ:
+            parser.error("set MATRIARCH_BIN to a directory with a release build, such as .build/packages/release")
+        report = ROOT / ".build/failures"
+        options = [f"--fault={row[0]}" for row in FAILURES]
+        subprocess.run([ROOT / "Tests/run.sh", "faults", f"--report={report}", "--synchronous=quorum", *options], check=True)
     page = ROOT / "docs/concepts/failures.md"
     before, mark, rest = page.read_text().partition("failures.py -->\n")
-    page.write_text(before + mark + table(reports) + "\n\n" + rest.partition("\n\n")[2])
+    page.write_text(before + mark + table(report) + "\n\n" + rest.partition("\n\n")[2])
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """How long each kind of act may stop writes, and the row of docs/concepts/failures.md that this follows from.
 
-A bound is about twice the row's figure for `quorum`, and a second for the hosts that share this machine's processors.
+A bound is about twice the row's figure, and a second for the hosts that share this machine's processors.
 Where the agents wait for a setting, the bound has that time as the manual gives it. No bound follows from a result.
 """
 
@@ -58,8 +58,8 @@ CAUTION = 600
 STORE_ELECTION = Bound(3, "the leader's host reboots, and ZooKeeper's leader runs on the same host")
 STORE_SILENCE = Bound(5, "the leader's host goes down, and ZooKeeper's leader runs on the same host")
 
-# What a path adds, by docs/tasks/load-balancers.md: to find the new primary, and to give up on a silent host. libpq then
-# spends its connect_timeout on that host once more.
+# What a path adds, by docs/tasks/load-balancers.md: to find the new primary, and to give up on a silent host.
+# libpq then spends its connect_timeout on that host once more.
 FINDING = {"direct": 0, "haproxy": 1, "pgbouncer": 1, "libpq": 1}
 GIVING_UP = {"direct": 0, "haproxy": 4, "pgbouncer": 4, "libpq": 8}
 
