@@ -101,6 +101,9 @@ class Evidence:
             sys.exit(130)
         if self.current_code() != self.code:
             fail(f"the code has changed during the step {step.name}", "Start again.")
+        # Another run may have stored other steps in the meantime.
+        if self.file.exists():
+            self.results.update(json.loads(self.file.read_text())["results"])
         result = self.results[step.name] = {
             "command": step.command, "passed": status == 0, "failures": failures + (status != 0),
             "seconds": round(time.monotonic() - began), "figures": figures(log.read_text(errors="replace"))}

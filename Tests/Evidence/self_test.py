@@ -67,6 +67,12 @@ class EvidenceTests(unittest.TestCase):
             self.evidence().run(self.steps[2])
         self.assertEqual(list(self.evidence().results), ["version-17"])
 
+    def test_runs_side_by_side_keep_each_others_results(self):
+        first, second = self.evidence(), self.evidence()
+        first.run(self.steps[0])
+        second.run(self.steps[1])
+        self.assertEqual(list(self.evidence().results), ["version-17", "flaky"])
+
     def test_results_count_only_for_the_same_code(self):
         self.evidence().run(self.steps[0])
         self.commit("docs/other.md", "text")
