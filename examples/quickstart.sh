@@ -3,7 +3,7 @@
 #
 #   examples/quickstart.sh [--store embedded|zookeeper|etcd|consul] [--check] [--keep] [--dir D] [--port-base N] [--release]
 #
-# The first build takes about 8 minutes of processor time.
+# README.md gives the duration of the first build.
 # --release uses an optimised build, which takes longer. `matriarch demo --help` explains the other options.
 # As root it installs missing packages; otherwise it prints the command for that and exits with status 2.
 set -uo pipefail
@@ -43,7 +43,7 @@ if [[ ! -x $program || ! -x $program-guard ]] ||
     [[ -n $(find "$ROOT/Package.swift" "$ROOT/Sources" "$ROOT/Plugins" -newer "$program" -print -quit 2>/dev/null) ]]; then
     ensure_swift
     ensure_installed "${NEEDS_TO_BUILD[@]}"
-    say "Building Matriarch ($configuration); the first build takes about 8 minutes of processor time, and longer with --release"
+    say "Building Matriarch ($configuration); the first build takes several minutes"
     for product in matriarch-guard matriarch; do
         heartbeat "building $product" "build_$configuration" --product "$product" ||
             fail_setup 'the build failed (see above)' 'Fix the errors, then start again.'

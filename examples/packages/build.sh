@@ -5,7 +5,7 @@
 #
 # The packages go into DIRECTORY. They need no Swift. Built on Debian 12, they need only what RHEL 9 has too (portable.sh).
 # It also writes an SPDX list of what is linked in (sbom.py), checksums and, with a key, signed repositories (release.sh).
-# The first build takes about 17 minutes of processor time. With `--traits Etcd` the program has only that store.
+# README.md gives the duration of the first build. With `--traits Etcd` the program has only that store.
 #
 # Environment: MATRIARCH_BIN a directory with programs that are built already. DEBFULLNAME and DEBEMAIL the maintainer
 # of the .deb and the .rpm; by default the author of the repository's last commit. MATRIARCH_SIGNING_KEY a key of gpg.
