@@ -126,10 +126,19 @@ import Testing
         var plan = ClusterPlan(.zooKeeper)
         (plan.members, plan.synchronousMode, plan.dynamicLines) = (2, "true", Self.plan.dynamicLines)
         try await TestCluster.with(plan) { cluster in
-            try Self.waitUntilReady(cluster)
             let leader = try cluster.leader()
             let standby = try #require(cluster.members.first { $0 !== leader })
+            // From version 17 on, PostgreSQL keeps a new copy only when a client has read beyond the copy's start.
+            let client = try Self.receive(cluster, leader, "\(cluster.directory)/changes")
+            let writers = try Writers(cluster)
+            try Self.waitUntilReady(cluster)
+            try writers.stop()
+            client.send(SIGTERM)
+            try client.waitForEnd(within: 60)
             let position = "select confirmed_flush_lsn from pg_replication_slots where slot_name = 'audit'"
+            try waitUntil("the slot is free", within: 60) {
+                try cluster.query(leader, "select active from pg_replication_slots where slot_name = 'audit'") == "f"
+            }
             // The first rounds may profit from the frequent reads of a member that has just started.
             for round in 1...5 {
                 _ = try cluster.query(leader, "create table round\(round) as select 1")
