@@ -393,6 +393,17 @@ stage_programs() {
             'Is the directory on a file system mounted noexec? TMPDIR or --dir chooses another.'
 }
 
+# Installs Python packages into a virtual environment, unless it has them: ensure_python_tools DIRECTORY REQUIREMENTS PROGRAM.
+# PROGRAM is one of their commands. If it no longer runs, as after an update of Python, the environment is made again.
+ensure_python_tools() {
+    ensure_installed 'python3-venv|python3 -c "import venv, ensurepip"'
+    if cmp -s "$2" "$1/requirements.txt" && "$1/bin/$3" --version >/dev/null 2>&1; then return; fi
+    if ! python3 -m venv --clear "$1" || ! "$1/bin/pip" --disable-pip-version-check install -q -r "$2"; then
+        fail_setup "the packages of $2 could not be installed (see above)" 'They come from the Python package index.'
+    fi
+    cp "$2" "$1/requirements.txt"
+}
+
 # A stock Patroni with what it needs for each store, and check_patroni, from the Python package index, kept between runs in
 # a virtual environment that the account can use: ensure_patroni STAGE. Sets `venv`; its status tells whether it is there.
 # STAGE is a directory for it where the account cannot enter the repository.

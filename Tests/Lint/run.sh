@@ -11,15 +11,9 @@ ROOT=$(cd "$HERE/../.." && pwd)
 source "$ROOT/Tests/setup.sh"
 cd "$ROOT" || exit 2
 
-ensure_installed 'shellcheck|command -v shellcheck' 'python3-venv|python3 -c "import venv, ensurepip"'
+ensure_installed 'shellcheck|command -v shellcheck'
 tools=$ROOT/.build/lint
-if ! cmp -s "$HERE/requirements.txt" "$tools/requirements.txt" || ! "$tools/bin/mypy" --version >/dev/null 2>&1; then
-    if ! python3 -m venv --clear "$tools" ||
-        ! "$tools/bin/pip" --disable-pip-version-check install -q -r "$HERE/requirements.txt"; then
-        fail_setup 'ruff, mypy and ansible-lint could not be installed (see above)' 'They come from the Python package index.'
-    fi
-    cp "$HERE/requirements.txt" "$tools/"
-fi
+ensure_python_tools "$tools" "$HERE/requirements.txt" mypy
 
 # A script has its language in its name or, if that has no suffix, in its first line.
 python=() typed=() shell=()

@@ -20,15 +20,8 @@ if [[ -n $(ls -A "$site" 2>/dev/null) && ! -e $site/search/worker.js ]]; then
     fail_setup "$site contains other files, which MkDocs would delete" 'Name a new or empty directory.'
 fi
 
-ensure_installed 'python3-venv|python3 -c "import venv, ensurepip"'
 tools=$ROOT/.build/manual
-if ! cmp -s "$HERE/manual/requirements.txt" "$tools/requirements.txt" || ! "$tools/bin/mkdocs" --version >/dev/null 2>&1; then
-    if ! python3 -m venv --clear "$tools" ||
-        ! "$tools/bin/pip" --disable-pip-version-check install -q -r "$HERE/manual/requirements.txt"; then
-        fail_setup 'MkDocs could not be installed (see above)' 'It comes from the Python package index.'
-    fi
-    cp "$HERE/manual/requirements.txt" "$tools/"
-fi
+ensure_python_tools "$tools" "$HERE/manual/requirements.txt" mkdocs
 
 # Not --quiet, with which MkDocs counts no warnings.
 if ! output=$(PYTHONDONTWRITEBYTECODE=1 "$tools/bin/mkdocs" build -f "$ROOT/.mkdocs.yml" -d "$site" 2>&1); then
