@@ -17,12 +17,16 @@ from chromium import Chromium
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = ROOT / ".build/site-test"
 SITE = WORK / "html"
-# What an operator types, and the pages of which one must be among the first five results.
+# What an operator types, and the pages of which one must be among the first three results.
 SEARCHES = {
     "primary_stall_timeout": "reference/settings.html",
     "bin_dir": "reference/settings.html",
     "lease.deadline": "reference/messages.html",
-    "disk full": "(tasks/full-disk|reference/messages).html",
+    "disk full": "tasks/full-disk.html",
+    "no leader": "tasks/troubleshooting.html",
+    "zookeeper down": "tasks/outages.html",
+    "rebuild replica": "tasks/reinitialize.html",
+    "switchov": "tasks/switchover.html",
 }
 
 
@@ -70,7 +74,7 @@ class Reading(unittest.TestCase):
         self.browser.value("document.forms.search.query.focus(); document.forms.search.query.select()")
         self.browser.call("Input.insertText", text=words)
         self.browser.key("End", 35)
-        self.wait("[...document.querySelectorAll('.md-search-result__item > a:first-child')].slice(0, 5)"
+        self.wait("[...document.querySelectorAll('.md-search-result__item > a:first-child')].slice(0, 3)"
                   f".some(link => !earlier.includes(link) && link.href.match('{SEARCHES[words]}'))")
 
     def assert_stayed_in(self, base):
@@ -98,7 +102,7 @@ class Reading(unittest.TestCase):
             threading.Thread(target=web.serve_forever, daemon=True).start()
             base = f"http://127.0.0.1:{web.server_port}/html/"
             self.open(base + "index.html", 1400)
-            self.search("lease.deadline")
+            self.search("no leader")
             self.assert_stayed_in(base)
             web.shutdown()
 

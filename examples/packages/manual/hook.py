@@ -13,6 +13,9 @@ from mkdocs.structure.files import File
 
 log = logging.getLogger("mkdocs.hooks.manual")
 INDEX, CHANGELOG = "README.md", "CHANGELOG.md"
+INDEX_ITEM = re.compile(r"^- \[(.+?)\]\((\w+/[^)#]+\.md)\):(.*)", re.M)
+# The search prefers the pages that say what to do, and avoids those that only list what others explain.
+WEIGHTS = {"tasks/": 2, "index.html": 0.3, "CHANGELOG.html": 0.3, "reference/evidence.html": 0.3}
 TABLES = ("reference/settings.md", "reference/messages.md")
 # The search results for the rows of these pages.
 rows: list[dict[str, str]] = []
@@ -34,7 +37,7 @@ def navigation(index: str) -> list[Any]:
     for line in index.splitlines():
         if heading := re.match(r"(###?) (.+)", line):
             headings[len(heading[1]) - 2:] = [heading[2]]
-        elif item := re.match(r"- \[(.+?)\]\((\w+/[^)#]+\.md)\):", line):
+        elif item := INDEX_ITEM.match(line):
             section = top
             for title in headings:
                 if not section or not isinstance(section[-1].get(title), list):
@@ -95,17 +98,31 @@ def on_page_content(html: str, page: Any, **_: Any) -> str:
     return re.sub(r"(?s)<tr>(\n<td><code>.*?</tr>)", index, html) if page.file.src_uri in TABLES else html
 
 
+def rank(index: dict[str, Any], contents: str) -> None:
+    """Weights the search results. A page's line in the table of contents counts as much as its title."""
+    summaries = {page.replace(".md", ".html"): title + text for title, page, text in INDEX_ITEM.findall(contents)}
+    # With the theme's weight of 1000, one word in a title would beat all the words in a text.
+    index["config"]["fields"].update(title={"boost": 10}, summary={"boost": 10})
+    # No stop words: "no" and "not" matter in a symptom.
+    index["config"]["pipeline"] = []
+    for result in index["docs"]:
+        place = result["location"]
+        result["boost"] = next((weight for prefix, weight in WEIGHTS.items() if place.startswith(prefix)), 1)
+        if place in summaries:
+            result["summary"] = summaries[place]
+
+
 def on_post_build(config: Any) -> None:
     site = Path(config.site_dir)
     index = json.loads((site / "search/search_index.json").read_text("utf-8"))
     index["docs"] += rows
+    rank(index, Path(config.docs_dir, INDEX).read_text("utf-8"))
     (site / "search/search_index.json").write_text(json.dumps(index))
     # From file://, a browser loads scripts, but neither JSON nor a worker. So both are wrapped in scripts.
     (site / "search/search_index.js").write_text(f"var __index = {json.dumps(index)}")
     [worker] = site.glob("assets/javascripts/workers/search.*.js")
-    (site / "search/worker.js").write_text(
-        'if (location.protocol == "file:") window.Worker = class extends Worker { constructor() {\n'
-        f"super(URL.createObjectURL(new Blob([{json.dumps(worker.read_text('utf-8'))}]))) }} }}\n", "utf-8")
+    adapter = Path(__file__).with_name("search.js").read_text("utf-8")
+    (site / "search/worker.js").write_text(f"const workerSource = {json.dumps(worker.read_text('utf-8'))}\n{adapter}")
     shutil.copy(Path(__file__).with_name("manual.css"), site)
     # Stemmers of other languages, source maps, and what needs the site's address.
     shutil.rmtree(site / "assets/javascripts/lunr")
