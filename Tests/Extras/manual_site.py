@@ -92,7 +92,8 @@ class Reading(unittest.TestCase):
                 self.search(words)
                 self.picture(f"{name}-search-{words.replace(' ', '-')}")
         self.search("primary_stall_timeout")
-        self.open(self.browser.value("document.querySelector('.md-search-result [href$=stall_timeout]').href"), 1400)
+        row = '.md-search-result [href$="#primary_stall_timeout"]'
+        self.open(self.browser.value(f"document.querySelector('{row}').href"), 1400)
         self.wait("document.querySelector('tr:target mark')")
         self.picture("desktop-result")
         self.assert_stayed_in(base)
