@@ -4,6 +4,7 @@ import re
 
 import ansible_cluster as cluster
 import ansible_site as site
+import ansible_timings as timings
 import manual
 from ansible_site import SPARE, Run, require
 from hosts import APPLICATION, MEMBERS, WORK, wait
@@ -168,3 +169,25 @@ def forget_lost_member():
     require(present() == MEMBERS, "the member is still listed")
     require(not (found := cluster.warnings()), f"doctor reports {found}")
     return f"{SPARE.name} rejoined, lost its power, and is removed by deleting its line; {client.summary}"
+
+
+def replace_store_host():
+    """The leader is lost with its server of the store. It is the first host, on which Ansible runs one-time tasks."""
+    lost, survivor, _ = MEMBERS
+    timings.settle()
+    if cluster.leader() is not lost:
+        timings.switch_over(lost)
+    with cluster.writing(switchovers=1) as client:
+        lost.cut_power()
+        wait("it is missing", lambda: "is missing" in survivor.as_postgres("matriarch list || true"), 120, every=2)
+        site.replace(lost)
+        if "[matriarch_etcd]" in site.inventory():
+            (_, register), (_, join) = manual.blocks("replace-host.md", "With Ansible")
+            survivor.run(register, text=(site.CREDENTIALS / "etcd_root").read_text().strip() + "\n")
+            lost.run(join)
+        Run()
+        timings.settle()
+    # This failover needs the new host's votes, both in the store and in the election.
+    require(cluster.leader() is not lost, "the empty host has become the leader")
+    timings.lose_leader()
+    return f"an empty host has replaced {lost.name}, and the cluster survives the loss of another; {client.summary}"

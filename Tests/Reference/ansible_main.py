@@ -20,7 +20,7 @@ def upgrade_from_repository():
 
 
 Step = collections.namedtuple("Step", "name run")
-# The steps up to "lost" need the cluster of "create", and those after "etcd" need its cluster or store.
+# The steps up to "replace" need the cluster of "create", and those after "etcd" need its cluster or store.
 STEPS = [
     Step("other-data", starts.refuse_other_data),
     Step("create", starts.create),
@@ -34,10 +34,12 @@ STEPS = [
     Step("credentials", changes.rotate_credentials),
     Step("remove", changes.remove_member),
     Step("lost", changes.forget_lost_member),
+    Step("replace", changes.replace_store_host),
     Step("patroni", starts.replace_patroni),
     Step("etcd", starts.create_with_etcd),
     Step("etcd-power-cut", timings.measure),
     Step("etcd-calm", timings.stay_calm),
+    Step("etcd-replace", changes.replace_store_host),
     Step("site", starts.create_with_site_store),
 ]
 

@@ -39,6 +39,24 @@ def as_admin(script, **options):
     return APPLICATION.run("sudo -u admin -H bash -ec " + shlex.quote(f"cd\n{script}"), **options)
 
 
+def boot_empty(host):
+    host.switch_on()
+    host.run(f"""useradd --create-home --shell /bin/bash admin
+        echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
+        mkdir {ARCHIVE}
+        echo '/mnt/share/wal {ARCHIVE} none bind' >>/etc/fstab
+        systemctl daemon-reload
+        mount {ARCHIVE}""")
+
+
+def replace(host):
+    """Puts an empty host in the place of one that is off."""
+    for layer in ("upper", "work"):
+        shutil.rmtree(WORK / f"h{host.number}" / layer)
+    boot_empty(host)
+    host.write("/home/admin/.ssh/authorized_keys", (HOME / ".ssh/id_ed25519.pub").read_text(), "admin")
+
+
 def boot():
     shutil.rmtree(LOGS, ignore_errors=True)
     for directory in ("wal", "ledger"):
@@ -46,13 +64,7 @@ def boot():
     SHARE.chmod(0o755)
     (SHARE / "wal").chmod(0o755)
     publish(os.environ["MATRIARCH_PACKAGE"])
-    on_each(EVERY_HOST, lambda host: host.switch_on())
-    on_each(EVERY_HOST, lambda host: host.run(f"""useradd --create-home --shell /bin/bash admin
-        echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
-        mkdir {ARCHIVE}
-        echo '/mnt/share/wal {ARCHIVE} none bind' >>/etc/fstab
-        systemctl daemon-reload
-        mount {ARCHIVE}"""))
+    on_each(EVERY_HOST, boot_empty)
     addresses = " ".join(host.address for host in EVERY_HOST)
     key = as_admin(f"""ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
         ssh-keyscan -t ed25519 {addresses} >.ssh/known_hosts 2>/dev/null

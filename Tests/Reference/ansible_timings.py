@@ -54,6 +54,10 @@ def power_cut(with_store_leader):
     keeper, _ = store_leader()
     if (cluster.leader() is keeper) != with_store_leader:
         switch_over(keeper if with_store_leader else others(keeper)[0])
+    return lose_leader()
+
+
+def lose_leader():
     leader = cluster.leader()
     with cluster.writing(switchovers=1) as client:
         leader.cut_power()
