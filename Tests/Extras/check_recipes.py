@@ -375,7 +375,7 @@ def zookeeper_tls():
 
 
 def restart_agents():
-    pause, restart, resume = blocks("passwords.md", "Restarting the agents")
+    pause, restart, resume = blocks("restart.md", "Restarting the agents")
     follow(pause)
     for host in MEMBERS:
         follow(restart, host)
