@@ -23,8 +23,10 @@ fi
 tools=$ROOT/.build/manual
 ensure_python_tools "$tools" "$HERE/manual/requirements.txt" mkdocs
 
+# The theme's notice about its successor would be printed among the errors.
+export PYTHONDONTWRITEBYTECODE=1 NO_MKDOCS_2_WARNING=1
 # Not --quiet, with which MkDocs counts no warnings.
-if ! output=$(PYTHONDONTWRITEBYTECODE=1 "$tools/bin/mkdocs" build -f "$ROOT/.mkdocs.yml" -d "$site" 2>&1); then
+if ! output=$("$tools/bin/mkdocs" build -f "$ROOT/.mkdocs.yml" -d "$site" 2>&1); then
     sed -E '/^INFO /d; /^\s*$/d; s/^(WARNING|ERROR) +- +//; s/^/error: /' <<<"$output" >&2
     exit 1
 fi
