@@ -2,7 +2,8 @@
 store_packages:
   # Not zookeeperd, whose init script does not restart a server that has crashed.
   zookeeper: [zookeeper]
-  etcd: [etcd-server, etcd-client]
+  # await-server.sh uses openssl.
+  etcd: [etcd-server, etcd-client, openssl]
 # The files that a server reads only when it starts.
 store_files:
   zookeeper: /etc/zookeeper/conf/zoo.cfg /etc/zookeeper/server.pem /etc/zookeeper/ca.pem /etc/systemd/system/zookeeper.service
