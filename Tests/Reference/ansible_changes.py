@@ -185,6 +185,13 @@ def replace_store_host():
             (_, register), (_, join) = manual.blocks("replace-host.md", "With Ansible")
             survivor.run(register, text=(site.CREDENTIALS / "etcd_root").read_text().strip() + "\n")
             lost.run(join)
+        # An installation that fails must be repeatable, and the other members must still be consulted.
+        lost.write("/etc/apt/apt.conf.d/fail", 'DPkg::Pre-Invoke {"false";};\n')
+        Run(refusal="DPkg::Pre-Invoke")
+        lost.run("rm /etc/apt/apt.conf.d/fail")
+        survivor.as_postgres("matriarch pause --wait")
+        Run(refusal="The cluster is paused")
+        survivor.as_postgres("matriarch resume --wait")
         Run()
         timings.settle()
     # This failover needs the new host's votes, both in the store and in the election.

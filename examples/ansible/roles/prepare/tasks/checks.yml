@@ -54,11 +54,14 @@
   run_once: true # noqa: run-once[task]
   vars:
     survivors: "{{ matriarch_member_hosts | map('extract', hostvars) | selectattr('prepare_was_member') | map(attribute='inventory_hostname') | list }}"
+    answers: "{{ prepare_list.results | default([]) | selectattr('rc', 'defined') | selectattr('rc', 'eq', 0) | list }}"
   block:
-    # This fails while the cluster is down, which the rest of the playbook may repair.
+    # This fails on a host whose installation was interrupted, and on all hosts while the cluster is down. The rest of the playbook
+    # may repair both.
     - name: List the members
       ansible.builtin.command: "{{ matriarch_command }} list --format json"
-      delegate_to: "{{ survivors | first | default(inventory_hostname) }}"
+      delegate_to: "{{ item }}"
+      loop: "{{ survivors }}"
       register: prepare_list
       check_mode: false
       changed_when: false
@@ -69,15 +72,18 @@
         msg: >-
           The cluster has members that are not in the inventory: {{ unlisted | join(', ') }}. List them in matriarch_members, or in
           matriarch_removed to remove them.
-      when: prepare_list.rc == 0 and unlisted | length > 0
+      # Separate conditions, because Ansible evaluates all variables of a condition before the condition itself.
+      when:
+        - answers | length > 0
+        - unlisted | length > 0
       vars:
         unlisted: >-
-          {{ prepare_list.stdout | from_json | map(attribute='Member')
+          {{ answers[0].stdout | from_json | map(attribute='Member')
              | reject('in', matriarch_member_hosts + groups.matriarch_removed | default([])) | list }}
 
     - name: Read the dynamic configuration
       ansible.builtin.command: "{{ matriarch_command }} show-config --format json"
-      delegate_to: "{{ survivors | first | default(inventory_hostname) }}"
+      delegate_to: "{{ (answers | map(attribute='item') | list + survivors + [inventory_hostname]) | first }}"
       register: prepare_configuration
       check_mode: false
       changed_when: false
@@ -93,7 +99,9 @@
         msg: >-
           matriarch_parameters is not defined, but the cluster has the parameters {{ present | join(', ') }}. Check that Ansible finds
           your group_vars. To remove these parameters, set matriarch_parameters to {}.
-      when: matriarch_parameters is undefined and prepare_configuration.rc == 0 and present | length > 0
+      when:
+        - matriarch_parameters is undefined and prepare_configuration.rc == 0
+        - present | length > 0
       vars:
         present: >-
           {{ (prepare_configuration.stdout | from_json).postgresql.parameters | default({})
