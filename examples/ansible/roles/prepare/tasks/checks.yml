@@ -54,10 +54,11 @@
   run_once: true # noqa: run-once[task]
   vars:
     survivors: "{{ matriarch_member_hosts | map('extract', hostvars) | selectattr('prepare_was_member') | map(attribute='inventory_hostname') | list }}"
-    answers: "{{ prepare_list.results | default([]) | selectattr('rc', 'defined') | selectattr('rc', 'eq', 0) | list }}"
+    configuration: >-
+      {{ prepare_configuration.results | selectattr('rc', 'eq', 0) | map(attribute='stdout') | map('from_json') | first | default({}) }}
   block:
     # This fails on a host whose installation was interrupted, and on all hosts while the cluster is down. The rest of the playbook
-    # may repair both.
+    # may repair both. A member that cannot reach the store lists only itself.
     - name: List the members
       ansible.builtin.command: "{{ matriarch_command }} list --format json"
       delegate_to: "{{ item }}"
@@ -72,18 +73,17 @@
         msg: >-
           The cluster has members that are not in the inventory: {{ unlisted | join(', ') }}. List them in matriarch_members, or in
           matriarch_removed to remove them.
-      # Separate conditions, because Ansible evaluates all variables of a condition before the condition itself.
-      when:
-        - answers | length > 0
-        - unlisted | length > 0
+      when: unlisted | length > 0
       vars:
         unlisted: >-
-          {{ answers[0].stdout | from_json | map(attribute='Member')
+          {{ prepare_list.results | selectattr('rc', 'eq', 0) | map(attribute='stdout') | map('from_json')
+             | flatten | map(attribute='Member') | unique
              | reject('in', matriarch_member_hosts + groups.matriarch_removed | default([])) | list }}
 
     - name: Read the dynamic configuration
       ansible.builtin.command: "{{ matriarch_command }} show-config --format json"
-      delegate_to: "{{ (answers | map(attribute='item') | list + survivors + [inventory_hostname]) | first }}"
+      delegate_to: "{{ item }}"
+      loop: "{{ survivors }}"
       register: prepare_configuration
       check_mode: false
       changed_when: false
@@ -92,17 +92,15 @@
     - name: Refuse to interfere with manual maintenance
       ansible.builtin.fail:
         msg: The cluster is paused. Run `matriarch resume` first.
-      when: prepare_configuration.rc == 0 and (prepare_configuration.stdout | from_json).pause | default(false) | bool
+      when: configuration.pause | default(false) | bool
 
     - name: Refuse to remove all parameters because a variable is missing
       ansible.builtin.fail:
         msg: >-
           matriarch_parameters is not defined, but the cluster has the parameters {{ present | join(', ') }}. Check that Ansible finds
           your group_vars. To remove these parameters, set matriarch_parameters to {}.
-      when:
-        - matriarch_parameters is undefined and prepare_configuration.rc == 0
-        - present | length > 0
+      when: matriarch_parameters is undefined and present | length > 0
       vars:
         present: >-
-          {{ (prepare_configuration.stdout | from_json).postgresql.parameters | default({})
+          {{ configuration.postgresql.parameters | default({})
              | reject('in', matriarch_all_parameters | list + matriarch_fast_parameters | list) | list }}
