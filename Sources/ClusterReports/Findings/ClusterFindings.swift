@@ -53,7 +53,7 @@ extension ClusterReport {
             isPaused
             ? "The cluster is paused, so PostgreSQL is left alone"
             : leader == nil
-                ? "No member can be the leader without it, so no writes are possible"
+                ? "No leader is known, and none can be elected without the store"
                 : "The leader stops accepting writes before its lease expires"
         let text =
             "The store \(age ?? "is unreachable"), and the table may be out of date. \(effect)" + quote(latest?.member)
