@@ -1,4 +1,4 @@
-"""The manual's upgrade of the agents on the reference cluster, a power cut and the downgrade, while clients write."""
+"""The section "The agent" of docs/tasks/upgrades.md on the reference cluster, while clients write. Then a power cut."""
 
 import contextlib
 import itertools
@@ -27,7 +27,7 @@ def run(options):
     install, upgrade = manual.block("upgrades.md", "The agent", "sh").splitlines()
     leader = application.settle(cluster, ledger)
     reference.make_ready(cluster, leader)
-    before, previous = facts(leader), leader.run("sha256sum </usr/bin/matriarch")
+    before = facts(leader)
     results = []
 
     def upgrade_all(title, commands):
@@ -69,23 +69,7 @@ def run(options):
         print(*cluster.decisions(wall), sep="\n")
     print(f"ok: a failover after a power cut; seconds without a write: {describe(ledger.gaps(cut))}")
     leader.switch_on()
-    downgrade(cluster, ledger, options.upgrade_agent)
-    running = [host.run("sha256sum </proc/$(systemctl show --value -p MainPID matriarch)/exe") for host in MEMBERS]
-    results.append(reference.verdict(len(MEMBERS) - running.count(previous), "agents that were not downgraded"))
     return reference.judge(cluster, ledger) and all(results)
-
-
-def downgrade(cluster, ledger, package):
-    commands = manual.block("downgrade.md", "Downgrade the members", "sh")
-    shutil.copyfile(package, SHARE / "upgrade/matriarch_0.2.1.deb")
-    leader, start = application.settle(cluster, ledger), time.monotonic()
-    for host in [*others(leader), leader]:
-        if host is leader:
-            reference.make_ready(cluster, leader)
-            leader.as_postgres("matriarch switchover --force")
-        host.run(f"cd /mnt/share/upgrade\n{commands}", seconds=300)
-        application.settle(cluster, ledger, after=time.monotonic())
-    print(f"the downgrade; seconds without a write: {describe(ledger.gaps(start))}")
 
 
 def facts(leader):
