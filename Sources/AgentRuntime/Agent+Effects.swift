@@ -83,7 +83,8 @@ extension Agent {
         case .exit(let code, let text):
             if code == 0 { logger.info("\(text)") } else { logger.critical("\(text)") }
             if exit == nil { exit = (code, text) }
-        case .sample, .wakeReceiver, .examineUpstream, .checkpoint, .changeSlots, .changeLogicalSlots, .lookAtSlots,
+        case .sample, .checkLogin, .wakeReceiver, .examineUpstream, .checkpoint, .changeSlots, .changeLogicalSlots,
+            .lookAtSlots,
             .proveSynchronous, .readHistory:
             performOnServer(effect)
         case .persistMarker, .persistBootstrap, .persistGrant, .persistSlotNames, .persistCompleteSlots, .persistTwin,
@@ -116,6 +117,11 @@ extension Agent {
                 // Read on the monitor's thread: asking from the agent's would wake both again.
                 await self.note(
                     result, of: monitor, usesOlderLogin: monitor.usesOlderLogin, faultyRules: monitor.faultyRules)
+                if case .failure = result { await self.reportUnanswered() }
+            }
+        case .checkLogin(let id):
+            Task { [monitor] in
+                yield(.loginChecked(id, hasPassed: await monitor?.checkLogin(within: .seconds(3)) == .passed))
             }
         case .wakeReceiver:
             guard let monitor else { break }
@@ -223,7 +229,7 @@ extension Agent {
                 }
             }
         // The store has the names too, unless a member leaves it while this agent is not running.
-        case .persistSlotNames(let names): persist(names + [ArchiveProgress.slot], as: .memberSlots)
+        case .persistSlotNames(let names): persist(names + ReplicationSlot.ofAgent, as: .memberSlots)
         case .persistCompleteSlots(let slots):
             persist(slots.names.isEmpty ? [] : [slots.leader?.description ?? ""] + slots.names, as: .completeSlots)
         case .persistTwin(let timeline): persist(timeline.map { [$0.description] } ?? [], as: .twin)
@@ -283,6 +289,7 @@ extension Agent {
         let yield = self.yield
         var runner = makeRunner { yield(.jobProgress(id, $0)) }
         runner.shutDown = { yield(.shutDown(id, $0)) }
+        runner.explained = { yield(.exitExplained($0)) }
         runner.shutdownWaits = { yield(.shutdownWaits(id, $0)) }
         runner.isSuccessorReceiving = { await self.machine.duties.isSuccessorReceiving }
         runner.hasAskedHooks = hasAskedHooks

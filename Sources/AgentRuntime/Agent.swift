@@ -96,6 +96,9 @@ public actor Agent {
     var hasAskedHooks = false
     /// The command of a recovery that the machine was last told of.
     var recoveryCall: RecoveryCall?
+    /// The WAL file that a recovery was last seen to replay.
+    var replayedFile: String?
+    var isReadingControl = false
     var lock: StateLock?
     /// Closes the sessions that are no longer needed, one after another.
     var closing: Task<Void, Never>?
@@ -357,6 +360,7 @@ public actor Agent {
 
     private func handle(_ event: Event) {
         if case .server(.down) = event, let monitor { Task { await monitor.disconnect() } }
+        explainExit(after: event)
         // A process of PostgreSQL may have crashed.
         let before = shared.status
         if case .sampleFailed = event, before.sample != nil, !reportHealth() { beginChecks(isSuspect: true) }

@@ -63,7 +63,10 @@ extension HAMachine {
         case .server(let facts): handle(facts)
         case .listening(let place): world.serverAddress.listens(at: place, world.server.phase)
         case .sample(let sample): handle(sample)
+        case .unanswered(let control, let isReady):
+            world.server.noteUnanswered(control, isReady: isReady, at: world.now)
         case .health(let report): handle(report)
+        case .loginChecked(let id, let hasPassed): world.loginProof.end(id, hasPassed: hasPassed)
         case .ownCheckEnded(let failure, let beganAt): ownCheckEnded(failure: failure, beganAt: beganAt)
         case .diskMeasured(let spaces): diskMeasured(spaces)
         case .stateDirectoryIsFull: probeStateDirectory()
@@ -78,6 +81,8 @@ extension HAMachine {
         case .sampleFailed: world.server.samples.failed(world.moment)
         case .sampleRefused: world.server.samples.failed(world.moment, isRefused: true)
         case .recoveryCalls(let call): world.server.recovery.note(call, at: world.now)
+        case .replayAdvanced: world.server.noteReplay(at: world.now)
+        case .exitExplained(let cause): exitExplained(cause)
         case .peer(let status): handle(status)
         case .peerLate(let name): heartbeatLate(name)
         case .peerPunctual(let name): heartbeatPunctual(name)
@@ -106,7 +111,9 @@ extension HAMachine {
             hooksAnswered(id, refusal)
             hooksAnsweredForSiteChange(id, refusal)
         case .siteAnswered(let url, let askedAt, let answer): siteAnswered(url, askedAt: askedAt, answer)
-        case .upstreamExamined(let id, let answer): upstreamExamined(id, answer)
+        case .upstreamExamined(let id, let answer):
+            upstreamExamined(id, answer)
+            world.leaderHistory.answered(id, answer, world.moment)
         case .serverAsked(let id, let isThere): world.leaderHealth.probeAnswered(id, isThere: isThere, at: world.now)
         case .slotsChanged(let id, let failure): slotsChanged(id, failure)
         case .logicalSlotsChanged(let id, let failure):
@@ -144,7 +151,9 @@ extension HAMachine {
         if start.isDemoted, !world.isServerUp { world.server.demoted() }
         if let last = start.lastCall { world.callbacks.resume(last, isServerUp: world.isServerUp) }
         switch world.control?.state {
-        case .inProduction, .shuttingDown, .inCrashRecovery: world.callbacks.assumePrimary()
+        case .inProduction, .shuttingDown, .inCrashRecovery:
+            world.callbacks.assumePrimary()
+            world.server.noteCrash(at: world.now)
         case .startingUp, .shutDown, .shutDownInRecovery, .inArchiveRecovery, .unrecognized, nil: break
         }
     }

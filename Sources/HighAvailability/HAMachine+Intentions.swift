@@ -15,11 +15,11 @@ extension HAMachine {
         case .nameCandidate(let candidate): nameCandidate(candidate)
         case .startJob, .cancelJob, .abandonJob, .leaveOut, .refuseRestart, .copySlots, .stopServer:
             carryOutJob(intention)
-        case .stopDiverged, .copyAgain, .demote, .stopTwin, .stopPromoted, .disown, .avoidUpstream:
+        case .stopDiverged, .copyAgain, .demote, .stopTwin, .stopPromoted, .disown, .avoidUpstream, .seekRewindTurn:
             carryOutRejoin(intention)
         case .registerAgain, .beginInitialize, .registerBootstrap, .undoBootstrap:
             carryOutBootstrap(intention)
-        case .runPrePromote, .beginPromotion, .promote, .failPromotion: carryOutPromotion(intention)
+        case .runPrePromote, .beginPromotion, .promote, .failPromotion, .repeatPromotion: carryOutPromotion(intention)
         case .beginHandover, .handOver, .handOverKey, .cancelHandover, .clearFailover, .lastSteps,
             .stopForHandover, .stopAgain, .confirmHandover, .askCandidate, .askLagging, .releaseToCandidate, .takeBack:
             carryOutHandover(intention)

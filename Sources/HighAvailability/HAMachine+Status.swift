@@ -45,6 +45,8 @@ extension HAMachine {
         status.walClients = world.walClients
         status.logicalReplication = world.logicalReplicationStatus
         status.health = world.health.status
+        status.hasPassedLogin = world.loginProof.hasPassed
+        status.claimsRewind = world.rewindTurn.isClaimed
         status.view = world.view
         status.storeLastSeen = world.store.lastSeen
         status.storeSilentSince = world.store.unwatchedSince
@@ -122,7 +124,10 @@ extension HAMachine {
         status.replayBacklog = sample?.replayBacklog ?? 0
         status.isReplayPaused = sample?.isReplayPaused ?? false
         status.replayWait = sample?.replayWait
-        status.isStalled = world.health.status.stall != nil
+        status.isStalled = world.health.status.confirmedStall != nil
+        status.failsLogins = world.health.status.stall?.isOfLogins == true
+        status.hasPassedLogin = world.loginProof.hasPassed
+        status.claimsRewind = world.rewindTurn.isClaimed
         status.timeline = world.dataTimeline
         status.position = world.isSampleOld ? nil : sample?.position
         status.tags = world.publishedTags

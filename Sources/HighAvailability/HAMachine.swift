@@ -159,7 +159,7 @@ public struct HAMachine: Sendable {
     /// The work that goes on beside the rules. It follows them, so it sees what they have begun. Returns the next deadline.
     private mutating func keepRoutine() -> Instant? {
         // What this member observes comes first, because the member key reports it.
-        var deadlines = [keepHealth(), keepStateDisk(), keepMissingPrimary(), keepRecovery()]
+        var deadlines = [keepHealth(), keepLoginProof(), keepStateDisk(), keepMissingPrimary(), keepRecovery()]
         noteObstacles()
         noteLeadersDisk()
 
@@ -170,6 +170,7 @@ public struct HAMachine: Sendable {
         deadlines += [keepSiteChange(), keepSites()]
 
         // The standby's stream and replay, and the positions for an election.
+        deadlines += [keepLeaderHistory(), keepRewindTurn()]
         deadlines += [keepReceiver(), keepUpstreamCheck(), keepTimelineProof(), keepElection()]
         keepReplay()
 

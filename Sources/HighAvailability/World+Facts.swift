@@ -28,7 +28,7 @@ extension World {
         return view.isPaused
     }
 
-    /// Where a timeline ended according to the cluster's history.
+    /// Where a timeline ended according to the store. That is enough to compare positions, but not to judge data.
     package func end(of timeline: Timeline) -> LSN? {
         view?.history?.rows.last { $0.timeline == timeline }?.switchLSN
     }
@@ -150,11 +150,6 @@ extension World {
         return peer.timeline
     }
 
-    /// Whether the leader has confirmed its timeline since then. What it said earlier may be from before its last promotion.
-    func isLeaderTimelineTold(since: Instant) -> Bool {
-        reportedLeaderTimeline != nil && view?.leader.flatMap { peers.answer(of: $0.name, since: since) } != nil
-    }
-
     private static func leads(_ role: MemberRole?) -> Bool { role == .primary || role == .standbyLeader }
 
     /// The timeline that a member reports; nil if it reports none, or one that cannot exist.
@@ -174,26 +169,7 @@ extension World {
         member.name == me ? settings.tags : peers[member.name]?.tags ?? member.tags
     }
 
-    // MARK: - Timelines that look alike
-
-    /// Whether a timeline was created next to the leader's line: the leader's complete history reaches back beyond it
-    /// and does not name it. None of its WAL can be streamed from the leader.
-    package func isOrphan(_ timeline: Timeline) -> Bool {
-        guard let view, let history = view.history, let theirs = leaderTimeline, timeline < theirs,
-            view.currentTimeline == theirs, let oldest = history.rows.first, timeline > oldest.timeline
-        else { return false }
-        return !history.rows.contains { $0.timeline == timeline }
-    }
-
-    /// Whether the history that the running standby has of its own timeline contradicts the cluster's.
-    package var isHistoryDifferent: Bool {
-        guard let view, let sample, let own = server.timelineFile.history, own.currentTimeline == sample.timeline,
-            let history = view.history, view.currentTimeline == leaderTimeline
-        else { return false }
-        return own.rows.contains { row in
-            history.rows.contains { $0.timeline == row.timeline && $0.switchLSN != row.switchLSN }
-        }
-    }
+    // MARK: - Configuration
 
     /// The newest dynamic configuration that is known; before there is a cluster, the one with which it would begin.
     var configurationInForce: JSONObject? {

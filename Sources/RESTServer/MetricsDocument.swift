@@ -150,10 +150,10 @@ public enum MetricsDocument {
             status.silences.falseAlarms)
         page.gauge(
             "matriarch_slot_kept_bytes", "Bytes of WAL kept by the replication slot with the largest lag.",
-            String(sample.flatMap { sample in sample.slots.map(sample.walKept).max() } ?? 0))
+            String(sample.flatMap { sample in sample.slots.map(sample.extraWALKept).max() } ?? 0))
         page.series(
             "matriarch_slot_wal_bytes", "Bytes of WAL kept by each replication slot.", ["slot"],
-            (sample?.slots ?? []).map { slot in ([escaped(slot.name)], String(sample?.walKept(by: slot) ?? 0)) })
+            (sample?.slots ?? []).map { slot in ([escaped(slot.name)], String(sample?.extraWALKept(by: slot) ?? 0)) })
         page.series(
             "matriarch_slot_warning",
             "1 for each logical slot whose client a failover may have affected; only on the leader.",

@@ -18,6 +18,7 @@ struct Campaign: Sendable {
         var byHand = 0
         var virtualSeconds = 0.0
         var tally: [String: Int] = [:]
+        var costs: [Cost: Int] = [:]
         var digests: [(number: Int, digest: UInt64)] = []
         var lateWork: [String: [Int]] = [:]
         var toldAt = 0
@@ -72,6 +73,7 @@ struct Campaign: Sendable {
                 if let digest = outcome.digest { state.digests.append((number, digest)) }
                 for (name, times) in outcome.tally { state.tally[name, default: 0] += times }
                 for text in outcome.lateWork { state.lateWork[text, default: []].append(number) }
+                state.costs.merge(outcome.costs, uniquingKeysWith: +)
                 state.excuses.add(run: outcome.excuses)
                 if !outcome.violations.isEmpty { state.failed.append((number, scenario, outcome.violations)) }
                 let share = state.done * 20 / max(1, count)
@@ -115,6 +117,7 @@ struct Campaign: Sendable {
                 "acts by hand: a server that an operator had started or promoted could acknowledge beside the primary in "
                     + "\(state.byHand) steps, until it was stopped")
         }
+        printCosts(state.costs)
         let isStrict = state.excuses.judge()
         print("failed: \(state.failed.count)")
         for failure in state.failed.sorted(by: { $0.number < $1.number }).prefix(5) { tell(failure) }
@@ -152,4 +155,13 @@ func rounded(_ value: Double) -> Double { (value * 10).rounded() / 10 }
 
 extension Duration {
     var asSeconds: Double { Double(components.seconds) + Double(components.attoseconds) / 1e18 }
+}
+
+/// What the agents' remedies have cost in a campaign, by cause.
+func printCosts(_ costs: [Cost: Int]) {
+    for kind in Cost.Kind.allCases {
+        let own = costs.filter { $0.key.kind == kind }.sorted { ($1.value, $0.key.cause) < ($0.value, $1.key.cause) }
+        print("\(kind.rawValue): \(own.map(\.value).reduce(0, +))")
+        for (cost, count) in own { print("  \(count): \(cost.cause)") }
+    }
 }

@@ -219,6 +219,7 @@ struct Schedules: ParsableCommand {
         let runs = chosen.flatMap { schedule in (0..<schedule.placings).map { (schedule, $0) } }
         let next = Atomic(0)
         let broken = Atomic(0)
+        let costs = Mutex([Cost: Int]())
         let excuses = Mutex(ExcuseReport(only == nil ? .schedules : nil, records: record))
         DispatchQueue.concurrentPerform(iterations: jobs) { _ in
             while true {
@@ -227,11 +228,13 @@ struct Schedules: ParsableCommand {
                 let (schedule, placing) = runs[number]
                 let outcome = schedule.run(placing)
                 excuses.withLock { $0.add(run: outcome.excuses) }
+                costs.withLock { $0.merge(outcome.costs, uniquingKeysWith: +) }
                 guard let first = outcome.violations.first else { continue }
                 broken.add(1, ordering: .relaxed)
                 print("\(schedule.name), --placing \(placing): \(first)")
             }
         }
+        printCosts(costs.withLock { $0 })
         let isStrict = excuses.withLock { $0.judge() }
         print("\(runs.count) runs of \(chosen.count) schedules; failed: \(broken.load(ordering: .relaxed))")
         if !isStrict || broken.load(ordering: .relaxed) > 0 { throw ExitCode(1) }

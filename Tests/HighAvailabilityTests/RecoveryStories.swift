@@ -66,6 +66,40 @@ struct RecoveryStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
+    @Test(arguments: [0, 1])
+    func `a diverged standby that never accepts connections is repaired`(historyRows: Int) throws {
+        let (cluster, old, others) = try calmCluster(4, ttl: .seconds(3)) { settings, _ in
+            settings.maxTimelinesHistory = historyRows
+        }
+        let standby = cluster[others[0]]
+        for name in others.dropFirst() { cluster.killHost(cluster[name]) }
+        cluster.write(50_000)
+        cluster.run(for: .seconds(1))
+        for member in [cluster[old], standby] { cluster.killHost(member) }
+        for name in others.dropFirst() { cluster.startHost(cluster[name]) }
+        cluster.run(for: .seconds(20))
+        cluster.killHost(cluster[try #require(cluster.primary)])
+        cluster.run(for: .seconds(20))
+        let third = cluster[try #require(cluster.primary)]
+        let isEndKept = cluster.store.history?.value.rows.first?.timeline == Timeline(1)
+        try #require(isEndKept == (historyRows == 0), "\(cluster.story())")
+        // The standby starts while there is no leader.
+        cluster.killHost(third)
+        cluster.run(for: .seconds(5))
+        standby.postgres.hangingCommand = .restore
+        cluster.startHost(standby)
+        cluster.run(for: .seconds(1))
+        cluster.startHost(third)
+        try #require(
+            cluster.run(
+                until: { $0.said(standby.name, "follow.diverged") || standby.postgres.run?.isReady == true },
+                within: .seconds(30)) != nil, "\(cluster.story())")
+        #expect(standby.postgres.run?.isReady != true, "\(cluster.story())")
+        standby.postgres.hangingCommand = nil
+        #expect(cluster.run(until: { $0.isHealthy(2) }, within: .seconds(60)) != nil, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+
     @Test func `an agent can be stopped while its promotion waits`() throws {
         let (cluster, old, others) = try cluster(2)
         cluster[others[0]].postgres.hangingCommand = .restore

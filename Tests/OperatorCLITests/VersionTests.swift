@@ -9,7 +9,7 @@ import Testing
 
     @Test func theNewestChangesAreThoseOfThisVersion() throws {
         let text = try CommandEnvironment.live.readFile(Self.root + "CHANGELOG.md")
-        let newest = try #require(text.split(separator: "\n").first { $0.hasPrefix("## ") })
+        let newest = try #require(text.split(separator: "\n").first { $0.hasPrefix("## ") && $0 != "## Unreleased" })
         #expect(newest.split(separator: " ")[1] == matriarchVersion)
     }
 

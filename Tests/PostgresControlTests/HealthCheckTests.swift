@@ -65,7 +65,7 @@ struct HealthCheckTests {
         }
     }
 
-    @Test func `a login fails only for a fault of the server, not for a setting of a role`() async throws {
+    @Test func `a login fails for an error of the server, but not because it is refused`() async throws {
         try await withServers(["a"]) { servers in
             let server = servers[0]
             try await server.initialize()
@@ -79,22 +79,12 @@ struct HealthCheckTests {
             let session = try await PostgresConnection.connect(
                 ConnectionTarget(local: server.layout), within: .seconds(60))
             func run(_ sql: String) async throws { _ = try await session.query(sql, within: .seconds(60)) }
-            try await run("CREATE ROLE replicator LOGIN REPLICATION PASSWORD 'repl:secret'")
-            _ = await monitor.checkSession(within: .seconds(60))
             let missing = "SET session_preload_libraries = 'missing'"
-            for owner in ["ROLE CURRENT_USER", "DATABASE postgres", "ROLE ALL"] {
-                try await run("ALTER \(owner) \(missing)")
-                #expect(await monitor.checkLogin(within: .seconds(60)) == .refused)
-                try await run("ALTER \(owner) RESET ALL")
-            }
-            try await run("CREATE ROLE app")
-            try await run("ALTER ROLE app \(missing)")
             try await run("ALTER SYSTEM \(missing)")
             try await run("SELECT pg_reload_conf()")
             let fault = LoginCheck.failed("could not access file \"missing\": No such file or directory")
             #expect(await eventually(within: .seconds(60)) { await monitor.checkLogin(within: .seconds(60)) == fault })
             await session.close()
-            // Every backend reads this file, a WAL sender too.
             let map = server.layout.dataDirectory + "/global/pg_filenode.map"
             try #require(rename(map, map + ".moved") == 0)
             let result = await monitor.checkLogin(within: .seconds(60))

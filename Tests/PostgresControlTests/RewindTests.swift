@@ -60,9 +60,9 @@ struct RewindTests {
         var good = plain
         good.walLogHints = true
         #expect(RewindCommand.obstacle(layout, control: good) == nil)
-        #expect(!RewindCommand.needsOwnRecovery(layout, majorVersion: 15, control: good))
+        #expect(!RewindCommand.needsOwnRecovery(control: good))
         good.state = .inProduction
-        #expect(RewindCommand.needsOwnRecovery(layout, majorVersion: 14, control: good))
+        #expect(RewindCommand.needsOwnRecovery(control: good))
         layout.binaryNames = ["pg_rewind": "/no/such/pg_rewind"]
         #expect(RewindCommand.obstacle(layout, control: good) == "/no/such/pg_rewind does not exist")
         layout.usePgRewind = false

@@ -153,12 +153,20 @@ extension JobRunner {
         _ file: String, by command: String?, within time: Duration = .seconds(60), keepingAt path: String? = nil
     ) async -> Bool? {
         guard let command, !command.isEmpty else { return false }
-        let copy = path ?? state.path + "/history.probe"
-        let end = await shell(ArchiveCommandLine.expand(command, path: copy, file: file), within: time) { _ in }
-        if path == nil { await blocking { _ = unlink(copy) } }
+        let end = await fetch(file, by: command, within: time, keepingAt: path)
         if end.isSuccess { return true }
         guard case .exited(let status) = end, status <= 125 else { return nil }
         return false
+    }
+
+    /// Runs `restore_command` for a file.
+    func fetch(_ file: String, by command: String, within time: Duration, keepingAt path: String? = nil) async
+        -> CommandEnd
+    {
+        let copy = path ?? state.path + "/history.probe"
+        let end = await shell(ArchiveCommandLine.expand(command, path: copy, file: file), within: time) { _ in }
+        if path == nil { await blocking { _ = unlink(copy) } }
+        return end
     }
 
     /// Whether the archive has a timeline's history file; nil if that is not known in time.

@@ -139,7 +139,7 @@ extension Agent {
             }
         case .login:
             Task { [monitor] in
-                let result = await monitor?.checkLogin(within: .seconds(3)) ?? .passed
+                let result = await monitor?.checkLogin(within: .seconds(3)) ?? .unanswered
                 self.health.withLock { $0.ledger.loginEnded(result, at: SystemClock.now()) }
             }
         case .activity:

@@ -37,21 +37,8 @@ extension JobRunner {
             server.layout.startOverrides = lastStart.overrides(layout, version: catalog?.majorVersion)
             if lastStart.isHBAFaulty { newerHBA = try await files.takeLastHBA() }
         }
-        if isStandby, let formerTimelines = inputs.formerTimelines, let unwantedTimeline = inputs.unwantedTimeline {
-            let target = await firstKnown(of: formerTimelines)
-            if let target, target > unwantedTimeline,
-                let (control, _) = try await ControlFile.load(dataDirectory: layout.dataDirectory)
-            {
-                // No rule would lift a fixed target for the next leader. `latest` passes the unwanted timeline if no
-                // number on the way lacks a file.
-                let own = max(control.timeline, control.minimumRecoveryTimeline)
-                if own < target {
-                    try await TimelineNumbers.leaveOut(dataDirectory: layout.dataDirectory, from: own, to: target)
-                }
-            } else {
-                server.layout.startOverrides.append(
-                    ServerSetting("recovery_target_timeline", target?.description ?? "current"))
-            }
+        if isStandby, let target = try await fixedTimeline() {
+            server.layout.startOverrides.append(ServerSetting("recovery_target_timeline", target))
         }
         let logStart = LogTail.size(logFile)
         let launched: Result<(RunningPostmaster, StartOutcome), PostgresError>
@@ -74,6 +61,7 @@ extension JobRunner {
             await rememberPlaces()
             return .done
         case .exited:
+            if isStandby { await explainExit() }
             return .notStarted(
                 StartFailure(
                     "PostgreSQL exited during startup\(LogTail.lastErrors(logFile, from: logStart))",
@@ -92,14 +80,17 @@ extension JobRunner {
         return (process, outcome)
     }
 
-    /// Reports whenever the recovery has done something, until cancelled.
-    private func watchRecovery(_ postmaster: Int32, by work: @Sendable (RecoveryProgress) -> UInt64) async {
+    /// Reports whenever the server has done something, until cancelled.
+    private func watchRecovery(
+        _ postmaster: Int32?, step: String = "starting", by work: @Sendable (RecoveryProgress) -> UInt64
+    ) async {
+        guard let postmaster else { return }
         var last: [UInt64] = []
         while (try? await Task.sleep(for: .seconds(2), tolerance: .seconds(1))) != nil {
             let now = await blocking { RecoveryProgress.read(postmaster: postmaster) }
             if last == [work(now), now.restored] { continue }
             last = [work(now), now.restored]
-            progress(now.file.map { ["step": "replaying WAL", "file": .string($0)] } ?? ["step": "starting"])
+            progress(now.file.map { ["step": "replaying WAL", "file": .string($0)] } ?? ["step": .string(step)])
         }
     }
 
@@ -157,15 +148,21 @@ extension JobRunner {
 
     /// Restarts in the same role. A primary first writes a checkpoint, to shorten the downtime.
     func restart(_ role: StartRole) async throws(PostgresError) -> JobEnd {
+        let process = postmaster(.none).running()?.processID
         if case .primary = role {
             do throws(PostgresError) {
+                async let _: Void = watchRecovery(process, step: "checkpoint", by: \.replayWork)
                 try await PostgresOperations(layout: layout, logger: logger).checkpoint(within: await stopLimit)
             } catch {
                 if Task.isCancelled { return .cancelled }
                 logger.warning("the checkpoint before the restart failed: \(error)")
             }
         }
-        let stopped = try await stop(.fast)
+        let stopped: JobEnd
+        do {
+            async let _: Void = watchRecovery(process, step: "stopping", by: \.work)
+            stopped = try await stop(.fast)
+        }
         guard stopped == .done else { return stopped }
         return try await start(role)
     }
@@ -187,6 +184,7 @@ extension JobRunner {
         }
         let server = postmaster(.promoting, fence)
         let process = server.running()
+        let logStart = LogTail.size(logFile)
         do throws(GuardError) {
             try await client.promote(dataDirectory: layout.dataDirectory, term: fence)
         } catch {
@@ -202,8 +200,9 @@ extension JobRunner {
             }
             return .done
         }
-        return .failed(
-            process.isRunning ? "PostgreSQL is still in recovery" : "PostgreSQL exited during the promotion")
+        if process.isRunning { return .failed("PostgreSQL is still in recovery") }
+        await explainExit(promotingTo: target)
+        return .failed("PostgreSQL exited during the promotion\(LogTail.lastErrors(logFile, from: logStart))")
     }
 
     func follow(_ upstream: UpstreamTarget?) async throws(PostgresError) -> JobEnd {

@@ -34,6 +34,7 @@ struct JobRunner: Sendable {
     var lingering = Duration.seconds(1)
     var surveyed: @Sendable (WALSurvey) -> Void = { _ in }
     var foundStray: @Sendable (Timeline) -> Void = { _ in }
+    var explained: @Sendable (ExitCause) -> Void = { _ in }
     /// Whether `before_stop` has run already.
     var hasAskedHooks = false
     /// Has the agent's permanent session with its server.

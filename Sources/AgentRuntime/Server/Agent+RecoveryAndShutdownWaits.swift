@@ -12,25 +12,56 @@ extension Agent {
     /// Tells the machine which command PostgreSQL waits for. It decides what to do about one that does not end.
     func watchRecovery(every interval: Duration = .seconds(2)) async {
         while await nextRound(every: interval, isNeeded: machine.duties.watchesRecovery) {
-            let now = await runningRecoveryCall()
-            if now != recoveryCall { yield(.recoveryCalls(now)) }
-            recoveryCall = now
+            let (call, file) = await lookAtRecovery()
+            if call != recoveryCall { yield(.recoveryCalls(call)) }
+            recoveryCall = call
+            guard let file, file != replayedFile else { continue }
+            replayedFile = file
+            yield(.replayAdvanced)
         }
     }
 
-    private func runningRecoveryCall() async -> RecoveryCall? {
+    /// The command that runs, and the WAL file that is being replayed.
+    private func lookAtRecovery() async -> (call: RecoveryCall?, file: String?) {
         guard machine.duties.watchesRecovery, let postmaster = link.client?.latestStatus.postmaster else {
-            return nil
+            return (nil, nil)
         }
         let directory = inForce.layout.dataDirectory
         // The history of the new timeline is written after the archive was asked for the last time.
         let history = machine.duties.timelineToCome.map(TimelineAncestry.fileName)
         return await blocking {
             let progress = RecoveryProgress.read(postmaster: postmaster)
-            guard let process = progress.restoreCommand else { return nil }
+            guard let process = progress.restoreCommand else { return (nil, progress.file) }
             let isAtEnd = history.map { Files.exists("\(directory)/pg_wal/\($0)") } ?? false
-            return RecoveryCall(isAtEnd ? .end : .restore, process: process, written: progress.restored)
+            return (
+                RecoveryCall(isAtEnd ? .end : .restore, process: process, written: progress.restored), progress.file
+            )
         }
+    }
+
+    /// Tells the machine what the files show of a server that has not answered.
+    func reportUnanswered() async {
+        guard shared.status.sample == nil, !isReadingControl, let postmaster = link.client?.latestStatus.postmaster
+        else { return }
+        isReadingControl = true
+        defer { isReadingControl = false }
+        let directory = inForce.layout.dataDirectory
+        let (control, file) = await blocking {
+            (try? ControlFile.readAsData(dataDirectory: directory), PostmasterFile.read(dataDirectory: directory))
+        }
+        guard let control, let file, file.processID == postmaster, link.client?.latestStatus.postmaster == postmaster
+        else { return }
+        yield(.unanswered(control, isReady: file.status == .ready))
+    }
+
+    /// A job that waits for the server explains its exit itself.
+    func explainExit(after event: Event) {
+        guard case .server(.down(.initialized(let control), let exit?)) = event, exit.hasPrefix("exited"),
+            control.state == .inArchiveRecovery, shared.status.job == nil
+        else { return }
+        var runner = self.runner
+        runner.explained = { [yield] in yield(.exitExplained($0)) }
+        Task { [runner] in await runner.explainExit() }
     }
 
     func signalBackends(cancel: [Int32], terminate: [Int32], waking startup: Int32?) {

@@ -78,6 +78,8 @@ public struct ClusterStatus: Hashable, Sendable {
     /// Matriarch only.
     public var stallFailovers: StallFailovers?
     /// Matriarch only.
+    public var crashFailover: CrashFailover?
+    /// Matriarch only.
     public var logicalClients: LogicalClients?
     /// Matriarch only, oldest first.
     public var slotWarnings: [SlotWarning] = []
@@ -112,6 +114,7 @@ public struct ClusterStatus: Hashable, Sendable {
         own["acknowledged"] = acknowledged?.json
         own["unfenced"] = unfenced?.json
         own["stall_failovers"] = stallFailovers?.json
+        own["crash_failover"] = crashFailover?.json
         own["logical_clients"] = logicalClients?.json
         if !slotWarnings.isEmpty { own["slot_warnings"] = .array(slotWarnings.map(\.json)) }
         if !failoverSlots.isEmpty { own["failover_slots"] = .array(failoverSlots.map(JSONValue.string)) }
@@ -143,6 +146,7 @@ public struct ClusterStatus: Hashable, Sendable {
         status.acknowledged = own?["acknowledged"].flatMap(AcknowledgedPosition.init(json:))
         status.unfenced = own?["unfenced"].flatMap(UnfencedLeader.init(json:))
         status.stallFailovers = own?["stall_failovers"].flatMap(StallFailovers.init(json:))
+        status.crashFailover = own?["crash_failover"].flatMap(CrashFailover.init(json:))
         status.logicalClients = own?["logical_clients"].flatMap(LogicalClients.init(json:))
         status.slotWarnings = SlotWarning.all(in: own?["slot_warnings"])
         status.failoverSlots = ReplicationSlot.names(in: own?["failover_slots"]) ?? []

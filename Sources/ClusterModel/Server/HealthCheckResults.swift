@@ -32,11 +32,12 @@ package struct ServerUse: Hashable, Sendable {
 
 /// What a new login shows of the server's health.
 package enum LoginCheck: Hashable, Sendable {
-    /// It has succeeded, or shows nothing.
     case passed
+    /// The server was not reached in time, which other checks judge.
+    case unanswered
     /// The server does not admit the agent, or has no free connection.
     case refused
-    /// The server cannot start a session for anybody.
+    /// The server cannot start the session, because of an error of its own.
     case failed(String)
 }
 

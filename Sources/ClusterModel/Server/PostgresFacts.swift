@@ -116,6 +116,19 @@ public struct PostgresSample: Hashable, Sendable {
         }
     }
 
+    /// A checkpoint that has completed.
+    public struct Checkpoint: Hashable, Sendable {
+        /// Where its record begins.
+        public var location: LSN
+        /// Where a recovery from it begins.
+        public var redo: LSN
+
+        public init(location: LSN, redo: LSN) {
+            self.location = location
+            self.redo = redo
+        }
+    }
+
     /// The instant just before the query was sent.
     public var takenAt: Instant
     public var isInRecovery: Bool
@@ -145,6 +158,12 @@ public struct PostgresSample: Hashable, Sendable {
     public var slots: [ReplicationSlot]
     /// `max_slot_wal_keep_size` in bytes: PostgreSQL removes the WAL of a slot that keeps more. nil: no limit.
     public var slotLimit: UInt64?
+    /// `max_replication_slots`.
+    public var slotCapacity = 0
+    /// The latest checkpoint; on a standby, that of the latest restartpoint.
+    public var checkpoint: Checkpoint?
+    /// Whether this is a standby whose `recovery_target_timeline` is not `latest`. Only a restart changes that.
+    public var hasFixedTimeline = false
     public var hasRestoreCommand: Bool
     public var archiveMode = ArchiveMode.off
     /// Whether an agent has suspended `restore_command` for a switchover.
@@ -215,6 +234,12 @@ public struct PeerStatus: Hashable, Sendable {
     public var isAccepting = false
     /// Matriarch only: a health check of the member does not succeed.
     public var isStalled = false
+    /// Matriarch only: its PostgreSQL cannot start a session for its agent.
+    public var failsLogins = false
+    /// Matriarch only: its PostgreSQL has just started a session, while that of another member cannot.
+    public var hasPassedLogin = false
+    /// Matriarch only: it is being rewound, or is about to be.
+    public var claimsRewind = false
     /// Whether its PostgreSQL streams from another one.
     public var isStreaming = false
     /// How much a standby has received. After a change of the WAL's segment, replay is at its end before that has arrived.

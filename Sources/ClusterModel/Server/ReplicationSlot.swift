@@ -98,6 +98,14 @@ public struct PermanentSlot: Hashable, Sendable {
     }
 }
 
+extension ReplicationSlot {
+    /// The slot with which a primary retains the WAL that pg_rewind would need after a failover.
+    public static let forRewind = "matriarch_rewind"
+
+    /// The slots that have no client, because the agent itself moves them.
+    public static let ofAgent = [ArchiveProgress.slot, forRewind]
+}
+
 extension PostgresSample {
     /// The logical slots that PostgreSQL copies to the standbys, and whose clients wait for `synchronized_standby_slots`.
     public var failoverSlots: [ReplicationSlot] { slots.filter { !$0.isPhysical && $0.isFailover } }
@@ -105,6 +113,12 @@ extension PostgresSample {
     /// How many bytes of WAL the slot retains on this server.
     public func walKept(by slot: ReplicationSlot) -> UInt64 {
         slot.restartLSN.map { position.bytes(aheadOf: $0) } ?? 0
+    }
+
+    /// The same for a report. An unused physical slot may wait at the latest checkpoint, whose WAL PostgreSQL keeps anyway.
+    public func extraWALKept(by slot: ReplicationSlot) -> UInt64 {
+        guard slot.isPhysical, !slot.isActive, let checkpoint else { return walKept(by: slot) }
+        return slot.restartLSN.map { checkpoint.redo.bytes(aheadOf: $0) } ?? 0
     }
 }
 

@@ -14,7 +14,7 @@ extension SettingsTable {
             "How long a failing operation is retried. loop_wait + 2 * retry_timeout must not exceed ttl."),
         SettingRow(
             "primary_start_timeout", .duration, default: 300, least: 0, most: year, formerly: ["master_start_timeout"],
-            "How long a crashed primary may take to recover before another member takes over; 0: fail over immediately if possible."
+            "How long a crashed primary may take to recover before another member takes over; 0: fail over immediately if possible. After such a failover, a crashed primary recovers in place for 10 minutes."
         ),
         SettingRow(
             "primary_stall_timeout", .duration, default: 20, least: 0, most: year, ours: true,

@@ -149,7 +149,7 @@ extension ClusterReport {
         // A member that does not use its slot has a finding of its own.
         let ours = (members.map(\.name) + missingMembers.map(\.name)).map(ReplicationSlot.name(forMember:))
         let unused = (leader?.status?.details?.unusedSlots ?? []).filter {
-            !ours.contains($0) && $0 != ArchiveProgress.slot
+            !ours.contains($0) && !ReplicationSlot.ofAgent.contains($0)
         }
         return logical
             + unused.map {

@@ -103,6 +103,9 @@ extension RuleTable {
         follow.diverged follow.twin
         This standby has diverged: it has WAL that the leader does not have. The agent stops it, and then rewinds or reinitializes it.
 
+        follow.fixedTimeline
+        This standby was started on its own timeline, because its data did not fit the newest one in the archive. It fits the leader's, so the agent restarts it to follow the leader.
+
         follow.overridden
         Another program has changed or emptied `primary_conninfo`. The agent restores its own value.
         To stream from another member, use the tag `replicatefrom`.
@@ -163,6 +166,10 @@ extension RuleTable {
         Another program has promoted this standby. Unless the cluster is paused, the agent stops it.
         To promote a standby, use `matriarch switchover`.
 
+        recovery.commandFailed
+        PostgreSQL has exited because `restore_command` or `recovery_end_command` could not be run, was killed, or delivered a WAL file of the wrong size. The agent starts or promotes it without that command. The next start tries the command again.
+        Repair the command, or move the damaged file out of the archive. Then restart this member if it is a standby.
+
         recovery.waits recovery.stopping recovery.leaveOut
         A command such as `restore_command` blocks recovery. If the command does not finish, the agent restarts PostgreSQL without it.
         Repair the archive.
@@ -178,7 +185,10 @@ extension RuleTable {
         This member's data has not diverged from the leader's, so PostgreSQL starts as a standby.
 
         rejoin.wait rejoin.waitCheckpoint rejoin.waitHistory
-        This member waits to rejoin the cluster, for example until the new leader has recorded its timeline or completed its first checkpoint.
+        This member waits to rejoin the cluster, for example until the new leader's server has told its timeline history or completed its first checkpoint.
+
+        rejoin.waitTurn
+        This member must be rewound, and waits until another member's rewind has ended. An interrupted rewind destroys the data, so two at once could leave only the leader's copy.
 
         rejoin.rewind
         This member has diverged. pg_rewind removes the changes that the leader does not have.

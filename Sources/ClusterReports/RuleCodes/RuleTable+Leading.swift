@@ -170,6 +170,10 @@ extension RuleTable {
         primary.restartInPlace primary.startAsStandby
         The leader's PostgreSQL is down, and the agent starts it.
 
+        primary.recoversInPlace
+        The crash recovery has exceeded `primary_start_timeout`, but the leader stays. Another leader has given way after a crash within the last ten minutes, or is still rejoining, so the cause probably moves with the clients. A recovery that fails or hangs still causes a failover.
+        Read PostgreSQL's log to find the query that causes the crashes, and look for the OOM killer in the kernel's log.
+
         primary.crashLoop primary.giveWay primary.hangs
         The leader's PostgreSQL crashes repeatedly, hangs, or does not become the primary in time. The leader steps down so that another member can be promoted.
         Read PostgreSQL's log on this member.
@@ -186,8 +190,8 @@ extension RuleTable {
         Check whether the disk is mounted.
 
         primary.unseen
-        The primary is running, but refuses the agent's connections.
-        Allow the agent's superuser in `pg_hba`.
+        The primary is running, but the agent cannot open a session.
+        Allow the agent's superuser in `pg_hba`, or end some sessions if clients have taken all connections.
 
         promote.prepare promote.preparing promote.arming promote.names promote.leaseTooShort
         The new leader prepares its promotion: it records the promotion, arms the guard and sets `synchronous_standby_names`.
@@ -204,6 +208,10 @@ extension RuleTable {
         promote.waits promote.leaveOut
         The promotion waits for `restore_command` or `recovery_end_command`. If the command does not finish, PostgreSQL is restarted and promoted without it.
         Repair the archive.
+
+        promote.repeat
+        The promotion hangs or has failed, and no other member can be promoted. The agent restarts PostgreSQL and promotes it again. If that fails too, it releases the leader key for one `ttl`.
+        Read PostgreSQL's log.
 
         promote.failed promote.stuck promote.namesRefused
         The promotion has failed. This member steps down so that another member can be promoted.

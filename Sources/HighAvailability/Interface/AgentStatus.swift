@@ -15,6 +15,9 @@ public struct AgentStatus: Sendable {
     /// The clients of this primary's WAL that are not members.
     public var walClients: [WALClient] = []
     public var health = HealthStatus()
+    /// See ``PeerStatus``.
+    public var hasPassedLogin = false
+    public var claimsRewind = false
     /// The last view of the store.
     public var view: ClusterView?
     public var storeLastSeen: WallTime?

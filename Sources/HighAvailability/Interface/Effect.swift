@@ -197,6 +197,8 @@ public enum Effect: Hashable, Sendable {
     case answerCopy(RequestID, refusal: String?)
     /// Takes one sample of PostgreSQL.
     case sample
+    /// Opens and closes a session with PostgreSQL; answered with `loginChecked`.
+    case checkLogin(EffectID)
     /// Makes the running standby connect to its upstream now, instead of at its next attempt.
     case wakeReceiver
     /// Asks an upstream for its state, and whether it has the WAL from this position on; answered with

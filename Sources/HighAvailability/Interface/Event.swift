@@ -288,11 +288,18 @@ public enum Event: Hashable, Sendable {
     case sampleFailed(String)
     /// PostgreSQL runs, and does not let the agent log in.
     case sampleRefused(String)
+    /// What the files of a running server show, after a sample has failed. `isReady`: it has begun to accept connections.
+    case unanswered(ControlData, isReady: Bool)
     case health(HealthReport)
+    case loginChecked(EffectID, hasPassed: Bool)
     /// A run of the operator's own check has ended; `failure` is nil if it passed.
     case ownCheckEnded(failure: String?, beganAt: Instant)
     /// The command that the recovery of PostgreSQL waits for now; nil: none.
     case recoveryCalls(RecoveryCall?)
+    /// The recovery of PostgreSQL has gone on to another WAL file.
+    case replayAdvanced
+    /// Why a standby has exited by itself. If a job was waiting for that server, this comes before the job's end.
+    case exitExplained(ExitCause)
     /// The free space on each disk that PostgreSQL writes to.
     case diskMeasured([FreeSpace])
     /// The disk of `state_dir` has no free space.

@@ -12,6 +12,10 @@ public struct HealthStatus: Hashable, Sendable {
         public var isOwnCheck: Bool
         /// Whether only a tablespace is stalled, so that other sessions go on.
         public var isOfTablespace = false
+        /// Whether the server cannot start sessions.
+        public var isOfLogins = false
+        /// Whether no other member has passed a login meanwhile. Such a stall is only reported, and never counts as exceeded.
+        public var isUnconfirmed = false
         /// Why this leader does not give way although the limit is exceeded.
         public var stays: String?
 
@@ -57,6 +61,9 @@ public struct HealthStatus: Hashable, Sendable {
     public var stallCount: UInt64 = 0
     /// Nil until the check has a result for the running server.
     public var ownCheck: OwnCheck?
+
+    /// The present stall, unless it is only reported.
+    var confirmedStall: Stall? { stall?.isUnconfirmed == true ? nil : stall }
 
     public init() {}
 }

@@ -29,6 +29,7 @@ package struct JobInputs: Sendable {
     /// The timelines that a standby may follow instead of the newest, which is that of a revoked restore; the best first.
     package let formerTimelines: [Timeline]?
     package let unwantedTimeline: Timeline?
+    package let timelineChoice: TimelineChoice
     /// The data by which the start of a synchronous primary was judged. It must not have been replaced since.
     package let judgedData: ControlData?
     /// Whether the leader stops without a successor, which would archive its last WAL.
@@ -50,6 +51,7 @@ package struct JobInputs: Sendable {
         restoredPrimary = world.restoredPrimary
         formerTimelines = world.formerTimelines
         unwantedTimeline = world.unwantedTimeline
+        timelineChoice = world.timelineChoice
         judgedData = world.settings.synchronous.isOn ? world.control : nil
         lacksSuccessor = world.handover?.candidates.isEmpty == true
     }

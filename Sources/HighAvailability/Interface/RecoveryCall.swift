@@ -18,3 +18,11 @@ public struct RecoveryCall: Hashable, Sendable {
         self.process = process
     }
 }
+
+/// A known reason for which a standby exits by itself.
+public enum ExitCause: Hashable, Sendable {
+    /// PostgreSQL takes this failure of a command for fatal. `file`: the one that it asked for, if that is known.
+    case command(RecoveryCommand, file: String?, why: String)
+    /// It has received only a part of the WAL of a newer timeline, and does not get past that.
+    case partOfTimeline
+}

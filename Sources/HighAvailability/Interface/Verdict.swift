@@ -41,6 +41,8 @@ package enum Intention: Hashable, Sendable {
     case stopServer(StopMode)
     /// The data has diverged from the leader of this term. Stop, to rejoin.
     case stopDiverged(Fence)
+    /// Claims the turn to be rewound or leaves it to another member, and asks the others for their claims.
+    case seekRewindTurn(isClaimed: Bool)
     /// Stream from the leader instead of this member, which lacks the WAL that is needed.
     case avoidUpstream(String)
     /// Restart the standby. The start copies the leader's logical slots.
@@ -67,6 +69,8 @@ package enum Intention: Hashable, Sendable {
     case runPrePromote(Fence)
     case promote(Fence)
     case failPromotion(String)
+    /// Kills the standby, to start and promote it again in the same term.
+    case repeatPromotion
     case beginHandover(candidate: String?, isLeaving: Bool, request: FailoverRequest?)
     case handOver([String])
     /// The leader of a standby cluster only releases the leader key.

@@ -104,6 +104,7 @@ package struct ClusterReport: Sendable {
     /// In asynchronous mode, the only members that may lead, if logical replication clients wait for them.
     package var awaited: AwaitedStandbys?
     package var slotWarnings: [SlotWarning]
+    package var crashFailover: CrashFailover?
     package var missingMembers: [Roster.Entry]
     /// The in-place restore that has not ended.
     package var restore: RestoreRecord?
@@ -154,6 +155,7 @@ package struct ClusterReport: Sendable {
         }
         awaited = own?["awaited"].flatMap(AwaitedStandbys.init(json:))
         slotWarnings = SlotWarning.all(in: own?["slot_warnings"])
+        crashFailover = own?["crash_failover"].flatMap(CrashFailover.init(json:))
         missingMembers = Roster.Entry.all(in: own?["missing_members"])
         restore = RestoreRecord(json: own?["restore"])
         rollingRestart = own?["rolling_restart"].flatMap(RollingRestartRecord.init(json:))
@@ -202,6 +204,7 @@ public enum ClusterDocument {
         if let warnings = view.status?.slotWarnings, !warnings.isEmpty {
             own["slot_warnings"] = .array(warnings.map(\.json))
         }
+        own["crash_failover"] = view.status?.crashFailover?.json
         let missing = view.missingMembers
         if !missing.isEmpty { own["missing_members"] = .array(missing.map(\.json)) }
         if let restore = view.promotions.restore, restore.remark != nil { own["restore"] = restore.json }

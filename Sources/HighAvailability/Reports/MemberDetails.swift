@@ -51,7 +51,7 @@ package struct MemberDetails: Sendable {
                     [
                         "name": .string(slot.name), "physical": .bool(slot.isPhysical), "active": .bool(slot.isActive),
                         "lost": .bool(slot.isLost),
-                        "wal_bytes": .integer(Int64(clamping: sample?.walKept(by: slot) ?? 0)),
+                        "wal_bytes": .integer(Int64(clamping: sample?.extraWALKept(by: slot) ?? 0)),
                     ]
                 }),
             "archive": [

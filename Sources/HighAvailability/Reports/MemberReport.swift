@@ -176,6 +176,8 @@ extension MemberReport {
         if !status.instance.isEmpty { own["instance"] = .string(status.instance) }
         if status.isAccepting { own["accepting"] = true }
         if status.hasLetGo { own["let_go"] = true }
+        if status.hasPassedLogin { own["passed_login"] = true }
+        if status.claimsRewind { own["claims_rewind"] = true }
         if let ballot = status.ballot { own["ballot"] = .string(ballot.description) }
         if let term = status.silentTerm { own["silent_term"] = .string(term.description) }
         if status.hasUnprovenSlots { own["unproven_slots"] = true }
@@ -259,7 +261,10 @@ extension PeerStatus {
             status.guardCoverage = own["fence"]?.string.flatMap(GuardCoverage.init(rawValue:))
             status.acceptsNoWrites = own["silent"]?.bool ?? false
             status.isAccepting = own["accepting"]?.bool ?? status.isAccepting
-            status.isStalled = own["stall"]?.object != nil
+            status.isStalled = own["stall"]?.object != nil && own["stall"]?["unconfirmed"]?.bool != true
+            status.failsLogins = own["stall"]?["logins"]?.bool ?? false
+            status.hasPassedLogin = own["passed_login"]?.bool ?? false
+            status.claimsRewind = own["claims_rewind"]?.bool ?? false
             status.isInRecovery = status.isInRecovery ?? own["was_in_recovery"]?.bool
             status.replayWait = ReplayWait(json: own["replay_wait"])
             status.walClients = (own["wal_clients"]?.array ?? []).prefix(100).compactMap(WALClient.init(json:))

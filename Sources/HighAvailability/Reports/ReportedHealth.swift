@@ -84,6 +84,8 @@ extension ReportedHealth {
                 "reason": .string(stall.reason), "since": .string(stall.since.iso8601(fractionDigits: 0)),
                 "exceeded": .bool(stall.isExceeded), "own_check": .bool(stall.isOwnCheck),
             ]
+            if stall.isOfLogins { object["logins"] = true }
+            if stall.isUnconfirmed { object["unconfirmed"] = true }
             object["stays"] = stall.stays.map(JSONValue.string)
             own["stall"] = .object(object)
         }

@@ -15,6 +15,9 @@ struct CrashRecovery: Hashable, Sendable {
     /// To notice the crash, and to elect a leader.
     static let failover = Duration.seconds(2)
 
+    /// A `primary_start_timeout` within which an ordinary crash recovery ends.
+    static let recommendedLimit = Duration.seconds(15)
+
     private var syncing: Duration { syncMethod == "syncfs" ? .zero : .seconds(files) / Self.filesPerSecond }
     var estimate: Duration { .seconds(1) + syncing + .seconds(walBytes >> 20) / Self.megabytesPerSecond }
 
@@ -31,15 +34,23 @@ struct CrashRecovery: Hashable, Sendable {
         let isSafe = store.isSynchronous && !store.commitsLocally && !hasWeakerCommits
         let standby =
             "; a standby that can be promoted replaces the primary after \(limit.secondsText) (primary_start_timeout)"
+        let recommended = "-s primary_start_timeout=\(Self.recommendedLimit.components.seconds)"
+        let loss = isSafe ? "" : ", which can lose the last commits that did not wait for a standby"
+        if limit == .zero {
+            return DoctorFinding(
+                .failover, .warning,
+                text + "; with primary_start_timeout 0, even the crash of one backend causes a failover" + loss
+                    + ". The former primary must then be rewound, and is no standby meanwhile",
+                remedy: "to let an ordinary crash recover in place: matriarch edit-config \(recommended)")
+        }
         if failsOver, !isSafe {
             return DoctorFinding(
-                .failover, store.isSynchronous ? .warning : .fine,
-                text + standby + ", which can lose the last commits that did not wait for a standby",
+                .failover, store.isSynchronous ? .warning : .fine, text + standby + loss,
                 remedy: "to keep them, raise primary_start_timeout, so that the leader waits for the recovery")
         }
         var changes: [String] = []
         if syncMethod == "fsync", syncing > .seconds(1) { changes.append("-p recovery_init_sync_method=syncfs") }
-        if isSafe, !failsOver, estimate > Self.failover { changes.append("-s primary_start_timeout=0") }
+        if isSafe, !failsOver, estimate > Self.recommendedLimit + Self.failover { changes.append(recommended) }
         let remedy = "to shorten the downtime: matriarch edit-config \(changes.joined(separator: " "))"
         return DoctorFinding(
             .failover, .fine, text + (failsOver ? standby : ""), remedy: changes.isEmpty ? nil : remedy)

@@ -204,9 +204,9 @@ enum DoctorRules {
     /// A slot retains WAL while its client is disconnected, which can fill the disk.
     static func slots(_ host: HostFacts) -> [DoctorFinding] {
         guard let free = host.freeForWAL else { return [] }
-        // The agent limits the archive's slot, and reports that itself.
+        // The agent moves and limits its own slots.
         return host.keptWAL.filter {
-            $0.slot != ArchiveProgress.slot && $0.bytes >= 256 << 20 && (!$0.isActive || $0.bytes > free / 4)
+            !ReplicationSlot.ofAgent.contains($0.slot) && $0.bytes >= 256 << 20 && (!$0.isActive || $0.bytes > free / 4)
         }.map { kept in
             DoctorFinding(
                 .files, kept.bytes > free / 2 ? .error : .warning,

@@ -81,12 +81,10 @@ struct PlanRestartCommand: AsyncParsableCommand {
         var heirs: [String] = []
         if let leader = live.picture.leader, order.contains(leader) {
             heirs = live.picture.forecast(losing: [leader]).leaders
-            let limit = live.picture.settings.primaryStartTimeout.milliseconds / 1000
             report.sentences.append(
                 heirs.isEmpty
                     ? "If \(leader) failed to start, no other member could be promoted."
-                    : "If \(leader) did not start within \(limit) s (primary_start_timeout), "
-                        + "\(heirs.joined(last: "or")) would take over.")
+                    : "If \(leader) failed to start, \(heirs.joined(last: "or")) would take over.")
         }
         report.document = [
             "possible": .bool(isGood), "restarts": .array(rows),

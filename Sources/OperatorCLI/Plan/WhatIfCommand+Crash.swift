@@ -2,27 +2,32 @@ import AgentConfiguration
 import ClusterModel
 import ClusterReports
 import HighAvailability
+import PluginInterfaces
 import Simulation
 
 extension WhatIfCommand {
     /// The simulator has no data, so the recovery is estimated from this host's copy.
-    func printCrash(_ live: LivePicture, scope: String?) async throws {
+    func printCrash(_ live: LivePicture, _ cluster: ClusterReport) async throws {
         let (environment, picture) = (CommandEnvironment.current, live.picture)
         guard let leader = picture.leader else { throw CommandFailure("the cluster has no leader") }
         if picture.configuration["pause"]?.flag == true {
             throw CommandFailure(
                 "the cluster is paused, so no agent would restart or replace a postmaster that has crashed")
         }
-        guard let path = try environment.configurationFile(cluster.connection.config),
+        guard let path = try environment.configurationFile(self.cluster.connection.config),
             case let facts = try await environment.examine(path, ClusterAccess.patience),
-            scope == nil || facts.settings?.scope == scope, let recovery = facts.host?.crashRecovery
+            cluster.scope == nil || facts.settings?.scope == cluster.scope, let recovery = facts.host?.crashRecovery
         else {
             throw CommandFailure(
                 "--crash needs a running member on this host: specify its configuration file with -c FILE")
         }
         let forecast = picture.forecast(losing: [leader], andStore: false, stalling: [])
         let limit = picture.settings.primaryStartTimeout
-        let failsOver = limit < recovery.estimate && forecast.takesWrites
+        let last = cluster.crashFailover.flatMap { last in
+            let key = last.member == leader ? nil : cluster.member(last.member)?.key
+            return last.counts(at: SystemClock.wallTime(), key: key) ? last : nil
+        }
+        let failsOver = limit < recovery.estimate && forecast.takesWrites && last == nil
         let leaders = failsOver ? forecast.leaders : [leader]
         let mayLose = failsOver && (forecast.mayLoseCommits || facts.host?.weakerCommits.isEmpty == false)
         let seconds = Int64((failsOver ? limit + CrashRecovery.failover : recovery.estimate).seconds.rounded(.up))
@@ -30,7 +35,7 @@ extension WhatIfCommand {
         report.sentences = [
             failsOver
                 ? "\(leaders.joined(last: "or")) would become the leader, because primary_start_timeout is \(limit.secondsText)."
-                : "\(leader) would remain the leader.",
+                : "\(leader) would remain the leader\(last.map { ", because \($0.member) has just given way after a crash" } ?? "").",
             "Commits would continue after about \(seconds) s.",
             mayLose ? "The last acknowledged commits could be lost." : "No acknowledged commit would be lost.",
         ]

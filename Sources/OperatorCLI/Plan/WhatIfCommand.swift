@@ -75,7 +75,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
                 for name in lose + stall where report.member(name) == nil { throw report.unknown(name) }
                 let lost = try lose + loseZone.flatMap { try Self.members(of: $0, report) }
                 var live = try await LivePicture(report, access)
-                if crash { return try await printCrash(live, scope: report.scope) }
+                if crash { return try await printCrash(live, report) }
                 if !loseZone.isEmpty, !loseStore {
                     live.remarks.append(
                         "The store is assumed to stay available; add --lose-store if most of its servers are in the zone"

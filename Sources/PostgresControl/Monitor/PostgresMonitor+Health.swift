@@ -36,32 +36,14 @@ extension PostgresMonitor {
 
     /// Logs in and out. A server can fail to start sessions although its postmaster responds and older sessions work.
     package func checkLogin(within time: Duration) async -> LoginCheck {
-        let layout = here
-        let first = await Self.logIn(ConnectionTarget(local: layout, scope: scope), within: time)
-        guard case .failed = first else { return first }
-        // The cause may be a setting of the agent's role or database. A replication connection has neither.
-        var other = ConnectionTarget(layout.endpoint(scope), of: layout, isReplication: true)
-        if case .failed = await Self.logIn(other, within: time) { return first }
-        // But it skips a part of a session's start, such as `session_preload_libraries`.
-        (other.isReplication, other.database) = (false, layout.database == "template1" ? "postgres" : "template1")
-        guard other.login.user != layout.superuser.user, case .failed = await Self.logIn(other, within: time) else {
-            return .refused
-        }
-        // A setting in the catalog is replicated, so a successor would fail too. Only an open session can still reset it.
-        let replicated = try? await connection?.query(
-            Self.replicatedLibrariesStatement, [other.login.user, other.database], within: time)
-        return replicated?.value == "f" ? first : .refused
-    }
-
-    private static func logIn(_ target: ConnectionTarget, within time: Duration) async -> LoginCheck {
-        var target = target
+        var target = ConnectionTarget(local: here, scope: scope)
         target.showsSQLState = true
         do throws(PostgresError) {
             try await PostgresConnection.connect(target, within: time).close()
             return .passed
         } catch {
-            return faultOfServer(in: error.message).map(LoginCheck.failed)
-                ?? (error.kind == .notAuthorized ? .refused : .passed)
+            return Self.faultOfServer(in: error.message).map(LoginCheck.failed)
+                ?? (error.kind == .notAuthorized ? .refused : .unanswered)
         }
     }
 
@@ -100,13 +82,6 @@ extension PostgresMonitor {
         resolved = (postmaster, named, all)
         return all
     }
-
-    private static let replicatedLibrariesStatement = """
-        SELECT EXISTS (SELECT 1 FROM pg_db_role_setting, unnest(setconfig) s
-          WHERE s ~ '^((session|local)_preload_libraries|dynamic_library_path)='
-            AND (setrole = 0 OR setrole IN (SELECT oid FROM pg_roles WHERE rolname = $1))
-            AND (setdatabase = 0 OR setdatabase IN (SELECT oid FROM pg_database WHERE datname = $2)))
-        """
 
     private static let othersStatement = """
         SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()::text END AS flushed,

@@ -280,7 +280,7 @@ public actor PostgresMonitor {
             'YYYY-MM-DD HH24:MI:SS.US') || '+00:00' END AS replay_time,
           CASE WHEN recovering THEN pg_is_wal_replay_paused() END AS paused,
           CASE WHEN NOT recovering THEN substr(pg_walfile_name(pg_current_wal_insert_lsn()), 1, 8) END AS own_timeline,
-          (SELECT timeline_id FROM pg_control_checkpoint()) AS checkpoint_timeline,
+          c.timeline_id AS checkpoint_timeline, c.checkpoint_lsn::text AS checkpoint, c.redo_lsn::text AS redo,
           CASE WHEN recovering THEN (SELECT min_recovery_end_timeline FROM pg_control_recovery()) END
             AS recovery_timeline,
           CASE WHEN recovering THEN (SELECT json_build_object('status', r.status, 'timeline', r.received_tli, 'host',
@@ -298,6 +298,8 @@ public actor PostgresMonitor {
             to_jsonb(l)->'synced')) FROM pg_replication_slots l
             WHERE NOT l.temporary AND (recovering OR l.slot_name <> 'pg_conflict_detection')) AS slots,
           pg_size_bytes(current_setting('max_slot_wal_keep_size')) AS slot_limit,
+          current_setting('max_replication_slots') AS slot_capacity,
+          recovering AND current_setting('recovery_target_timeline') <> 'latest' AS fixed_timeline,
           current_setting('archive_mode') AS archive_mode,
           CASE WHEN recovering THEN current_setting('restore_command', true) END AS restore_command,
           CASE WHEN recovering THEN current_setting('primary_conninfo', true) END AS conninfo,
@@ -318,7 +320,7 @@ public actor PostgresMonitor {
             (SELECT json_agg('line ' || h.line_number || ': ' || h.error) FROM pg_hba_file_rules h WHERE h.error IS NOT NULL)
             END AS rules,
           (SELECT json_object_agg(n, current_setting(n, true)) FROM unnest($1::text[]) AS n) AS controlled
-        FROM here
+        FROM here, pg_control_checkpoint() c
         """
 
     /// Adds the positions that the clients of the logical slots have requested.
@@ -386,6 +388,11 @@ public actor PostgresMonitor {
         }
         // -1 means that there is none.
         sample.slotLimit = result["slot_limit"].flatMap { UInt64($0) }
+        sample.slotCapacity = result["slot_capacity"].flatMap { Int($0) } ?? 0
+        sample.hasFixedTimeline = result["fixed_timeline"] == "t"
+        if let location = lsn("checkpoint"), let redo = lsn("redo") {
+            sample.checkpoint = PostgresSample.Checkpoint(location: location, redo: redo)
+        }
         sample.senders = (json("senders")?.array ?? []).compactMap(\.object).map(sender)
         return sample
     }

@@ -156,7 +156,7 @@ public struct PostgresOperations: Sendable {
         public var bytes: UInt64
     }
 
-    /// What the replication slots keep, the most first.
+    /// What the replication slots keep, the most first. See `PostgresSample.extraWALKept(by:)`.
     public func walKeptBySlots(within time: Duration) async throws(PostgresError) -> [KeptWAL] {
         try await query(Self.keptWAL, within: time).rows.compactMap { row in
             guard row.count == 3, let name = row[0], let bytes = row[2].flatMap({ UInt64($0) }) else { return nil }
@@ -165,8 +165,9 @@ public struct PostgresOperations: Sendable {
     }
 
     private static let keptWAL = """
-        SELECT slot_name, active, greatest(0, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
-          ELSE pg_current_wal_lsn() END - restart_lsn)::bigint AS kept
+        SELECT slot_name, active, greatest(0, CASE
+          WHEN slot_type = 'physical' AND NOT active THEN (SELECT redo_lsn FROM pg_control_checkpoint())
+          WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn)::bigint AS kept
         FROM pg_replication_slots WHERE restart_lsn IS NOT NULL ORDER BY kept DESC LIMIT 100
         """
 

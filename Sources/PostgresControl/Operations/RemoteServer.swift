@@ -61,6 +61,26 @@ public struct RemoteServer: Hashable, Sendable {
             ancestry: ancestry, majorVersion: await connection.serverVersion / 10_000)
     }
 
+    /// The server's history files of these timelines, as a WAL receiver fetches them.
+    package func historyFiles(
+        of timelines: [Timeline], within time: Duration
+    ) async throws(PostgresError) -> [(timeline: Timeline, text: String)] {
+        let until = SystemClock.now() + time
+        let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
+        return try await PostgresConnection.with(target, within: time) { connection throws(PostgresError) in
+            var files: [(timeline: Timeline, text: String)] = []
+            for timeline in timelines {
+                let answer = try await connection.simpleQuery(
+                    "TIMELINE_HISTORY \(timeline)", within: until - SystemClock.now())
+                guard let text = answer["content"] else {
+                    throw PostgresError(.malformed, "the answer to TIMELINE_HISTORY \(timeline) contains no history")
+                }
+                files.append((timeline, Self.plainText(text)))
+            }
+            return files
+        }
+    }
+
     /// The content is plain text, or possibly hexadecimal if its type is bytea.
     static func plainText(_ text: String) -> String {
         guard text.hasPrefix("\\x") else { return text }

@@ -60,13 +60,14 @@ public struct ServerCommand: Hashable, Sendable {
     }
 
     /// Recovers a crashed data directory in single-user mode and stops, because pg_rewind needs a clean shutdown.
-    /// Keeps all WAL and archives nothing.
+    ///
+    /// Keeps all WAL. The recovery that pg_rewind would run itself ends with a checkpoint that recycles what pg_rewind reads next.
     public static func crashRecovery(_ layout: PostgresLayout) -> ServerCommand {
         ServerCommand(
             executable: layout.programPath("postgres") ?? layout.program("postgres"),
             arguments: [
                 "--single", "-D", layout.dataDirectory, "-c", "config_file=\(layout.mainConfigFile)", "-c",
-                "archive_mode=on", "-c", "archive_command=false", "-c", "synchronous_standby_names=", "template1",
+                "wal_keep_size=1000TB", "-c", "synchronous_standby_names=", "template1",
             ], workingDirectory: layout.dataDirectory)
     }
 }

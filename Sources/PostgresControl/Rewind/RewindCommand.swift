@@ -11,6 +11,16 @@ public final class RewindOutput: Sendable {
     /// Whether pg_rewind may have changed the data. Before that it only reads.
     public var hasBegunToCopy: Bool { isCopying.withLock { $0 } }
 
+    /// Whether a line says that there is no connection to the source, or no longer.
+    package static func showsLostSource(_ line: String) -> Bool {
+        [
+            "connection to server", "could not connect to server", "server closed the connection",
+            "terminating connection",
+            "no connection to the server", "could not receive data from server", "could not send data to server",
+            "SSL SYSCALL error", "SSL connection has been closed", "SSL error: unexpected eof",
+        ].contains { line.contains($0) }
+    }
+
     /// Takes a line. Returns how many bytes are copied, if that is all it says: `  512/1024 kB (50%) copied`.
     public func take(_ line: String) -> (done: Int64, total: Int64)? {
         if line.contains("need to copy") { isCopying.withLock { $0 = true } }
@@ -52,12 +62,14 @@ public enum RewindCommand {
         return "an in-place restore lies between this data and the leader's"
     }
 
-    /// Whether the agent must first recover a crashed data directory itself (`ServerCommand.crashRecovery`). pg_rewind
-    /// can do this, but before version 15 it does not find a configuration outside of the data directory.
+    /// Whether the agent must first recover a crashed data directory itself (`ServerCommand.crashRecovery`).
+    public static func needsOwnRecovery(control: ControlData) -> Bool {
+        control.state != .shutDown && control.state != .shutDownInRecovery
+    }
+
+    @available(*, deprecated, renamed: "needsOwnRecovery(control:)")
     public static func needsOwnRecovery(_ layout: PostgresLayout, majorVersion: Int, control: ControlData) -> Bool {
-        if control.state == .shutDown || control.state == .shutDownInRecovery { return false }
-        return majorVersion < 15
-            && (layout.configDirectory != layout.dataDirectory || layout.configBaseName != "postgresql")
+        needsOwnRecovery(control: control)
     }
 
     /// Whether pg_rewind can fetch missing WAL with `restore_command`, which must be in the configuration that it

@@ -6,6 +6,32 @@ public import ClusterModel
 /// after the two servers diverged, the WAL in between is missing, and a standby would wait for it forever without
 /// accepting connections.
 public enum RewoundWAL {
+    /// The files in `pg_wal` that pg_rewind may read, and their size. The data has been shut down. Blocks.
+    ///
+    /// - Parameter checkpoint: the data's last checkpoint before any crash recovery.
+    package static func inputs(
+        dataDirectory: String, checkpoint: LSN, source: TimelineAncestry
+    ) throws(PostgresError) -> (files: [String], size: UInt64) {
+        guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory) else { return ([], 0) }
+        let history = try TimelineAncestry.read(dataDirectory: dataDirectory, of: control)
+        guard let fork = history.fork(from: source) else { return ([], 0) }
+        let size = UInt64(geometry.walSegmentSize)
+        // It is not known where the checkpoint before the last one is. The last record may go on in the next segment.
+        let first = checkpoint < fork ? checkpoint : .zero
+        let last = LSN(max(control.checkpoint, control.minimumRecoveryEnd).bytes + size)
+        let timelines = Set(history.steps.map(\.timeline) + [history.timeline])
+        let names = try Files.list(dataDirectory + "/pg_wal") ?? []
+        let segments = names.filter { name in
+            WALSegment(named: name, size: size).map {
+                timelines.contains($0.timeline) && $0.end > first && $0.start <= last
+            } == true
+        }
+        return (
+            segments.sorted() + names.filter { $0 == TimelineAncestry.fileName(history.timeline) },
+            UInt64(segments.count) * size
+        )
+    }
+
     /// The first missing segment that recovery needs; nil if none is missing. `leader` is the source's timeline with
     /// its ancestors.
     ///

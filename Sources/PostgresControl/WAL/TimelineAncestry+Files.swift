@@ -49,6 +49,19 @@ extension TimelineAncestry {
             ?? TimelineAncestry(timeline: timeline)
     }
 
+    /// Whether a recovery of stopped data can follow this history. Blocks.
+    package func continues(dataDirectory: String) throws(PostgresError) -> Bool {
+        guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory) else { return true }
+        guard let end = switchpoint(of: max(control.timeline, control.minimumRecoveryTimeline)),
+            control.checkpoint < end, control.minimumRecoveryEnd <= end
+        else { return false }
+        // A primary that has crashed replays all of its own WAL first. Its end is known only to the page.
+        guard [.inProduction, .shuttingDown, .inCrashRecovery].contains(control.state),
+            let beyond = try DivergedWAL.find(dataDirectory: dataDirectory, leader: self)
+        else { return true }
+        return beyond.end.bytes(aheadOf: beyond.fork) <= geometry.walBlockSize
+    }
+
     /// Writes the history file into a data directory that does not have it, so that recovery follows this timeline.
     public func write(dataDirectory: String) throws(PostgresError) {
         let file = Self.fileName(timeline)

@@ -30,8 +30,13 @@ struct Witness {
     private(set) var handover: (leader: String, notice: HandoverNotice)?
     /// Whether an operator has asked it to reinitialize its data.
     private(set) var wasAskedToReinitialize = false
-    /// How often PostgreSQL has exited by itself with the present data.
+    /// How often PostgreSQL has exited on a part of a timeline with the present data.
     private(set) var exits = 0
+    /// Whether a rewind of the present data has failed.
+    private(set) var hasFailedRewind = false
+    /// The failover for a crash in its last view of the store.
+    private(set) var crashFailover: CrashFailover?
+    private var rewind: EffectID?
     /// Whether the present data is half rewound, or the agent has logged that it gives it up.
     var hasUnusableData = false
 
@@ -71,14 +76,17 @@ struct Witness {
         case .peer(let status) where status.handover != nil || status.name == handover?.leader:
             handover = status.handover.map { (status.name, $0) }
         case .asked(_, .reinitialize): wasAskedToReinitialize = true
-        case .server(.down(_, let exit?)) where exit.hasPrefix("exited"): exits += 1
-        case .jobEnded(_, .made): (exits, hasUnusableData) = (0, false)
+        case .exitExplained(.partOfTimeline): exits += 1
+        case .jobEnded(_, .made): (exits, hasUnusableData, hasFailedRewind) = (0, false, false)
+        case .jobEnded(_, .noSource), .jobEnded(_, .cancelled): break
+        case .jobEnded(let id, _) where id == rewind: hasFailedRewind = true
         default: break
         }
     }
 
     private mutating func note(_ view: ClusterView) {
         (leader, restoredTimeline) = (view.leader?.name, view.promotions.restoreInForce?.timeline)
+        crashFailover = view.status?.crashFailover
         if view.configuration != nil { isPaused = view.isPaused }
         if view.systemIdentifier != nil, view.requestedAt >= disconnectedAt { hasSeenCluster = true }
         guard let leader = view.leader else { return }
@@ -97,6 +105,7 @@ struct Witness {
         case .stopServer, .posture(.stopping): isStopping = true
         case .persistGrant(_, let record): grants = record
         case .changeStores: cutOverFrom = nil
+        case .startJob(let id, .rewind): rewind = id
         case .store(let link, let effect): note(effect, in: link.store, session: session)
         default: break
         }

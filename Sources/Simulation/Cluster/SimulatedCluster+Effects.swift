@@ -61,6 +61,9 @@ extension SimulatedCluster {
         case .startJob(let id, let job): startJob(node, id, job, fault)
         case .cancelJob(let id): cancelJob(node, id)
         case .sample: sample(node, fault)
+        case .checkLogin(let id):
+            let passes = node.postgres.run?.isReady == true && node.takesConnections && !node.isServerFrozen
+            deliver(node, .loginChecked(id, hasPassed: passes), after: .milliseconds(10))
         case .wakeReceiver:
             after(.milliseconds(5)) { [unowned self, unowned node] in
                 if !node.isServerFrozen { self.connectReceiver(node) }
@@ -243,7 +246,7 @@ extension SimulatedCluster {
         if case .late(let more)? = fault { delay = more }
         guard !node.isServerFrozen, node.hasServerSession else {
             deliver(node, .sampleFailed("it does not answer"), after: .seconds(1))
-            return
+            return reportUnanswered(node, after: .seconds(1))
         }
         let upstream = node.postgres.run?.upstream.flatMap(member)?.postgres
         var sample = node.postgres.sample(at: now, upstream: upstream)
@@ -253,6 +256,19 @@ extension SimulatedCluster {
         sample?.archiveMode = walArchive == nil ? .off : .on
         sample?.senders = senders(of: node)
         deliver(node, sample.map(Event.sample) ?? .sampleFailed("it does not answer"), after: delay)
+        if sample == nil { reportUnanswered(node, after: delay) }
+    }
+
+    private func reportUnanswered(_ node: SimulatedMember, after delay: Duration) {
+        let instance = node.instance
+        after(delay) { [unowned self, unowned node] in
+            guard node.instance == instance, let run = node.postgres.run, var control = node.postgres.control else {
+                return
+            }
+            let isRecovering = run.hasCrashedBackend || node.sickness == .recoveryHangs
+            if run.isPrimary, isRecovering || run.recoversFromCrash && !run.isReady { control.state = .inCrashRecovery }
+            self.deliverInOrder(node, .unanswered(control, isReady: run.isReady || isRecovering))
+        }
     }
 
     // MARK: - Peers
@@ -320,7 +336,8 @@ extension Effect {
             .askHooks(let id, _, _, _), .changeSlots(let id, _),
             .readHistory(let id), .askArchive(let id, _, _), .archive(let id, _),
             .proveSynchronous(let id, _, _), .examineUpstream(let id, _, _),
-            .changeLogicalSlots(let id, _), .lookAtSlots(let id, _, _), .askServer(let id, _, _):
+            .changeLogicalSlots(let id, _), .lookAtSlots(let id, _, _), .askServer(let id, _, _),
+            .checkLogin(let id):
             id
         case .changeSessions, .changeStores, .applyConfiguration, .arm, .succeed, .shorten, .endTerm, .posture,
             .stopServer, .killPostmaster, .cancelJob, .answerCopy, .sample, .wakeReceiver, .queryPeers, .watchPeers,

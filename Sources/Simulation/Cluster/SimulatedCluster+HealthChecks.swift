@@ -37,7 +37,10 @@ extension SimulatedCluster {
             node.healthChecks?.wasFailing = !report.findings.isEmpty
         }
         let isStopping = node.job?.job.stopsRunningServer == true && node.postgres.run != nil
-        guard node.isStalled || node.isServerFrozen || isStopping || node.healthChecks?.wasFailing == true else {
+        guard
+            node.isStalled || node.isServerFrozen || isStopping || node.healthChecks?.wasFailing == true
+                || node.postgres.run?.hasCrashedBackend == true
+        else {
             return node.healthChecks = nil
         }
         after(Self.round) { [unowned self, unowned node] in self.reportHealth(node) }
@@ -73,6 +76,7 @@ extension SimulatedCluster {
 
     private func sessionCheck(_ node: SimulatedMember, flushed: LSN) -> SessionCheck {
         let position = node.postgres.run?.isPrimary == true ? flushed : nil
+        if node.postgres.run?.hasCrashedBackend == true { return .recovering }
         switch node.sickness {
         case .recoveryHangs?: return .recovering
         case .smartShutdown?: return .shuttingDown(flushed: node.hasServerSession ? position : nil)

@@ -55,7 +55,9 @@ extension SimulatedCluster {
             hasSavedSession: resume, bootstrapVersion: node.bootstrapVersion, grants: grantFile(node),
             migration: record(of: node), slotNames: node.slotNames)
         begin.twin = node.twin
-        begin.isServerReady = node.postgres.run?.isReady == true || node.sickness == .recoveryHangs
+        begin.isServerReady =
+            node.postgres.run?.isReady == true || node.sickness == .recoveryHangs
+            || node.postgres.run?.hasCrashedBackend == true
         begin.wasStandby =
             node.postgres.isPromotedByHand
         begin.isIncomplete = node.isIncomplete
@@ -165,6 +167,7 @@ extension SimulatedCluster {
 
     package func thaw(_ node: SimulatedMember) {
         guard node.isFrozen else { return }
+        node.impededAt = now
         // Only the agent stops a standby leader that was promoted by hand. Its server may have been frozen too.
         if remote?.isSupervised == true { allowForStop(node) }
         node.isFrozen = false

@@ -38,7 +38,8 @@ extension SimulatedCluster {
         if !node.postgres.isStreaming, run.replay?.standsStill == true { return false }
         guard source.postgres.run?.isReady == true, node.postgres.isPast(of: source.postgres),
             node.postgres.identifier == source.postgres.identifier, keepsWAL(source, for: node),
-            run.slot.map({ source.postgres.slots[$0] != nil }) ?? true
+            run.slot.map({ source.postgres.slots[$0] != nil }) ?? true,
+            !run.hasFixedTimeline || node.postgres.branch == source.postgres.branch
         else {
             node.postgres.isStreaming = false
             let next = now + ModelPostgres.retryInterval

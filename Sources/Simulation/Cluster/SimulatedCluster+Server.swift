@@ -157,7 +157,7 @@ extension SimulatedCluster {
                 self.end(node, id, .done)
             }
         case .clone(let target, _): runCopy(node, id, target, node.postgres.cloneTakes, isRewind: false, later)
-        case .rewind(let target): runCopy(node, id, target, .milliseconds(300), isRewind: true, later)
+        case .rewind(let target): runCopy(node, id, target, node.postgres.rewindTakes, isRewind: true, later)
         case .checkRestore(let restore): runRestoreCheck(node, id, restore, later)
         case .installRestore(let restore, _): runRestoreInstall(node, id, restore, later)
         case .start(let role): runStart(node, id, role, later)
@@ -279,6 +279,9 @@ extension SimulatedCluster {
             if let why = self.ask(node, MG_EVENT_ASK_START, mode, fence) { return self.end(node, id, .failed(why)) }
             if fence == nil { self.keepUnarchivedWAL(node) }
             node.postgres.run = .init(isPrimary: fence != nil, isReady: false, started: started)
+            node.postgres.beginReplay()
+            let hasCrashed = fence != nil && node.postgres.state == .inProduction
+            node.postgres.run?.recoversFromCrash = hasCrashed
             node.postgres.state = fence == nil ? .inArchiveRecovery : .inProduction
             if fence != nil { self.lastPrimary = node }
             self.ask(node, MG_EVENT_STARTED, mode, fence)
@@ -303,6 +306,7 @@ extension SimulatedCluster {
                 if node.instance == instance { self.end(node, id, .done) }
                 return self.becomeReady(node, id, started, .seconds(1))
             }
+            if isOurs, self.replaysOn(node) { return self.becomeReady(node, id, started, Self.replayStep) }
             if isOurs { node.postgres.run?.isReady = true }
             guard node.instance == instance else { return }
             self.end(node, id, isOurs ? .done : .failed("it ended during its start"))
@@ -331,6 +335,9 @@ extension SimulatedCluster {
             self.ask(node, MG_EVENT_PROMOTING, MG_MODE_NONE, fence)
             // From now on the promotion happens, whether or not the agent waits for it.
             let branch = ModelPostgres.Branch(timeline: timeline, number: self.newBranch())
+            node.postgres.run?.isPromoting = true
+            node.postgres.run?.recoversFromCrash = false
+            node.postgres.beginReplay()
             self.becomePrimary(node, id, run.started, branch, node.postgres.promoteTakes)
         }
     }
@@ -351,7 +358,7 @@ extension SimulatedCluster {
                 return self.becomePrimary(node, id, started, branch, .milliseconds(100))
             }
             if self.waitsForCommand(node) { return self.becomePrimary(node, id, started, branch, .seconds(1)) }
-            if node.postgres.hasFrozenReceiver {
+            if node.postgres.hasFrozenReceiver || node.postgres.run?.isPromoting == false {
                 return self.becomePrimary(node, id, started, branch, .milliseconds(100))
             }
             if node.postgres.replaysBeforePromotion(at: self.now) {
@@ -361,6 +368,8 @@ extension SimulatedCluster {
                 }
                 return self.becomePrimary(node, id, started, branch, .milliseconds(20))
             }
+            if self.replaysOn(node) { return self.becomePrimary(node, id, started, branch, Self.replayStep) }
+            if self.exitsByCommand(node) { return self.becomePrimary(node, id, started, branch, .milliseconds(10)) }
             if node.postgres.promotionFailure == .crash {
                 self.crashPostgres(node)
                 return self.becomePrimary(node, id, started, branch, .milliseconds(10))

@@ -102,6 +102,7 @@ package final class SimulatedCluster {
     package var tally: [String: Int] = [:]
     /// How often a check let something pass, by reason.
     package internal(set) var excuses: [Excuse: Int] = [:]
+    var costs: [Cost: Int] = [:]
     /// Sums up what the run shows from outside. Nil if it is not wanted.
     var digest: StoryDigest?
     /// What machines did not ask to be woken for; nil if that is not checked.
@@ -312,6 +313,7 @@ package final class SimulatedCluster {
         member.handled += 1
         judgeHaste(member)
         observe(member, event, reaction)
+        judgeCosts(member, reaction)
         for decision in reaction.decisions {
             note(member, decision)
             judgeSoundData(member, decision)

@@ -55,6 +55,8 @@ package final class SimulatedMember {
     /// The record on its disk of a timeline that is not the remote cluster's.
     var twin: Timeline?
     var wasRenamed = false
+    /// When a fault last kept its PostgreSQL from working, or its agent from seeing that.
+    var impededAt = Instant.distantPast
     /// The record on its disk that its data was replaced.
     var isIncomplete = false
     /// It reports that its copies of logical slots are not ready, even if its machine says otherwise.

@@ -32,6 +32,8 @@ package enum FaultKind: String, CaseIterable, Sendable {
     case restartAgent, pausedUpgrade, mistakenTTL
     // An operator restores the cluster in place, or undoes that. Drawn separately, see `Scenario.restores`.
     case restoreInPlace
+    // Work that takes long, and makes progress. Drawn separately, see `Scenario.addCrashes`.
+    case repeatedCrash, replayBacklog
     // Residual risks: tried only on request, and counted separately.
     case freezeGuardAndServer, pauseHost
 
@@ -44,6 +46,9 @@ package enum FaultKind: String, CaseIterable, Sendable {
 
     /// The store loses data.
     package var isStoreLoss: Bool { self == .storeLost || self == .storeEmptied || self == .storeSetBack }
+
+    /// A run lasts for as long as these faults do.
+    var isLongWork: Bool { self == .repeatedCrash || self == .replayBacklog }
 
     /// The sessions get another lifetime.
     package var isOfSessions: Bool { self == .changeTTL || self == .changeSessionLimit }
@@ -69,6 +74,7 @@ package enum FaultKind: String, CaseIterable, Sendable {
     package static let usual = allCases.filter {
         !$0.isResidual && !$0.isStoreLoss && !$0.isOfMigrations && !$0.isOfFailsafe && !acts.contains($0)
             && !$0.isOfSessions && $0 != .changeSynchrony && $0 != .restoreInPlace && !ofHosts.contains($0)
+            && !$0.isLongWork
     }
 }
 

@@ -63,7 +63,8 @@ package struct MishapSource {
         // These fail when the guard is dead or stopped.
         case .arm, .succeed, .shorten, .endTerm, .posture, .stopServer, .killPostmaster: return nil
         // These fail when PostgreSQL is down or stopped.
-        case .wakeReceiver, .checkpoint, .changeSlots, .changeLogicalSlots, .proveSynchronous, .readHistory,
+        case .checkLogin, .wakeReceiver, .checkpoint, .changeSlots, .changeLogicalSlots, .proveSynchronous,
+            .readHistory,
             .signalBackends, .resumeReplay, .askArchive:
             return nil
         // These stay inside the agent, or no election depends on their outcome.

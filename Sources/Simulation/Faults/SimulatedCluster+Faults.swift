@@ -51,6 +51,8 @@ extension SimulatedCluster {
             finally(fault, node) { node.answersLate = .zero }
         case .slowStart, .slowPromotion, .hangingStop, .failingStart, .diskFull, .heldReplication, .rewindImpossible:
             beginPostgresFault(fault, node)
+        case .repeatedCrash: beginRepeatedCrash(fault)
+        case .replayBacklog: beginReplayBacklog(fault, leader: node)
         case .migrate: beginMigration(fault)
         case .oneStoreOutage:
             let number = ruling + Int(fault.choice % 2)
@@ -382,6 +384,7 @@ extension SimulatedCluster {
             member.postgres.promotionFailure = nil
             member.postgres.startTakes = .milliseconds(100)
             member.postgres.promoteTakes = .milliseconds(80)
+            (member.postgres.replayTakes, member.postgres.fatalCommands) = (.zero, [])
             setStateDisk(of: member, .working)
             (member.isShortOfSpace, member.isWatchdogBroken) = (false, false)
             reportHost(of: member)

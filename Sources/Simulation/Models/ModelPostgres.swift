@@ -31,6 +31,20 @@ package struct ModelPostgres {
         var walClients: [WALClient] = []
         /// Whether a fast shutdown has begun that waits for them.
         var refusesWrites = false
+        /// How long its start, its recovery or its promotion still has to replay WAL, which the agent can see.
+        var workLeft = Duration.zero
+        /// Whether that work is the recovery of a primary that has crashed.
+        var recoversFromCrash = false
+        /// Whether the postmaster recovers by itself from the crash of one backend.
+        var hasCrashedBackend = false
+        /// Whether it has got the signal to promote, and has not forgotten it.
+        var isPromoting = false
+        /// Whether it was started to stay on its timeline.
+        var hasFixedTimeline = false
+        /// Whether clients have taken all connections, so that the agent gets none.
+        var isFull = false
+        /// Whether the cost of killing it has been counted.
+        var isKillCounted = false
         /// Whether it answers queries.
         package var isReady = true
         /// Whether it has written its shutdown checkpoint.
@@ -102,6 +116,9 @@ package struct ModelPostgres {
     package var stopTakes: Duration = .milliseconds(50)
     package var promoteTakes: Duration = .milliseconds(80)
     var cloneTakes: Duration = .milliseconds(500)
+    var rewindTakes: Duration = .milliseconds(300)
+    /// How long each start, crash recovery and promotion replays WAL. Unlike a delay by `startTakes`, that shows progress.
+    var replayTakes = Duration.zero
     package var startFailures = 0
     var promotionFailure: PromotionFailure?
     package var scriptFailures = 0
@@ -109,11 +126,13 @@ package struct ModelPostgres {
     package var isReplicationHeld = false
     /// It cannot stream from any server.
     package var isCutOff = false
-    /// A promotion waits for the WAL receiver for ever.
+    /// A promotion waits for the WAL receiver until the server ends.
     var hasFrozenReceiver = false
     package var hangsInStop = false
     /// This command of a recovery never ends, so neither does the recovery.
     package var hangingCommand: RecoveryCommand?
+    /// These commands of a recovery make a promotion exit.
+    var fatalCommands: Set<RecoveryCommand> = []
     /// Whether it has a `restore_command`, and the timelines whose histories that finds; nil if it has none.
     var archive: Set<Timeline>?
     /// How many bytes lie between the last commit and the shutdown checkpoint, as with `archive_mode`.
@@ -164,7 +183,7 @@ package struct ModelPostgres {
     }
 
     package func sample(at now: Instant, upstream: ModelPostgres?) -> PostgresSample? {
-        guard let run, run.isReady else { return nil }
+        guard let run, run.isReady, !run.isFull else { return nil }
         var sample = PostgresSample(
             takenAt: now, isInRecovery: !run.isPrimary, serverVersion: version,
             timeline: isStreaming || !hasCrashedLate ? branch.timeline : recordedTimeline)
@@ -181,7 +200,8 @@ package struct ModelPostgres {
             sample.replayWait = run.replay?.wait
             sample.isReplayPaused = run.replay?.isPaused == true
             sample.hasRestoreCommand = archive != nil && !run.bypassesArchive
-            sample.isWaitingForWAL = !isStreaming
+            sample.isWaitingForWAL = !isStreaming && !run.isPromoting
+            sample.hasFixedTimeline = run.hasFixedTimeline
             if isStreaming {
                 sample.receiver = .init(
                     status: "streaming", receivedTimeline: branch.timeline, latestEndLSN: upstream?.lsn)
@@ -233,8 +253,13 @@ package struct ModelPostgres {
         isStreaming = false
     }
 
+    mutating func beginReplay() {
+        run?.workLeft = replayTakes
+    }
+
     mutating func crash() {
         hasCrashedLate = recoveryPoint != nil
+        hasFrozenReceiver = false
         guard let run else { return }
         if !run.hasShutDown { state = run.isPrimary ? .inProduction : .inArchiveRecovery }
         lastRun = run

@@ -26,6 +26,7 @@ package struct SimulationRun {
         package var virtualTime: Duration = .zero
         package var tally: [String: Int] = [:]
         package var excuses: [Excuse: Int] = [:]
+        package var costs: [Cost: Int] = [:]
         /// Equal for two runs that look the same from outside (`StoryDigest`).
         package var digest: UInt64?
         /// What a member did not ask to be woken for, if the run looks for that.
@@ -169,6 +170,7 @@ package struct SimulationRun {
         for fault in scenario.faults where fault.kind.isStoreLoss {
             last = max(last, fault.at + fault.lasts + scenario.ttl * 2)
         }
+        for fault in scenario.faults where fault.kind.isLongWork { last = max(last, fault.at + fault.lasts) }
         let limit = cluster.now + last + .milliseconds(500)
         while cluster.violations.isEmpty, cluster.step(until: limit) {}
     }
@@ -198,6 +200,7 @@ package struct SimulationRun {
         outcome.virtualTime = cluster.elapsed
         outcome.tally = cluster.tally
         outcome.excuses = cluster.excuses
+        outcome.costs = cluster.costs
         outcome.digest = cluster.digest?.value
         outcome.lateWork = cluster.lateWork ?? []
         if !cluster.violations.isEmpty {

@@ -128,6 +128,7 @@ package struct Scenario: Sendable {
         if limits.hosts, limits.kinds == FaultKind.usual {
             addHostFaults(to: &scenario)
             addRestores(to: &scenario)
+            addCrashes(to: &scenario)
         }
         scenario.drawLogicalClient()
         return scenario

@@ -48,7 +48,7 @@ package struct FaultSchedule: Sendable {
 
     package static let all =
         takeovers + majorities + hosts + stalls + blockers + excuses + logicalClients + rollingRestarts + restores
-        + archives + orders + timelines + migrations + grants + successions
+        + archives + orders + timelines + migrations + grants + successions + crashes
 
     package var name: String
     var members = 3
@@ -61,9 +61,10 @@ package struct FaultSchedule: Sendable {
     package var placings: Int
     var play: @Sendable (Stage) -> Void
 
-    /// Runs the schedule. Returns the broken promises, the decisions that led to them, and what the checks let pass.
+    /// Runs the schedule. Returns the broken promises, the decisions that led to them, what the checks let pass, and what
+    /// the remedies have cost.
     package func run(_ placing: Int, onLine: ((String) -> Void)? = nil) -> (
-        violations: [String], story: String, excuses: [Excuse: Int]
+        violations: [String], story: String, excuses: [Excuse: Int], costs: [Cost: Int]
     ) {
         let cluster = SimulatedCluster(members, ttl: .seconds(30), seed: UInt64(placing + 1)) { settings, _ in
             settings.takeoverAfter = .seconds(1)
@@ -86,7 +87,10 @@ package struct FaultSchedule: Sendable {
             cluster.isHealthy(cluster.all) && cluster.store.sync?.value.standbys.count ?? 0 == wanted
         }
         guard cluster.run(until: isReady, within: .seconds(120)) != nil, let leader = cluster.leader else {
-            return (["the cluster is not healthy two minutes after its start"], cluster.story(), cluster.excuses)
+            return (
+                ["the cluster is not healthy two minutes after its start"], cluster.story(), cluster.excuses,
+                cluster.costs
+            )
         }
         // After its first start a member grants nothing for one lease, because it cannot know what it has granted before.
         cluster.run(for: hasFailsafe || hasMajority ? .seconds(35) : .seconds(3))
@@ -107,6 +111,9 @@ package struct FaultSchedule: Sendable {
             if healed == nil { cluster.complain("the cluster is not whole two minutes after the repair") }
             if hasLogicalClient, cluster.violations.isEmpty { cluster.judgeSettledLogicalClient(cluster.all) }
         }
-        return (cluster.violations, cluster.violations.isEmpty ? "" : cluster.story(last: 60), cluster.excuses)
+        return (
+            cluster.violations, cluster.violations.isEmpty ? "" : cluster.story(last: 60), cluster.excuses,
+            cluster.costs
+        )
     }
 }

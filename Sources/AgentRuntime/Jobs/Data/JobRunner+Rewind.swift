@@ -49,67 +49,55 @@ extension JobRunner {
         let foundBefore = link.serversFound
         // The files of a primary have no restore_command, with which pg_rewind gets missing WAL.
         tell(try await files.write(.standby(try standbySettings(source)), synchronousStandbyNames: standbyNames))
-        // pg_rewind recovers a crashed data directory by itself, but not a standby's.
+        // As before a start: a killed server's pid may have been reused, or may not be free yet.
+        let stalePID = PostmasterFile.read(dataDirectory: layout.dataDirectory).map { String($0.processID) }
+        // Single-user mode refuses a standby's data.
         try await files.unmarkStandby()
-        if RewindCommand.needsOwnRecovery(layout, majorVersion: major, control: control) {
+        if RewindCommand.needsOwnRecovery(control: control) {
             progress(["step": "crash recovery"])
             let recovery = ServerCommand.crashRecovery(layout)
+            var command = PluginCommand(recovery.executable, recovery.arguments)
+            command.environment["PG_GRANDPARENT_PID"] = stalePID
             let end = await ChildProcess.run(
-                PluginCommand(recovery.executable, recovery.arguments),
+                command, environment: inForce.childEnvironment,
                 onLine: { _, line in logger.info("postgres: \(line)") }, logger: logger)
             guard end.isSuccess else {
                 try? await files.markStandby()
                 return end == .cancelled ? .cancelled : .needsClone("crash recovery \(end.explanation)")
             }
         }
-        var command = RewindCommand.build(
+        let command = RewindCommand.build(
             layout, source: endpoint, requiresWritableSource: facts.isInRecovery == false, majorVersion: major,
             restoreCommand: restoreCommand,
             extraOptions: inForce.effective.postgresql.rewind.map(\.description))
-        if let stale = PostmasterFile.read(dataDirectory: layout.dataDirectory) {
-            // As before a start: a killed server's pid may have been reused, or may not be free yet.
-            command.environment["PG_GRANDPARENT_PID"] = String(stale.processID)
-        }
-        try await requireNoServer()
-        progress(["step": "pg_rewind"])
-        let tail = LineTail()
-        let output = RewindOutput()
+        let saved = await saveWALForRewind(before: control, source: facts)
         let host = await hostLayout()
-        try state.mark(rewinding: directory)
-        // If a link stays, pg_rewind reports whether it is in the way.
-        await blocking { [layout] in try? host.removeAuxiliaryLinks(layout) }
-        let end = await ChildProcess.run(
-            command, environment: inForce.childEnvironment,
-            onLine: { [progress] _, line in
-                if let copied = output.take(line) {
-                    return progress([
-                        "step": "pg_rewind", "done_bytes": .integer(copied.done), "total_bytes": .integer(copied.total),
-                    ])
-                }
-                logger.info("pg_rewind: \(line)")
-                tail.add(line)
-            }, logger: logger)
-        await restore(host)
-        if link.serversFound != foundBefore, output.hasBegunToCopy {
-            try? await files.markStandby()
-            return .damaged("another program started PostgreSQL while pg_rewind changed its data")
+        let outcome: Result<RewindRun, PostgresError>
+        do throws(PostgresError) {
+            try await requireNoServer()
+            try state.mark(rewinding: directory)
+            // If a link stays, pg_rewind reports whether it is in the way.
+            await blocking { [layout] in try? host.removeAuxiliaryLinks(layout) }
+            outcome = .success(await runRewind(command, from: source, facts, saved: saved))
+            await restore(host)
+        } catch {
+            outcome = .failure(error)
         }
-        let isMixed = !end.isSuccess && output.hasBegunToCopy
-        if !isMixed, !end.isSuccess { try state.mark(rewinding: nil) }
+        try? await remove(unfinished: savedWALPlace)
+        let run = try outcome.get()
         // Whatever the result, the next start is in recovery.
         try? await files.markStandby()
-        if end == .cancelled { return isMixed ? .damaged("pg_rewind was interrupted") : .cancelled }
-        guard end.isSuccess else {
-            let why = "pg_rewind \(end.explanation)\(tail.suffix)"
-            if isMixed { return .damaged(why) }
+        if link.serversFound != foundBefore, run.hasChangedData {
+            return .damaged("another program started PostgreSQL while pg_rewind changed its data")
+        }
+        if !run.end.isSuccess {
+            if run.hasChangedData { return .damaged(run.end == .cancelled ? "pg_rewind was interrupted" : run.failure) }
+            try state.mark(rewinding: nil)
+            if run.end == .cancelled { return .cancelled }
             // The other server may be back in a moment. No reason to copy everything.
-            let isUnreachable = tail.all.contains {
-                // The second is what libpq 13 says.
-                $0.contains("connection to server") || $0.contains("could not connect to server")
-            }
-            if isUnreachable { return .noSource(why) }
-            // It may have ended while pg_rewind was connected.
-            return (try? await inspect(source, within: .seconds(5))) == nil ? .noSource(why) : .needsClone(why)
+            if run.hasLostSource { return .noSource(run.failure) }
+            return (try? await inspect(source, within: .seconds(5))) == nil
+                ? .noSource(run.failure) : .needsClone(run.failure)
         }
         do throws(PostgresError) {
             return try await finishRewind(source, facts, before: control)

@@ -184,6 +184,7 @@ package enum LeaderRecord: Hashable, Sendable {
         status.acknowledged = world.acknowledgedNow
         status.unfenced = now.view.status?.unfenced
         status.stallFailovers = world.recentStallFailovers > 0 ? now.view.status?.stallFailovers : nil
+        status.crashFailover = world.crashFailover
         (status.logicalClients, status.slotWarnings) = world.logicalStatus(now.view, now.sample)
         status.failoverSlots = world.readySlots.filter(now.sample.failoverSlots.map(\.name).contains)
         status.archive = world.publishedArchive

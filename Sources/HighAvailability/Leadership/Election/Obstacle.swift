@@ -64,7 +64,7 @@ extension World {
 
     /// A leader's stall is a matter for ``StallRules``.
     private var stallOfStandby: HealthStatus.Stall? {
-        term == nil && !server.mayAcknowledge && stallLimit > .zero ? health.status.stall : nil
+        term == nil && !server.mayAcknowledge && stallLimit > .zero ? health.status.confirmedStall : nil
     }
 
     /// The first obstacle that makes this member ineligible; nil if there is none.

@@ -132,6 +132,8 @@ extension HAMachine {
             heirs = former
         }
         let list = hasLed ? world.failsafeListToLeave : nil
+        var writes = writes
+        if hasLed, writes.isEmpty, let status = world.statusAfterCrash { writes = [.putStatus(status)] }
         guard heirs != nil || !writes.isEmpty || list != nil, let view = world.view else {
             return send(.release(newID()))
         }

@@ -50,6 +50,7 @@ extension HAMachine {
     mutating func promote(_ fence: Fence) {
         guard case .preparing(_, let timeline, _, _) = world.promotion.phase else { return }
         enterPromotion(.promoting(fence, timeline))
+        world.promotion.forgetRestart()
         world.lineage.signalled()
         world.server.signalledPromotion()
         world.publication.become(.promoted)
@@ -87,9 +88,27 @@ extension HAMachine {
         if let term = world.term { end(term, "the promotion failed") }
     }
 
+    /// Only the postmaster is killed, because the guard ends the term if it is asked for an immediate stop. It kills the other
+    /// processes then, as after any crash.
+    private mutating func repeatPromotion() {
+        guard let term = world.term else { return }
+        world.promotion.restart(in: term.fence, at: world.now)
+        guard world.isServerUp else { return }
+        world.callbacks.begins(because: reason)
+        world.server.expectStop(true)
+        emit(.killPostmaster)
+    }
+
+    /// Whether a promotion has ended only because PostgreSQL is to be started and promoted again.
+    func isBegunAnew(_ job: Job, _ end: JobEnd) -> Bool {
+        guard case .promote(let fence, _, _) = job, case .failed = end, world.term?.fence == fence else { return false }
+        return world.server.recovery.isPending || world.promotion.restartedAt != nil
+    }
+
     /// The term of a promotion is over.
     mutating func dropPromotion(of fence: Fence) {
         enterPromotion(.none)
+        world.promotion.forgetRestart()
         dropUnusedMarker(fence)
     }
 
@@ -123,6 +142,12 @@ extension HAMachine {
 }
 
 extension World {
+    /// Whether a promotion that fails or hangs is repeated: once in a term, if no other member can take over.
+    var mayRepeatPromotion: Bool {
+        guard let term, !isPaused, !stopping.isAsked else { return false }
+        return promotion.repeatedTerm != term.fence && likelySuccessor == nil
+    }
+
     /// The records of promotions with the one that this member is about to make.
     ///
     /// - Parameter sync: the key `sync`, if it is going to name this member alone.
@@ -153,6 +178,7 @@ extension HAMachine {
             start(.prePromote(fence))
         case .beginPromotion(let fence, let timeline): prepare(fence, timeline)
         case .promote(let fence): promote(fence)
+        case .repeatPromotion: repeatPromotion()
         case .failPromotion(let why):
             failPromotion(why)
             return true

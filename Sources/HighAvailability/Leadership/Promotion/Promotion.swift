@@ -46,11 +46,19 @@ package struct Promotion: Hashable, Sendable {
     /// Whether the checkpoint after the promotion is still to be done: members can rewind to this one only after it.
     package private(set) var needsCheckpoint = false
     private(set) var checkpoint: EffectID?
+    /// Since when the signalled standby has been waiting for more WAL. The crash of any process makes it forget the signal.
+    private(set) var waitsForWALSince: Instant?
+    /// When the standby was killed, to be promoted again; nil once that promotion has begun.
+    private(set) var restartedAt: Instant?
+    /// The term in which that was last done.
+    private(set) var repeatedTerm: Fence?
+    /// How often that was done since a promotion last succeeded.
+    private(set) var repetitions = 0
 
     package init() {}
 
     mutating func enter(_ new: PromotionPhase, at now: Instant) {
-        if phase != new { since = now }
+        if phase != new { (since, waitsForWALSince) = (now, nil) }
         illegalTransition = illegalTransition ?? phase.objection(to: new)
         phase = new
     }
@@ -63,8 +71,23 @@ package struct Promotion: Hashable, Sendable {
         agreedTerm = fence
     }
 
+    mutating func note(_ sample: PostgresSample, hasReplayed: Bool) {
+        guard case .promoting = phase, sample.takenAt > since else { return }
+        waitsForWALSince = sample.isWaitingForWAL && !hasReplayed ? waitsForWALSince ?? sample.takenAt : nil
+    }
+
+    mutating func restart(in term: Fence, at now: Instant) {
+        (repeatedTerm, restartedAt) = (term, now)
+        repetitions += 1
+    }
+
+    mutating func forgetRestart() {
+        restartedAt = nil
+    }
+
     mutating func done() {
         needsCheckpoint = true
+        (repetitions, restartedAt) = (0, nil)
     }
 
     mutating func beginCheckpoint(_ id: EffectID) {

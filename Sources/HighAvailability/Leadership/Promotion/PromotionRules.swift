@@ -10,9 +10,12 @@ enum PromotionRules {
         return steps(world, term, sample.timeline)
     }
 
-    /// The job has reported that writes are possible. The next sample shows it.
+    /// The job has reported that writes are possible, and the next sample shows it. Or an earlier agent has given the signal.
     static func waiting(_ world: World, _ term: Term) -> Verdict {
-        let limit = world.promotion.since + max(world.settings.primaryStartTimeout, .seconds(60))
+        // The job may have taken long.
+        let since = max(
+            world.promotion.since, world.server.replayedAt, world.server.samples.silentSince ?? .distantPast)
+        let limit = since + max(Standstill.limit(world), .seconds(60))
         if world.now >= limit {
             return Verdict(
                 "promote.stuck", .warning, "PostgreSQL was promoted, but is still in recovery",
@@ -21,6 +24,13 @@ enum PromotionRules {
         }
         return .wait(
             "promote.waiting", "waiting until PostgreSQL has left recovery", [Fact("fence", term.fence)], until: limit)
+    }
+
+    static func repetition(because what: String, _ facts: [Fact]) -> Verdict {
+        Verdict(
+            "promote.repeat", .warning,
+            "\(what), and no other member can take over: restarting PostgreSQL to promote it again", facts,
+            .repeatPromotion)
     }
 
     /// The next step of the promotion.

@@ -63,9 +63,13 @@ extension HAMachine {
         return world.earliest(deadlines)
     }
 
-    /// Whether the leader still prepares this switchover or failover, as while its candidate replays WAL.
+    /// Whether this restart makes progress, or the leader still prepares this switchover or failover, as while its candidate
+    /// replays WAL.
     private func isCarriedOut(_ pending: PendingRequest) -> Bool {
         switch pending.request {
+        case .restart:
+            guard let job = world.job, job.id == pending.job, let progressedAt = job.progressedAt else { return false }
+            return world.now - progressedAt < Standstill.limit(world)
         case .switchover(_, _, nil), .failover: break
         default: return false
         }

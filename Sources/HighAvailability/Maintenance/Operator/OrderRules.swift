@@ -21,7 +21,7 @@ enum OrderRules {
                 [Fact("fence", term.fence), Fact("lasted_ms", milliseconds: lasted), Fact("job", world.job?.job.name)],
                 .replaceStalled(.ordered))
         }
-        if let stall = world.stall, !stall.isOwnCheck, stall.lasted >= min(patience, world.reportedStallLimit) {
+        if let stall = world.stall, stall.stopsServer(for: min(patience, world.reportedStallLimit)) {
             return giveWay(stall.reason, lasted: stall.lasted)
         }
         // A handover for this order has stopped PostgreSQL itself, and has its own limits.

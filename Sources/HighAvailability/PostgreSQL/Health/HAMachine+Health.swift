@@ -3,13 +3,15 @@ import ClusterModel
 /// Takes the results of the health checks, reports stalls, and replaces a stalled leader.
 extension HAMachine {
     mutating func handle(_ report: HealthReport) {
-        let wasShuttingDown = world.isShuttingDownByHand
+        let (wasShuttingDown, wasRecovering) = (world.isShuttingDownByHand, world.isRecoveringFromCrash)
         world.health.take(report, at: world.now)
         if world.isShuttingDownByHand, !wasShuttingDown {
             record(
                 "postgres.shuttingDown", .warning,
                 "another program is shutting PostgreSQL down: the server refuses new connections")
         }
+        // A primary that has recovered must not be replaced because its next sample is late.
+        if wasRecovering, !world.isRecoveringFromCrash { world.server.samples.hurry(at: world.now) }
         guard world.shouldServe, let sample = world.sample,
             report.findings.contains(where: { $0.trouble == .recovering && sample.takenAt < $0.checkedAt })
         else { return }
@@ -49,10 +51,12 @@ extension HAMachine {
         let shown = stall.map { stall in
             var shown = HealthStatus.Stall(
                 reason: stall.reason, since: world.wall + (stall.since - world.now), lasted: stall.lasted,
-                isExceeded: stall.lasted >= world.reportedStallLimit, isOwnCheck: stall.isOwnCheck)
+                isExceeded: stall.lasted >= world.reportedStallLimit && !stall.isUnconfirmed,
+                isOwnCheck: stall.isOwnCheck)
             shown.isOfTablespace = stall.isOfTablespace
+            (shown.isOfLogins, shown.isUnconfirmed) = (stall.isOfLogins, stall.isUnconfirmed)
             let isSwitchingOver = world.handover != nil || stall.isOwnCheck && world.now < world.upkeep.nextMoveAt
-            if shown.isExceeded, world.term != nil, !isSwitchingOver,
+            if stall.lasted >= world.reportedStallLimit, world.term != nil, !isSwitchingOver,
                 case .stay(let why) = StallRules.choice(world, stall)
             {
                 shown.stays = why
@@ -131,7 +135,12 @@ extension World {
         }
     }
 
-    var isRecoveringFromCrash: Bool { sample == nil && health.report.findings.contains { $0.trouble == .recovering } }
+    var isRecoveringFromCrash: Bool { crashRecoveryProgressedAt != nil }
+
+    /// When the postmaster's own recovery from the crash of a process last did anything; nil if there is no such recovery.
+    var crashRecoveryProgressedAt: Instant? {
+        sample == nil ? health.report.findings.first { $0.trouble == .recovering }?.progressedAt : nil
+    }
 
     var isShuttingDownByHand: Bool { isShuttingDown && shouldServe }
 
@@ -148,11 +157,15 @@ extension World {
     var reportedStallLimit: Duration { stallLimit > .zero ? stallLimit : MachineSettings.defaultStallTimeout }
 
     var stall: Stall? {
-        if !health.report.findings.isEmpty, checksDisks,
-            let stall = health.stall(serverSince: checksServer ? server.servesSince : nil, isStopping: !shouldServe)
-        {
-            return stall
-        }
+        guard !health.report.findings.isEmpty, checksDisks,
+            let stall = health.stall(
+                serverSince: checksServer ? server.servesSince : nil, isStopping: !shouldServe,
+                othersLogIn: doOthersLogIn)
+        else { return ownStall }
+        return stall.isUnconfirmed ? ownStall ?? stall : stall
+    }
+
+    private var ownStall: Stall? {
         guard let failures = settings.ownCheckFailures else { return nil }
         // A new primary gets the whole limit: the check may depend on the role, or its cause may have been repaired.
         let from = term.map { max($0.since, server.servesSince ?? .distantFuture) } ?? .distantPast

@@ -11,9 +11,18 @@ struct Stall: Hashable, Sendable {
     var isOfTablespace = false
     /// For a tablespace: for how long a session has been waiting.
     var awaited = Duration.zero
+    var isOfLogins = false
+    /// For logins: whether no other member has passed one meanwhile. The cause may then be a setting that all members share, and
+    /// that concerns only the agent's own role.
+    var isUnconfirmed = false
 
     /// A shorter one is neither logged, nor counted, nor reported to other members.
     static let least: Duration = .seconds(1)
+
+    /// Whether the server has not been a working one for this long, so that its clients lose nothing if it is killed.
+    func stopsServer(for limit: Duration) -> Bool {
+        lasted >= limit && !isOwnCheck && !isUnconfirmed && (!isOfTablespace || awaited >= max(limit, Self.least))
+    }
 }
 
 /// What the checks of this member's PostgreSQL have found.
@@ -72,19 +81,23 @@ package struct ServerHealth: Hashable, Sendable {
     /// - Parameters:
     ///   - serverSince: since when the running server has served clients; nil if only the disks count.
     ///   - isStopping: whether the agent stops it, so that it rightly refuses them.
-    func stall(serverSince: Instant?, isStopping: Bool) -> Stall? {
+    ///   - othersLogIn: whether another member has passed a login since they began to fail here.
+    func stall(serverSince: Instant?, isStopping: Bool, othersLogIn: Bool) -> Stall? {
         let stalls = report.findings.compactMap { finding -> Stall? in
             guard let from = finding.trouble.isOfDisk ? .distantPast : serverSince,
                 !isStopping || !finding.trouble.isRefusal
             else { return nil }
             let since = max(finding.since, finding.progressedAt, watchedSince, from)
             guard reportedAt - since >= Stall.least else { return nil }
+            let isOfLogins = if case .loginFails = finding.trouble { true } else { false }
             return Stall(
                 reason: finding.trouble.text, since: since, lasted: reportedAt - since,
                 isOfTablespace: finding.isOfTablespace,
-                awaited: finding.awaitedSince.map { reportedAt - max($0, since) } ?? .zero)
+                awaited: finding.awaitedSince.map { reportedAt - max($0, since) } ?? .zero, isOfLogins: isOfLogins,
+                isUnconfirmed: isOfLogins && !othersLogIn)
         }
-        return stalls.min { ($0.isOfTablespace ? 1 : 0, $0.since) < ($1.isOfTablespace ? 1 : 0, $1.since) }
+        func rank(_ stall: Stall) -> Int { stall.isUnconfirmed ? 2 : stall.isOfTablespace ? 1 : 0 }
+        return stalls.min { (rank($0), $0.since) < (rank($1), $1.since) }
     }
 
     /// The stall that the own check shows after so many failures in a row. Nothing before `from` counts.

@@ -63,14 +63,17 @@ package enum StallRules {
         if stall.lasted < limit {
             return .stay("the last leader was stalled too, so the timeout is \(limit.milliseconds / 1000) s for now")
         }
-        if stall.isOfTablespace, stall.awaited < limit {
-            return .stay("only a tablespace is affected, and no session has waited for it for primary_stall_timeout")
+        if !stall.isOwnCheck, !stall.stopsServer(for: limit) {
+            return .stay(
+                stall.isUnconfirmed
+                    ? "no other member has passed a login since then"
+                    : "only a tablespace is affected, and no session has waited for it for primary_stall_timeout")
         }
         if stall.isOwnCheck, view.failover != nil { return .stay("a switchover has been requested already") }
         let healthy = healthyStandbys(world, view)
         if healthy.isEmpty { return .stay("no standby is healthy") }
         let sync = world.syncToRestore ?? world.syncInForce
-        let fit = healthy.filter { mayLead($0, sync, world) }
+        let fit = healthy.filter { mayLead($0, sync, world) && ($0.hasPassedLogin || !stall.isOfLogins) }
         guard let best = fit.max(by: { (position($0, world), $1.name) < (position($1, world), $0.name) }) else {
             return .stay("no healthy standby can be promoted")
         }

@@ -13,13 +13,17 @@ package struct RecoveryCommands: Hashable, Sendable {
     package private(set) var waiting: Wait?
     /// Whether a warning about it has been logged.
     private(set) var isTold = false
-    /// The commands that did not end. PostgreSQL is started without them once; the next start tries them again.
+    /// The commands that did not end, or that made PostgreSQL exit. PostgreSQL is started without them once; the next start tries them again.
     package private(set) var leftOut: Set<RecoveryCommand> = []
     private(set) var leftOutAt: Instant = .distantPast
     /// When this standby was last seen to stream.
     private(set) var streamedAt: Instant = .distantPast
     /// Whether the running server was started without them.
     private var isInEffect = false
+    /// Whether a start has begun since the last of them was left out.
+    private var isInStart = false
+    /// The commands that the last server ran without.
+    private var lastLeftOut: Set<RecoveryCommand> = []
 
     package init() {}
 
@@ -50,16 +54,30 @@ package struct RecoveryCommands: Hashable, Sendable {
     mutating func leaveOut(_ command: RecoveryCommand, at now: Instant) {
         leftOut.insert(command)
         leftOutAt = now
-        isInEffect = false
+        (isInEffect, isInStart) = (false, false)
+    }
+
+    /// A command has made the last server exit. Returns false if that is no news.
+    mutating func blame(_ command: RecoveryCommand, at now: Instant) -> Bool {
+        if leftOut.union(lastLeftOut).contains(command) { return false }
+        // Otherwise two commands that both fail would take turns for ever.
+        leftOut.formUnion(lastLeftOut)
+        leaveOut(command, at: now)
+        return true
+    }
+
+    mutating func beginStart() {
+        isInStart = true
     }
 
     mutating func started() {
         waiting = nil
-        isInEffect = !leftOut.isEmpty
+        isInEffect = !leftOut.isEmpty && isInStart
     }
 
     mutating func ended() {
         waiting = nil
+        lastLeftOut = isInEffect ? leftOut : []
         if isInEffect { leftOut = [] }
         isInEffect = false
     }
@@ -88,10 +106,13 @@ extension HAMachine {
         start(.restart(.standby(world.term != nil && !world.isStandbyCluster ? nil : upstream)))
     }
 
-    /// Whether a promotion has ended only because PostgreSQL was stopped to go on without a command.
-    func isBegunAnew(_ job: Job, _ end: JobEnd) -> Bool {
-        guard case .promote(let fence, _, _) = job, case .failed = end else { return false }
-        return world.server.recovery.isPending && world.term?.fence == fence
+    /// A command has made PostgreSQL exit: it is started without that command.
+    mutating func commandFailed(_ command: RecoveryCommand, file: String?, _ why: String) {
+        guard !world.isRunningPrimary, world.server.recovery.blame(command, at: world.now) else { return }
+        record(
+            "recovery.commandFailed", .warning,
+            "PostgreSQL exited because \(command.rawValue) failed\(file.map { " for \($0)" } ?? "") (\(why)): starting it without that command",
+            [Fact("command", command.rawValue), Fact("file", file)])
     }
 }
 
@@ -116,6 +137,6 @@ extension World {
         }
         guard !server.recovery.leftOut.isEmpty, !server.recovery.isPending else { return nil }
         return
-            "PostgreSQL runs without \(server.recovery.leftOutNames), which did not finish. The next start tries it again"
+            "PostgreSQL runs without \(server.recovery.leftOutNames), which did not finish or made it exit. The next start tries it again"
     }
 }

@@ -37,11 +37,10 @@ enum RecoveryRules {
         return wait.advancedAt + .seconds(sync.hasVoter(world.me) ? 2 : 10)
     }
 
-    /// A promotion for which no other member can step in. `limit`: how long it may take.
-    static func promotion(_ world: World, _ running: RunningJob, limit: Duration) -> Verdict? {
-        guard case .promote = running.job else { return nil }
+    /// A job promotes PostgreSQL.
+    static func promotion(_ world: World) -> Verdict? {
         let recovery = world.server.recovery
-        if recovery.isPending { return stopping(world) }
+        if recovery.isPending { return world.isServerUp ? stopping(world) : nil }
         guard let wait = recovery.waiting else { return nil }
         let end = endOfPatience(world)
         if let end, world.now >= end {
@@ -50,15 +49,25 @@ enum RecoveryRules {
                 facts(world, wait), .leaveOut(.restore))
         }
         guard world.now >= wait.since + patience else { return world.later(end, wait.since + patience) }
-        if world.now - running.since >= limit {
+        let limit = wait.advancedAt + Standstill.limit(world)
+        guard world.now >= limit else {
             return Verdict(
+                "promote.waits", .warning, "no writes are possible yet: \(text(wait.call))", facts(world, wait)
+            ).until(end, limit)
+        }
+        return giveWay(world, wait)
+            ?? Verdict(
                 "promote.leaveOut", .warning,
                 "\(wait.call.command.rawValue) has not finished, and no other member can take over: promoting without it",
                 facts(world, wait), .leaveOut(wait.call.command))
-        }
+    }
+
+    private static func giveWay(_ world: World, _ wait: RecoveryCommands.Wait) -> Verdict? {
+        guard world.term != nil, !world.isStandbyCluster, let successor = world.likelySuccessor else { return nil }
+        let what = "\(wait.call.command.rawValue) has not finished"
         return Verdict(
-            "promote.waits", .warning, "no writes are possible yet: \(text(wait.call))", facts(world, wait)
-        ).until(end, running.since + limit)
+            "primary.giveWay", .warning, "\(what): stepping down in favor of \(successor)", facts(world, wait),
+            .endTerm(.immediate, reason: what))
     }
 
     private static func stopping(_ world: World) -> Verdict {
@@ -82,20 +91,11 @@ enum RecoveryRules {
         let recovery = world.server.recovery
         if recovery.isPending, world.term != nil { return stopping(world) }
         guard let wait = recovery.waiting else { return nil }
-        var limit = max(world.settings.primaryStartTimeout, PrimaryStartTimeout.leastPatience)
-        if world.term == nil { limit = max(limit, leastLimit) }
-        var since = wait.since
-        if case .promoting = world.promotion.phase { since = min(since, world.promotion.since) }
-        if let later = world.later(max(since + limit, world.jobs.nextAt)) { return later }
-        let name = wait.call.command.rawValue
-        if world.term != nil, !world.isStandbyCluster, let successor = world.likelySuccessor {
-            return Verdict(
-                "primary.giveWay", .warning, "\(name) has not finished: stepping down in favor of \(successor)",
-                facts(world, wait),
-                .endTerm(.immediate, reason: "\(name) has not finished"))
-        }
-        return Verdict(
-            "recovery.leaveOut", .warning, "\(name) has not finished: restarting PostgreSQL without it",
-            facts(world, wait), .leaveOut(wait.call.command))
+        let limit = max(Standstill.limit(world), world.term == nil ? leastLimit : .zero)
+        return world.later(max(wait.advancedAt + limit, world.jobs.nextAt)) ?? giveWay(world, wait)
+            ?? Verdict(
+                "recovery.leaveOut", .warning,
+                "\(wait.call.command.rawValue) has not finished: restarting PostgreSQL without it", facts(world, wait),
+                .leaveOut(wait.call.command))
     }
 }

@@ -18,7 +18,10 @@ extension HAMachine {
         default: break
         }
         switch job {
-        case .start, .restart, .reload: world.server.writesSettings()
+        case .start, .restart:
+            world.server.writesSettings()
+            world.server.recovery.beginStart()
+        case .reload: world.server.writesSettings()
         default: break
         }
         if let areUsed = world.server.startSettings.begin(job) { emit(.useLastSettings(areUsed)) }
@@ -105,7 +108,9 @@ extension HAMachine {
             world.lease.sitOut(until: world.now + world.settings.ttl)
             if let term = world.term { self.end(term, "pre_promote failed") }
         case .promote(let fence, _, let timeline):
-            if end == .done { finishPromotion(fence, timeline) } else { failPromotion(failure) }
+            if end == .done { return finishPromotion(fence, timeline) }
+            guard case .failed = end, world.mayRepeatPromotion else { return failPromotion(failure) }
+            carryOut(PromotionRules.repetition(because: "the promotion failed", [Fact("failure", failure)]))
         case .stop, .demote:
             if case .failed = end { world.jobs.fail(as: .stopFailed) }
             if job == .demote, end == .done { world.server.demoted() }
@@ -144,8 +149,10 @@ extension HAMachine {
         if end == .overtaken { return }
         guard end == .done else {
             world.jobs.fail(as: .startFailed)
-            if case .primary = role { world.server.noteFailedStart(at: world.now) }
-            if case .notStarted(let failure) = end { tryOtherSettings(after: failure) }
+            // The settings are not at fault if a command was.
+            if case .notStarted(let failure) = end, !world.server.recovery.isPending {
+                tryOtherSettings(after: failure)
+            }
             return
         }
         world.server.startSettings.succeed()

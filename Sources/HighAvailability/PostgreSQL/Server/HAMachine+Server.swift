@@ -64,6 +64,7 @@ extension HAMachine {
         }
         if wasUp {
             let isByHand = !isPlanned && hadAnswered && world.control?.isShutDown == true
+            world.missingPrimary.noteExit()
             if isPlanned, !isTold { tellStop(wasWritable: wasWritable) }
             reportEnd(data, exit, isPlanned: isPlanned, isByHand: isByHand, wasWritable: wasWritable)
         }
@@ -84,7 +85,7 @@ extension HAMachine {
     private mutating func tellStop(wasWritable: Bool) {
         guard world.job?.job.startsServerAgain != true, !world.isMakingCluster else { return }
         // A server that stops so that its promotion can be repeated was not a primary yet.
-        let wasPrimary = wasWritable && !world.server.recovery.isPending
+        let wasPrimary = wasWritable && !world.server.recovery.isPending && world.promotion.restartedAt == nil
         let standby: MemberRole = world.callbacks.role == .standbyLeader ? .standbyLeader : .replica
         tellScripts(wasPrimary ? .primary : standby, because: world.callbacks.cause) { $0.stopped() }
     }
@@ -108,13 +109,19 @@ extension HAMachine {
         record(
             isPlanned ? "postgres.stopped" : "postgres.exited", isPlanned ? .action : .warning,
             isPlanned ? "PostgreSQL is down" : "PostgreSQL went down unexpectedly", facts)
-        if isPlanned { return }
-        if wasWritable { return world.server.noteCrash(at: world.now) }
-        if case .start? = world.job?.job { return }
-        guard case .initialized(let control) = data, world.isLedByOther, let theirs = world.leaderTimeline,
-            world.timeline(of: control) < theirs
-        else { return }
-        world.rejoin.noteExit(exit)
+        // A server that ends while it starts or is promoted has failed to do that, which the job reports.
+        guard !isPlanned, wasWritable, !world.isBecomingPrimary, world.control?.isStandby != true else { return }
+        world.server.noteCrash(at: world.now)
+    }
+
+    mutating func exitExplained(_ cause: ExitCause) {
+        switch cause {
+        case .command(let command, let file, let why): commandFailed(command, file: file, why)
+        case .partOfTimeline:
+            guard world.isLedByOther, let own = world.dataTimeline, let theirs = world.leaderTimeline, own < theirs
+            else { return }
+            world.rejoin.noteExitOnPartOfTimeline()
+        }
     }
 
     /// How long another program that has shut PostgreSQL down has to start it again. If the agent were faster, a
@@ -146,6 +153,8 @@ extension HAMachine {
             // The API takes samples too, and one can overtake another. A running primary loses no WAL.
             sample.writeLSN = sample.writeLSN.map { max($0, written) }
         }
+        if let before, before.replayLSN != sample.replayLSN { world.server.noteReplay(at: world.now) }
+        world.promotion.note(sample, hasReplayed: before?.replayLSN != sample.replayLSN)
         world.callbacks.note(sample.position)
         let isStreaming = sample.receiver?.status == "streaming"
         world.server.samples.take(sample, nextAt: world.now + world.settings.loopWait)

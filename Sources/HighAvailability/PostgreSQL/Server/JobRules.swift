@@ -9,7 +9,7 @@ enum JobRules {
         switch running.job {
         case .promote(let fence, _, _), .start(.primary(let fence)), .restart(.primary(let fence)):
             if world.term?.fence != fence, world.handover == nil { return termOver(name) }
-            return PrimaryStartTimeout.starting(world, running)
+            return becomingPrimary(world, running)
         case .prePromote, .postBootstrap:
             if world.term == nil { return termOver(name) }
         case .clone(let source, _):
@@ -31,6 +31,16 @@ enum JobRules {
                     + "Check PostgreSQL's log and the disks", facts)
         }
         return .wait("job.running", "in progress: \(name)", facts, until: slowAt)
+    }
+
+    private static func becomingPrimary(_ world: World, _ running: RunningJob) -> Verdict? {
+        let limit =
+            if case .promote = running.job {
+                Standstill.promoting(world, running).otherwise(RecoveryRules.promotion(world))
+            } else {
+                Standstill.starting(world, running)
+            }
+        return limit.otherwise(.wait("job.running", "in progress: \(running.job.name)"))
     }
 
     /// The answer of a rule that would start a job during the pause after a failure; nil if that pause is over.

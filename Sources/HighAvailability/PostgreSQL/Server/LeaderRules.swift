@@ -19,7 +19,8 @@ enum LeaderRules {
         guard let sample = world.sample else {
             if case .promoting = world.promotion.phase { return PromotionRules.waiting(world, term) }
             if let verdict = locked(world, term) { return verdict }
-            return PrimaryStartTimeout.silent(world, term)
+            return Standstill.silent(world).otherwise(
+                .wait("postgres.noAnswer", "PostgreSQL is running but does not respond", [Fact("fence", term.fence)]))
         }
         if !sample.isInRecovery { return primary(world, term, sample) }
         return PromotionRules.promote(world, term, sample)
@@ -30,7 +31,7 @@ enum LeaderRules {
         guard world.isPrimaryUnseen else { return nil }
         return Verdict(
             "primary.unseen", .warning,
-            "staying the leader, although the agent has not been able to connect to PostgreSQL since it started: check that pg_hba.conf lets the agent log in",
+            "staying the leader, although the agent has not been able to connect to PostgreSQL since it started: check that pg_hba.conf lets the agent log in, and that a connection is free",
             [Fact("fence", term.fence)])
     }
 
@@ -50,7 +51,7 @@ enum LeaderRules {
             Fact("fence", term.fence), Fact("state", control.state.rawValue), Fact("timeline", control.timeline),
             Fact("exit", world.server.lastExit),
         ]
-        return PrimaryStartTimeout.crashed(world, facts)
+        return PrimaryStartTimeout.down(world, facts)
             .otherwise(JobRules.backoff(world, facts))
             .otherwise(start(world, term, control, facts))
     }

@@ -13,6 +13,8 @@ package struct LocalServer: Hashable, Sendable {
     /// What is known of one run of the server. None of it holds for the next one.
     private struct Run: Hashable, Sendable {
         var controlBeforeStart: ControlData?
+        var unansweredControl: ControlData?
+        var replayedAt = Instant.distantPast
         var servesSince: Instant?
         var isJustStarted = false
         var isPromoteSignalled = false
@@ -78,6 +80,10 @@ package struct LocalServer: Hashable, Sendable {
 
     /// What pg_control said before the server started, until the server itself tells.
     var controlBeforeStart: ControlData? { run.controlBeforeStart }
+    /// What pg_control says of a running server that does not answer.
+    var unansweredControl: ControlData? { run.unansweredControl }
+    /// When the running server was last seen to go on with the replay of WAL.
+    var replayedAt: Instant { run.replayedAt }
     /// When the running server was first seen to accept connections.
     var servesSince: Instant? { run.servesSince }
     /// Whether a job has seen the server accept connections, and nothing is known about it yet.
@@ -174,11 +180,6 @@ package struct LocalServer: Hashable, Sendable {
         if crashes.count > 16 { crashes.removeFirst() }
     }
 
-    /// A primary did not start.
-    mutating func noteFailedStart(at now: Instant) {
-        if crashedSince == nil { crashedSince = now }
-    }
-
     /// The server has recovered or is a standby now, so `primary_start_timeout` no longer runs.
     mutating func forgetCrash() {
         crashedSince = nil
@@ -232,8 +233,20 @@ package struct LocalServer: Hashable, Sendable {
     /// The server has answered a sample, which replaces what pg_control showed before its start.
     mutating func sampled(at now: Instant) {
         noteServing(at: now)
-        run.controlBeforeStart = nil
+        (run.controlBeforeStart, run.unansweredControl) = (nil, nil)
         run.isJustStarted = false
+    }
+
+    mutating func noteUnanswered(_ control: ControlData, isReady: Bool, at now: Instant) {
+        guard isUp, samples.latest == nil else { return }
+        run.unansweredControl = control
+        if isReady, control.state == .inProduction { noteServing(at: now) }
+        // The crash may have been before this agent's time.
+        if mayAcknowledge, control.state == .inCrashRecovery { crashedSince = crashedSince ?? now }
+    }
+
+    mutating func noteReplay(at now: Instant) {
+        if isUp { run.replayedAt = now }
     }
 
     /// A job has waited until the server accepted connections.

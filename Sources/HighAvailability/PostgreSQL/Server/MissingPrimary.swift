@@ -4,24 +4,31 @@ import ClusterModel
 /// running standby.
 ///
 /// Many steps lie between the key and that state, and any of them can hang or fail again and again. Most have their own
-/// reasons to give way early. This is the limit for all of them together.
+/// reasons to give way early. This is the limit for all of them together, unless a starting server is replaying WAL.
 struct MissingPrimary: Hashable, Sendable {
     /// Since when it has been so; nil if it is not.
     private(set) var since: Instant?
     /// The same, including the steps that have limits of their own, and a shutdown.
     private(set) var outOfServiceSince: Instant?
 
-    /// The least time for all steps. `primary_start_timeout: 0` is about crash recovery only.
-    static let leastPatience: Duration = .seconds(30)
+    /// How often PostgreSQL has gone down since then.
+    private var exits = 0
 
-    mutating func note(isMissing: Bool, isOutOfService: Bool, at now: Instant) {
+    /// - Parameter replayedAt: when a server that does not answer yet last went on with its WAL.
+    mutating func note(isMissing: Bool, isOutOfService: Bool, replayedAt: Instant?, at now: Instant) {
         outOfServiceSince = isOutOfService ? outOfServiceSince ?? now : nil
+        if !isOutOfService { exits = 0 }
         since = isMissing ? since ?? now : nil
+        // A server that keeps exiting replays the same WAL each time.
+        if let replayedAt, exits <= 2 { since = since.map { max($0, replayedAt) } }
+    }
+
+    mutating func noteExit() {
+        exits += 1
     }
 
     static func limit(_ world: World) -> Duration {
-        max(world.settings.primaryStartTimeout, leastPatience)
-            + (world.isStandbyCluster ? UnverifiedTimeline.leavingTime(world) : .zero)
+        Standstill.limit(world) + (world.isStandbyCluster ? UnverifiedTimeline.leavingTime(world) : .zero)
     }
 
     static func giveWay(_ world: World) -> Verdict? {
@@ -46,7 +53,8 @@ extension HAMachine {
     /// Returns when the time without a primary begins to count, or when `MissingPrimary.giveWay` ends it.
     mutating func keepMissingPrimary() -> Instant? {
         world.missingPrimary.note(
-            isMissing: world.isPrimaryMissing, isOutOfService: world.isOutOfService, at: world.now)
+            isMissing: world.isPrimaryMissing, isOutOfService: world.isOutOfService,
+            replayedAt: world.sample == nil ? world.server.replayedAt : nil, at: world.now)
         guard let since = world.missingPrimary.since else { return world.copyStallsAt }
         return since + MissingPrimary.limit(world)
     }
@@ -58,10 +66,10 @@ extension World {
 
     fileprivate var isPrimaryMissing: Bool {
         guard term != nil, !isRunningPrimary, !isStandbyLeader, !isPaused, handover == nil, !isMakingCluster,
-            !isPrimaryUnseen
+            !isPrimaryUnseen, !(isRecoveringFromCrash && server.mayAcknowledge)
         else { return false }
         switch job?.job {
-        // These have limits that an operator has chosen.
+        // These have limits of their own.
         case .start(.primary)?, .restart(.primary)?, .promote?, .prePromote?: return false
         default: return earliest(copyStallsAt) == nil
         }
@@ -71,11 +79,17 @@ extension World {
     fileprivate var copyStallsAt: Instant? {
         guard term != nil, let job else { return nil }
         switch job.job {
-        case .clone, .rewind: return (job.advancedAt ?? job.since) + MissingPrimary.leastPatience
+        case .clone, .rewind: return (job.advancedAt ?? job.since) + Standstill.least
         default: return nil
         }
     }
 
-    /// The primary has accepted connections since it started, but none of the agent's: `pg_hba.conf` may not let it in.
-    var isPrimaryUnseen: Bool { server.isJustStarted && server.mayAcknowledge && server.samples.refusals >= 3 }
+    /// The primary accepts connections and is not stalled, but the agent has no session: `pg_hba.conf` may not let it in, or clients
+    /// may have taken all connections.
+    var isPrimaryUnseen: Bool {
+        guard sample == nil, server.mayAcknowledge, server.samples.failures >= 3, server.servesSince != nil,
+            server.unansweredControl?.state == .inProduction, !isRecoveringFromCrash
+        else { return false }
+        return stall?.stopsServer(for: .zero) != true
+    }
 }

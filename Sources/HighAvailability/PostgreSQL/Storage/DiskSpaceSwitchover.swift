@@ -56,7 +56,8 @@ enum DiskSpaceSwitchover {
     static func diskFull(_ world: World, _ term: Term) -> Verdict? {
         guard world.settings.minimumFreeSpace > 0, let space = world.disks.full, world.sample == nil,
             // The start removes temporary files, which may be enough.
-            world.server.crashedSince != nil, world.jobs.failures > 0, let successor = betterSuccessor(world)
+            world.server.crashedSince != nil || world.jobs.failedState == .startFailed, world.jobs.failures > 0,
+            let successor = betterSuccessor(world)
         else { return nil }
         return Verdict(
             "primary.diskFull", .warning,

@@ -16,6 +16,13 @@ enum FollowRules {
                 [Fact("why", world.rejoin.needsClone)], .startJob(.stop(.fast)))
         }
         guard let sample = world.sample else {
+            // It may never answer, because it looks for its last checkpoint in the WAL of the leader's timeline.
+            if !world.isPaused, let control = world.unansweredStandby, let divergence = world.divergence(of: control),
+                !world.isStandbyCluster || world.timeline(of: control) < world.leaderTimeline ?? Timeline(0)
+            {
+                return stop(
+                    divergence, leader, [Fact("leader", leader.name), Fact("leader_timeline", world.leaderTimeline)])
+            }
             // A standby that lacks WAL which it had replayed before answers only once it has received that from the
             // leader.
             if !world.isPaused, !world.server.mayAcknowledge, world.server.receiving.upstream != nil,
@@ -47,6 +54,7 @@ enum FollowRules {
         ]
         return diverged(world, sample, leader, facts)
             .otherwise(world.isPaused ? nil : RewindOrCopy.waitForRecord(world, leader, facts))
+            .otherwise(leaveFixedTimeline(world, sample, facts))
             .otherwise(upstream(world, sample, facts))
             .otherwise(RestartRules.raised(world))
             .otherwise(LogicalSlotRules.copy(world))
@@ -70,9 +78,6 @@ enum FollowRules {
         _ world: World, _ sample: PostgresSample, _ leader: ClusterView.Leader, _ facts: [Fact]
     ) -> Verdict? {
         if world.isPaused { return nil }
-        func stop(_ why: String, _ more: Fact...) -> Verdict {
-            Verdict("follow.diverged", .warning, why, facts + more, .stopDiverged(leader.fence))
-        }
         if world.isTwin(on: sample.timeline) {
             return Verdict(
                 "follow.twin", .warning,
@@ -82,47 +87,46 @@ enum FollowRules {
         }
         if let verdict = UnverifiedTimeline.diverged(world, leader, facts) { return verdict }
         guard let theirs = world.leaderTimeline else { return nil }
-        if sample.timeline > theirs, isLeaderAhead(world, leader.name), isTimelineTold(by: leader, sample, world) {
-            return stop("this member's timeline has diverged from the leader's: stopping to rejoin")
-        }
-        if world.isHistoryDifferent {
-            return stop("the history of this member's timeline \(sample.timeline) differs from the cluster's")
-        }
-        if world.isOrphan(sample.timeline) {
-            return stop("this member's timeline \(sample.timeline) is not in the leader's history")
+        let isStuck = world.server.receiving.notStreamingSince.map { world.now - $0 >= divergencePatience } == true
+        if let divergence = world.divergence(of: sample) {
+            let isCertain =
+                switch divergence {
+                case .beyond(_, let end): isStuck && world.server.receiving.proof.shows(sample, beyond: end)
+                case .otherTimeline, .otherHistory: sample.timeline <= theirs || isLeaderAhead(world, leader.name)
+                }
+            if isCertain { return stop(divergence, leader, facts) }
         }
         // A standby never has more WAL than the primary that it follows had a moment later.
         if sample.timeline == theirs, isLeaderAhead(world, leader.name),
-            let since = world.server.receiving.notStreamingSince, world.now - since >= divergencePatience,
+            isStuck, let since = world.server.receiving.notStreamingSince,
             let peer = world.peers.answer(of: leader.name, since: max(since, sample.takenAt)),
             peer.timeline == theirs,
             let position = peer.position, let replayed = sample.replayLSN,
             replayed > position, !isContradictedByUpstream(leader, world)
         {
-            return stop(
-                "this member's WAL goes beyond the leader's: stopping to rejoin", Fact("leader_position", position))
-        }
-        // Only replayed WAL counts: the rest is dropped when the timeline changes.
-        if sample.timeline < theirs, let since = world.server.receiving.notStreamingSince,
-            world.now - since >= divergencePatience,
-            let end = world.end(of: sample.timeline) ?? endAtUpstream(of: sample.timeline, world),
-            world.server.receiving.proof.shows(sample, beyond: end)
-        {
-            return stop(
-                "this member's WAL goes beyond the end of its timeline: stopping to rejoin", Fact("timeline_end", end))
+            return Verdict(
+                "follow.diverged", .warning, "this member's WAL goes beyond the leader's: stopping to rejoin",
+                facts + [Fact("leader_position", position)], .stopDiverged(leader.fence))
         }
         return world.later(world.server.receiving.notStreamingSince.map { $0 + divergencePatience })
     }
 
-    /// Whether the leader's agent or its server has confirmed its timeline after this standby's was read.
-    private static func isTimelineTold(by leader: ClusterView.Leader, _ sample: PostgresSample, _ world: World) -> Bool
-    {
-        if world.isLeaderTimelineTold(since: sample.takenAt) { return true }
-        let check = world.server.receiving.check
-        guard case .some(.some(let upstream)) = world.server.receiving.upstream, upstream.name == leader.name,
-            case .facts(let theirs)? = check.answer(of: upstream), let asked = check.asked
-        else { return false }
-        return theirs.timeline == world.leaderTimeline && theirs.timeline < asked.timeline
+    private static func stop(_ divergence: Divergence, _ leader: ClusterView.Leader, _ facts: [Fact]) -> Verdict {
+        Verdict(
+            "follow.diverged", .warning, "\(divergence.text): stopping to rejoin", facts + divergence.facts,
+            .stopDiverged(leader.fence))
+    }
+
+    /// A standby that was started to stay on its timeline needs a restart to go on with the leader's.
+    private static func leaveFixedTimeline(_ world: World, _ sample: PostgresSample, _ facts: [Fact]) -> Verdict? {
+        guard sample.hasFixedTimeline, !world.isPaused, let theirs = world.leaderServer,
+            sample.timeline < theirs.timeline, world.divergence(of: sample) == nil
+        else { return nil }
+        return JobRules.backoff(world)
+            ?? Verdict(
+                "follow.fixedTimeline", .action,
+                "restarting this standby, which was started to stay on timeline \(sample.timeline), to follow the leader's",
+                facts, .startJob(.restart(.standby(world.wantedUpstream))))
     }
 
     /// While the leader's PostgreSQL does not answer, its agent reports the position of an old sample. So the server itself
@@ -134,16 +138,6 @@ enum FollowRules {
         let check = world.server.receiving.check
         guard case .facts(let theirs)? = check.answer(of: upstream), let asked = check.asked else { return true }
         return theirs.position >= asked.position
-    }
-
-    /// Where a timeline ended according to the upstream's own history file, because `max_timelines_history` may have removed
-    /// it from the store.
-    private static func endAtUpstream(of timeline: Timeline, _ world: World) -> LSN? {
-        guard case .some(.some(let upstream)) = world.server.receiving.upstream,
-            case .facts(let theirs)? = world.server.receiving.check.answer(of: upstream),
-            theirs.timeline == world.leaderTimeline
-        else { return nil }
-        return world.server.receiving.check.end(of: timeline)
     }
 
     /// What this standby should stream from, and does not.

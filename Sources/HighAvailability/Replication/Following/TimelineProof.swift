@@ -37,11 +37,11 @@ extension HAMachine {
         // A new standby leader may still stream from a member while it compares its data with the remote cluster's.
         guard receiving.notStreamingSince != nil || world.isStandbyLeader, proof.inFlight == nil,
             world.isRunningStandby, world.job == nil, !world.isPaused, !world.stopping.isAsked,
-            let sample = world.sample,
-            [world.end(of: sample.timeline), receiving.check.end(of: sample.timeline)].contains(where: { end in
-                end.map { proof.isNeeded(sample, beyond: $0) } == true
-            })
+            let sample = world.sample
         else { return nil }
+        var ends = [receiving.check.end(of: sample.timeline)].compactMap(\.self)
+        if case .beyond(_, let end)? = world.divergence(of: sample) { ends.append(end) }
+        guard ends.contains(where: { proof.isNeeded(sample, beyond: $0) }) else { return nil }
         if world.now < proof.nextAt { return proof.nextAt }
         let id = newID()
         world.server.receiving.proof.begin(id, at: sample)

@@ -115,7 +115,6 @@ extension HAMachine {
 extension World {
     /// The server from which this standby should stream and does not, or which this primary is to follow.
     fileprivate var doubtfulUpstream: UpstreamTarget? {
-        if let leader = leaderToExamine { return leader }
         guard isServerUp, job == nil, !isPaused, !stopping.isAsked, let sample else { return nil }
         if sample.isInRecovery, let server = unfencedServer { return server }
         if let target = remoteToExamine { return target }

@@ -28,6 +28,7 @@ extension HAMachine {
             if world.view?.promotions.records[timeline]?.origin != .remote { disown(timeline, isMade: false) }
             stopServer(.immediate)
         case .disown(let timeline): disown(timeline, isMade: true)
+        case .seekRewindTurn(let isClaimed): seekRewindTurn(isClaimed: isClaimed)
         case .avoidUpstream(let name):
             world.server.receiving.avoid(name, under: world.view?.leader?.fence)
             return true

@@ -38,7 +38,7 @@ package struct Rejoin: Hashable, Sendable {
     /// Whether replaced data lies next to the data directory, to be removed once the new copy streams.
     private(set) var hasOldData = false
 
-    /// How often PostgreSQL started as a standby and exited by itself since it last streamed.
+    /// How often PostgreSQL has exited on a part of a timeline since it last streamed.
     private var exits = 0
     /// After so many exits the data counts as damaged; more after each copy that did not help.
     private var exitsBeforeClone = Rejoin.fewestExitsBeforeClone
@@ -106,16 +106,12 @@ package struct Rejoin: Hashable, Sendable {
         if let divergedOn, timeline > divergedOn { divergedFrom = nil }
     }
 
-    /// Counts an unexpected exit of a standby that has not reached the leader's timeline.
-    ///
-    /// PostgreSQL exits each time if it has received only a part of the WAL of a newer timeline: "according to history
-    /// file, WAL location ... belongs to timeline".
-    mutating func noteExit(_ exit: String?) {
-        // A signal comes from outside, for example from the OOM killer, and says nothing about the data.
-        guard let exit, exit.hasPrefix("exited") else { return }
+    /// Counts an exit of a standby that has received only a part of the WAL of a newer timeline. No other exit says anything about
+    /// the data.
+    mutating func noteExitOnPartOfTimeline() {
         exits += 1
         guard exits >= exitsBeforeClone, needsClone == nil else { return }
-        copy(because: .exits("PostgreSQL exited \(exits) times without streaming in between (\(exit))"))
+        copy(because: .exits("PostgreSQL exited \(exits) times, because it has only a part of a newer timeline's WAL"))
         exits = 0
         exitsBeforeClone = min(exitsBeforeClone * 2, 64)
     }

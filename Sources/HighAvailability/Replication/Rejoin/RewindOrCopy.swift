@@ -24,7 +24,7 @@ enum RewindOrCopy {
         let facts = [
             Fact("leader", leader.name), Fact("leader_timeline", world.leaderTimeline),
             Fact("timeline", timeline), Fact("state", control.state.rawValue),
-            Fact("checkpoint", control.checkpoint), Fact("timeline_end", world.end(of: timeline)),
+            Fact("checkpoint", control.checkpoint),
         ]
         if let why = world.rejoin.needsClone {
             return clone(world, why, facts)
@@ -41,52 +41,41 @@ enum RewindOrCopy {
         if world.rejoin.divergedFrom == leader.fence {
             return diverged(world, "this member's data has diverged from the leader's", facts)
         }
-        let server = world.leaderServer
-        if timeline > theirs {
-            // A member key, or an earlier answer, may be from before the leader's last promotion.
-            let isTold = server != nil || world.isLeaderTimelineTold(since: world.server.downSince ?? world.now)
-            // In a standby cluster both follow the remote cluster, and the leader only has not got so far.
-            if !isTold || world.isStandbyCluster, !wasPrimary { return start(world, "rejoin.start", facts) }
-            guard isTold else {
-                return .wait(
-                    "rejoin.wait", "waiting for the timeline of \(leader.name) before rejoining", facts,
-                    until: world.earliest(world.historyDueAt))
+        // In a standby cluster both follow the remote cluster, and the leader only has not got so far.
+        if timeline == theirs || timeline > theirs && world.isStandbyCluster && !wasPrimary {
+            return start(world, "rejoin.start", facts)
+        }
+        return compare(world, control, with: leader, isBehind: timeline < theirs, facts)
+    }
+
+    /// The data is on another timeline than the leader's.
+    private static func compare(
+        _ world: World, _ control: ControlData, with leader: ClusterView.Leader, isBehind: Bool, _ facts: [Fact]
+    ) -> Verdict {
+        // pg_rewind leaves the control file as it is if it finds nothing to do.
+        let isRewound = world.rejoin.rewoundTo == leader.fence && isBehind
+        guard world.leaderServer != nil else {
+            let trouble = world.leaderServerTrouble
+            // A standby is judged again while it runs. Other data would serve reads from WAL that may be abandoned.
+            if trouble != nil, control.isStandby && world.missedRestore == nil || isRewound {
+                return start(world, "rejoin.start", facts)
             }
-            return diverged(
-                world, "the leader's timeline does not descend from this member's timeline \(timeline)", facts)
-        }
-        if timeline == theirs { return start(world, "rejoin.start", facts) }
-        let isRewound = world.rejoin.rewoundTo == leader.fence
-        if world.isOrphan(timeline), !isRewound {
-            return diverged(world, "this member's timeline \(timeline) is not in the leader's history", facts)
-        }
-        // `max_timelines_history` may have removed the end from the store.
-        guard
-            let end = world.end(of: timeline) ?? server.flatMap({ _ in world.server.receiving.check.end(of: timeline) })
-        else {
-            if !wasPrimary && world.missedRestore == nil || isRewound { return start(world, "rejoin.start", facts) }
-            // A standby would serve reads from WAL that may be abandoned, and an archive can hide that from the agent.
-            let trouble = world.leaderTarget.flatMap(world.server.receiving.check.answer(of:))?.trouble
             return .wait(
-                "rejoin.waitHistory", "waiting until \(leader.name) has recorded where this member's timeline ended",
-                facts + (trouble.map { [Fact("trouble", $0)] } ?? []), until: world.earliest(world.historyDueAt))
+                "rejoin.waitHistory", "waiting for the timeline history of \(leader.name) before rejoining",
+                facts + (trouble.map { [Fact("trouble", $0)] } ?? []))
         }
-        if wasPrimary {
-            if isRewound { return start(world, "rejoin.start", facts) }
-            // The shutdown checkpoint is the last record of a clean stop. A successor that went on behind it has
-            // received all of it.
-            if control.state == .shutDown, control.checkpoint < end { return start(world, "rejoin.clean", facts) }
-            return diverged(
-                world,
-                control.state == .shutDown
-                    ? "the leader does not have this member's last WAL record"
-                    : "this member crashed as the primary of timeline \(timeline)",
-                facts)
+        guard let divergence = world.divergence(of: control) else {
+            return start(world, control.isStandby ? "rejoin.start" : "rejoin.clean", facts)
         }
-        if control.minimumRecoveryEnd > end {
-            return diverged(world, "this member has replayed WAL beyond the end of timeline \(timeline)", facts)
+        var why = divergence.text
+        switch divergence {
+        case .beyond where control.isStandby: break
+        case _ where isRewound: return start(world, "rejoin.start", facts)
+        case .beyond where control.state == .shutDown: why = "the leader does not have this member's last WAL record"
+        case .beyond(let timeline, _): why = "this member crashed as the primary of timeline \(timeline)"
+        case .otherTimeline, .otherHistory: break
         }
-        return start(world, "rejoin.start", facts)
+        return diverged(world, why, facts + divergence.facts)
     }
 
     static func waitForRecord(_ world: World, _ leader: ClusterView.Leader, _ facts: [Fact]) -> Verdict? {
@@ -122,6 +111,7 @@ enum RewindOrCopy {
         }
         // pg_rewind would leave hint bits of the abandoned transactions in place.
         if world.settings.usesRewind, world.missedRestore == nil {
+            if let verdict = RewindTurn.wait(world, told) { return verdict }
             return Verdict(
                 "rejoin.rewind", .action, "rewinding to \(leader.name): \(why)", told, .startJob(.rewind(target)))
         }
@@ -142,24 +132,5 @@ enum RewindOrCopy {
             "rejoin.clone", .warning,
             "reinitializing this member from \(target.name), next to the old data directory: \(why)", told,
             .startJob(.clone(target, removesOld: removesOld)))
-    }
-}
-
-extension World {
-    /// The leader, if its server must be asked for its history before this member's stopped data can be judged.
-    var leaderToExamine: UpstreamTarget? {
-        guard !isServerUp, job == nil, !stopping.isAsked, now >= historyDueAt, let control,
-            !control.isStandby || missedRestore != nil, let theirs = leaderTimeline
-        else { return nil }
-        let own = timeline(of: control)
-        return own > theirs || own < theirs && end(of: own) == nil ? leaderTarget : nil
-    }
-
-    /// What that server has answered, if it is on the leader's timeline.
-    fileprivate var leaderServer: UpstreamFacts? {
-        guard case .facts(let facts)? = leaderToExamine.flatMap(server.receiving.check.answer(of:)),
-            facts.systemIdentifier == systemIdentifier, facts.timeline == leaderTimeline
-        else { return nil }
-        return facts
     }
 }

@@ -13,6 +13,7 @@ extension HAMachine {
         if let names = world.memberSlots.note(view, existing: sample?.slots, ttl: ttl, at: world.now) {
             emit(.persistSlotNames(names))
         }
+        world.memberSlots.rewindPoints.note(sample?.checkpoint)
         guard let sample, world.memberSlots.work.isShown(by: sample) else { return }
         switch world.job?.job {
         case nil, .promote?: break
@@ -22,7 +23,7 @@ extension HAMachine {
         let plan = SlotPlan(situation(view, sample))
         warn(plan, sample)
         if plan.changes.isEmpty { return }
-        if plan.changes.contains(.create(ArchiveProgress.slot)) {
+        if ReplicationSlot.ofAgent.map(SlotChange.create).contains(where: plan.changes.contains) {
             emit(.persistSlotNames(world.memberSlots.lastSeen.keys.sorted()))
         }
         report(plan.changes)
@@ -47,13 +48,17 @@ extension HAMachine {
                 isRunning: member.state == .running)
         }
         members.append(.init(name: world.me, tags: world.settings.tags))
+        // The slot for a rewind leaves two free: one for a base backup, and one for whatever an administrator creates next.
+        let spareSlots = sample.slotCapacity - sample.slots.count { $0.name != ReplicationSlot.forRewind }
         return SlotPlan.Situation(
             me: world.me, isPrimary: !sample.isInRecovery || world.isStandbyLeader, leader: view.leader?.name,
             isPaused: world.isPaused,
             members: members, slots: sample.slots, position: sample.writeLSN ?? sample.replayLSN ?? .zero,
             lastSeen: world.memberSlots.lastSeen, permanent: world.memberSlots.permanent,
             published: world.publishedSlots, retained: Set(view.status?.retainSlots ?? []),
-            archive: world.archiveRetention?.position, resting: world.restingSlot, settings: world.settings.slots,
+            archive: world.archiveRetention?.position, resting: world.restingSlot,
+            rewindPoints: world.memberSlots.rewindPoints, walLimit: sample.slotLimit,
+            hasRoomForRewindSlot: !sample.isInRecovery && spareSlots >= 3, settings: world.settings.slots,
             now: world.now)
     }
 
@@ -104,7 +109,7 @@ extension ClusterStatus {
         return moved(known.optime, optime) || known.retainSlots != retainSlots || known.slots.count != slots.count
             || slots.contains { moved(known.slots[$0.key], $0.value) }
             || logical.contains { known.slots[$0] != slots[$0] } || known.failoverSlots != failoverSlots
-            || known.roster?.entries != roster?.entries
+            || known.roster?.entries != roster?.entries || known.crashFailover != crashFailover
             // However small a commit is, it must not be lost.
             || known.acknowledged != acknowledged
     }
@@ -183,7 +188,8 @@ extension World {
 
     /// The furthest WAL of a timeline that a member is known to have.
     func position(of member: Member, on timeline: Timeline) -> LSN? {
-        var known = [view?.status?.slots[ReplicationSlot.name(forMember: member.name)]]
+        // A new primary finds the positions that its predecessor has published, which may be beyond the fork.
+        var known = [isRunningPrimary ? nil : view?.status?.slots[ReplicationSlot.name(forMember: member.name)]]
         if member.timeline == timeline { known.append(member.position) }
         if let peer = peers[member.name], peer.timeline == timeline { known.append(peer.position) }
         return known.compactMap(\.self).max()

@@ -14,6 +14,7 @@ package struct MemberSlots: Hashable, Sendable {
     private var sampledAt: Instant?
 
     var work = SlotWork()
+    var rewindPoints = RewindPoints()
     private var collisions: [[String]] = []
     /// How much each idle slot kept when it was named.
     private var named: [String: UInt64] = [:]
@@ -21,9 +22,9 @@ package struct MemberSlots: Hashable, Sendable {
     /// More names than any server has slots for.
     static let mostNames = 1000
 
-    /// Earlier releases are told that the archive's slot is a member's, so that they drop it after a downgrade.
+    /// Earlier releases are told that the agent's own slots are members', so that they drop them after a downgrade.
     private static func mayBeOfMember(_ name: String) -> Bool {
-        ReplicationSlot.isValid(name) && name != ArchiveProgress.slot
+        ReplicationSlot.isValid(name) && !ReplicationSlot.ofAgent.contains(name)
     }
 
     /// Takes up the names that an earlier instance knew. Their members get the whole time to return.

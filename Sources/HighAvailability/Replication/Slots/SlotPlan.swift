@@ -4,7 +4,7 @@ import ClusterModel
 ///
 /// Each member has a slot on every server that it streams from, or may stream from after a failover. So the slot exists
 /// before the standby asks for it, and a new leader still has the WAL that the others lack. A slot that no standby uses
-/// is moved forward behind its member, so that it keeps no more WAL than that member needs.
+/// is moved forward behind its member, so that it keeps no more WAL than that member needs to stream, or to be rewound.
 struct SlotPlan: Hashable, Sendable {
     /// What the plan is made from.
     struct Situation: Hashable, Sendable {
@@ -39,6 +39,11 @@ struct SlotPlan: Hashable, Sendable {
         var archive: LSN?
         /// The slot of a partner site that does not need it now.
         var resting: String?
+        var rewindPoints = RewindPoints()
+        /// `max_slot_wal_keep_size`; nil: no limit.
+        var walLimit: UInt64?
+        /// Whether this server may have the slot for its own rewind: it is a primary, and has slots to spare.
+        var hasRoomForRewindSlot = false
         var settings = SlotSettings()
         var now: Instant
     }
@@ -101,6 +106,12 @@ struct SlotPlan: Hashable, Sendable {
                 {
                     advances.append(.advance(slot.name, to: target))
                 }
+            } else if slot.name == ReplicationSlot.forRewind {
+                if !situation.wantsRewindSlot || slot.isLost || slot.restartLSN == nil {
+                    drops.append(slot.name)
+                } else if let target = situation.target(ofRewindSlot: slot) {
+                    advances.append(.advance(slot.name, to: target))
+                }
             } else if situation.isRemoved(slot) {
                 if mayDrop { drops.append(slot.name) }
             } else if situation.isOfMember(slot.name) {
@@ -122,6 +133,9 @@ struct SlotPlan: Hashable, Sendable {
         var changes = drops.sorted().map(SlotChange.drop) + creations.sorted().map(SlotChange.create) + advances
         if situation.archive != nil, !existing.contains(ArchiveProgress.slot) {
             changes.append(.create(ArchiveProgress.slot))
+        }
+        if situation.wantsRewindSlot, !existing.contains(ReplicationSlot.forRewind), creations.isEmpty {
+            changes.append(.create(ReplicationSlot.forRewind))
         }
         self.changes = Array(changes.prefix(Self.mostChanges))
     }
@@ -157,10 +171,38 @@ extension SlotPlan.Situation {
 
     /// How far an unused slot is moved; nil: it stays.
     fileprivate func target(of slot: ReplicationSlot, for member: Peer) -> LSN? {
-        guard let start = slot.restartLSN, let reached = member.position else { return nil }
-        let end = min(reached, position).bytes
-        let target = LSN(end - min(end, SlotPlan.segment))
-        return target.bytes(aheadOf: start) >= SlotPlan.segment ? target : nil
+        guard let reached = member.position.map({ min($0, position) }) else { return nil }
+        let streamed = LSN(reached.bytes(aheadOf: LSN(SlotPlan.segment)))
+        return step(of: slot, to: min(streamed, rewindPoint(before: reached)))
+    }
+
+    /// From where WAL is retained for a rewind. That must not make PostgreSQL invalidate the slot, which is needed to stream.
+    private func rewindPoint(before reached: LSN) -> LSN {
+        let start = rewindPoints.start(before: reached) ?? reached
+        return walLimit.map { max(start, LSN(position.bytes(aheadOf: LSN($0 / 2)))) } ?? start
+    }
+
+    private func step(of slot: ReplicationSlot, to target: LSN) -> LSN? {
+        target.bytes(aheadOf: slot.restartLSN ?? target) >= SlotPlan.segment ? target : nil
+    }
+
+    /// In a pause there is no failover, and no agent may be running that would move the slot.
+    fileprivate var wantsRewindSlot: Bool {
+        hasRoomForRewindSlot && settings.isOn && !isPaused && members.contains(where: maySucceed)
+    }
+
+    private func maySucceed(_ member: Peer) -> Bool {
+        member.name != me && !member.tags.isNoFailover && !member.tags.isNoStream
+    }
+
+    /// It follows the slowest member that could be promoted, but only one whose own slot retains WAL here anyway.
+    fileprivate func target(ofRewindSlot slot: ReplicationSlot) -> LSN? {
+        let reached = members.filter { maySucceed($0) && $0.isRunning }.compactMap { member -> LSN? in
+            let name = ReplicationSlot.name(forMember: member.name)
+            guard let start = slots.first(where: { $0.name == name })?.restartLSN else { return nil }
+            return max(start, member.position ?? start)
+        }
+        return step(of: slot, to: rewindPoint(before: reached.reduce(LSN(position.bytes + 1), min)))
     }
 
     /// Whether this server is the primary, or may be the next one.

@@ -104,7 +104,9 @@ extension World {
         guard let sample, let free = budget.free else { return [] }
         return sample.slots.compactMap { slot in
             let kept = sample.walKept(by: slot)
-            guard kept >= 4 * SlotPlan.segment, !slot.isLost, slot.name != ArchiveProgress.slot else { return nil }
+            guard kept >= 4 * SlotPlan.segment, !slot.isLost, !ReplicationSlot.ofAgent.contains(slot.name),
+                !waitsAtCheckpoint(slot, sample)
+            else { return nil }
             let room = sample.slotLimit.map { min(free, $0 - min($0, kept)) } ?? free
             guard let left = budget.time(for: room), left < WALBudget.horizon, budget.isTrend(left) else {
                 return nil
@@ -121,6 +123,14 @@ extension World {
                 + remedy(slot)
             return TightSlot(name: slot.name, kept: kept, left: left, text: text)
         }
+    }
+
+    /// Whether this is the unused slot of a member that keeps up. The agent moves it after each checkpoint.
+    private func waitsAtCheckpoint(_ slot: ReplicationSlot, _ sample: PostgresSample) -> Bool {
+        guard !slot.isActive, let checkpoint = sample.checkpoint,
+            let member = view?.members.first(where: { ReplicationSlot.name(forMember: $0.name) == slot.name })
+        else { return false }
+        return position(of: member, on: sample.timeline) ?? .zero >= checkpoint.redo
     }
 
     private func isMemberSlot(_ slot: ReplicationSlot) -> Bool { memberSlots.lastSeen[slot.name] != nil }

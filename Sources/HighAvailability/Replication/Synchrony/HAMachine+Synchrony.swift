@@ -167,7 +167,9 @@ extension World {
     var watchesStandbys: Bool { term != nil && (settings.synchronous.isOn || managesStandbySlots) }
 
     /// A stalled primary could not apply another value, and would be left as the only member that may lead.
-    var keepsStandbys: Bool { isSampleOld || stall.map { !$0.isOwnCheck && !$0.isOfTablespace } == true }
+    var keepsStandbys: Bool {
+        isSampleOld || stall.map { !$0.isOwnCheck && !$0.isOfTablespace && !$0.isUnconfirmed } == true
+    }
 
     /// What the leader has to do next.
     func synchronousStep(_ now: LeaderRecord.Leading) -> SynchronousPlan.Step {
