@@ -6,6 +6,7 @@
 #   Tests/run.sh upgrade [REF] [options of swift test]
 #   Tests/run.sh audit [--seed N] [--rounds N] [--upgrade-to DIR] ...   (Tests/run.sh audit --help)
 #   Tests/run.sh archive [--archiver NAME] [--events N] [--seed N] ...  (Tests/run.sh archive --help)
+#   Tests/run.sh crashes [--events N] [--seed N] ...                    (Tests/run.sh crashes --help)
 #   Tests/run.sh backups [--bin DIR]                                    (scheduled backups with pgBackRest and S3)
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/Sanitizers/run.sh --help)
@@ -84,7 +85,7 @@ sanitize) exec bash "$ROOT/Tests/Sanitizers/run.sh" "${@:2}" ;;
 versions) exec bash "$ROOT/Tests/Versions/run.sh" "${@:2}" ;;
 extras) exec bash "$ROOT/Tests/Extras/run.sh" "${@:2}" ;;
 sites) exec bash "$ROOT/Tests/Sites/run.sh" "${@:2}" ;;
-audit | archive | backups) exec bash "$ROOT/Tests/Audit/run.sh" "$@" ;;
+audit | archive | crashes | backups) exec bash "$ROOT/Tests/Audit/run.sh" "$@" ;;
 evidence) exec python3 -B "$ROOT/Tests/Evidence/evidence.py" "${@:2}" ;;
 fuzz) exec bash "$ROOT/Tests/Fuzzing/run.sh" "${@:2}" ;;
 pure | stores | system | faults | simulate | upgrade | short | long | all)
@@ -96,7 +97,7 @@ pure | stores | system | faults | simulate | upgrade | short | long | all)
     exit 0
     ;;
 '' | -*) ;;
-*) fail_setup "no such selection: $1" 'One of: short, long, all, pure, stores, system, faults, simulate, upgrade, evidence, audit, sites, archive, backups, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
+*) fail_setup "no such selection: $1" 'One of: short, long, all, pure, stores, system, faults, simulate, upgrade, evidence, audit, sites, archive, crashes, backups, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
 esac
 # From here on `all` stands for each of the three, and `extent` tells which.
 extent=$selection

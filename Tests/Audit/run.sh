@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh audit|archive|backups [OPTION...]
+# run.sh audit|archive|crashes|backups [OPTION...]
 # Builds Matriarch, unless --bin or MATRIARCH_BIN names a directory with its programs, and runs that campaign.
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -9,6 +9,7 @@ source "$ROOT/Tests/setup.sh"
 
 script=$HERE/campaign.py
 if [[ ${1:-} == archive ]]; then script=$HERE/archiving.py; fi
+if [[ ${1:-} == crashes ]]; then script=$HERE/crashes.py; fi
 if [[ ${1:-} == backups ]]; then script=$HERE/backups.py; fi
 programs=${MATRIARCH_BIN:-} options=()
 shift

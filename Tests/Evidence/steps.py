@@ -36,6 +36,7 @@ def steps(seeds):
              "MATRIARCH_PG_BIN_NEW=$PWD/.build/postgresql/17/bin Tests/run.sh system --filter MajorVersionTests"),
         Step("restores", "Random restores in place", "Tests/run.sh audit"),
         Step("archive", "The WAL archive after changes of leader", "Tests/run.sh archive"),
+        Step("crashes", "Crashes and lost hosts without a WAL archive", "Tests/run.sh crashes"),
         Step("upgrade", "Upgrade from the previous release of Matriarch, and downgrade", "Tests/run.sh upgrade"),
         Step("backups", "Scheduled backups with pgBackRest and S3", "Tests/run.sh backups"),
         Step("sites", "Two data centres", "Tests/run.sh sites"),

@@ -150,7 +150,7 @@ final class Campaign {
             plan.hasStoreLinks = store.hasServers
         case .bigLog:
             plan.parameters = [
-                "max_wal_size": "8GB", "checkpoint_timeout": "1h", "wal_keep_size": "2GB", "full_page_writes": "'on'",
+                "max_wal_size": "8GB", "checkpoint_timeout": "1h", "full_page_writes": "'on'",
             ]
         }
         let cluster = try TestCluster(plan)
@@ -229,7 +229,14 @@ final class Campaign {
         let outside = all.filter { fault.showsService($0) }
         record.gaps = Judgement.gaps(outside, around: record.origin, longerThan: 0.2)
         record.longestGap = Judgement.gap(outside, around: record.origin)
-        record.marks = marks(cluster, since, offset: offset - record.origin)
+        do {
+            record.marks = try marks(cluster, since, offset: offset - record.origin)
+        } catch {
+            record.failures.append("the decisions cannot be read, so the costs are unknown: \(error)")
+        }
+        record.costs = Cost.all(in: record.marks, of: fault)
+        record.notes += record.costs.filter(\.isJustified).map(\.text)
+        record.failures += record.costs.filter { !$0.isJustified }.map(\.text)
         if fault.promise != .nothing, let complaint = record.judgement.complaint {
             record.failures.append(complaint)
         }
@@ -258,9 +265,8 @@ final class Campaign {
         }
     }
 
-    private func marks(_ cluster: TestCluster, _ since: WallTime, offset: Double) -> [RunRecord.Mark] {
-        guard let decisions = try? cluster.explain(since: since) else { return [] }
-        return decisions.map { one in
+    private func marks(_ cluster: TestCluster, _ since: WallTime, offset: Double) throws -> [RunRecord.Mark] {
+        try cluster.explain(since: since).map { one in
             RunRecord.Mark(
                 at: Double(one.at.microseconds) / 1e6 + offset, member: one.member, rule: one.rule, text: one.text,
                 facts: JSONValue.object(one.facts).serialized())

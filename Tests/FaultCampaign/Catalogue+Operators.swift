@@ -98,7 +98,7 @@ extension Catalogue {
         Fault(
             name: "hand-promote-replica\(isPaused ? "-paused" : "")",
             title: "pg_promote() on a replica\(isPaused ? ", in a pause" : "")", group: .hand, promise: .keepsAll,
-            isShort: !isPaused
+            isShort: !isPaused, needsCopy: true
         ) { run in
             let steady = try Steady(run)
             let member = try run.replica(0)

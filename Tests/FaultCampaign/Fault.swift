@@ -16,7 +16,7 @@ struct Fault: Sendable {
         case stall = "stalls, with primary_stall_timeout 3"
         case steady = "no reason for a failover, with primary_stall_timeout 3"
         case archive = "a hanging archive"
-        case recovery = "long crash recovery"
+        case recovery = "crashes, and much WAL to replay"
         case hand = "PostgreSQL's own programs used by hand"
         case settings = "settings changed"
         case member = "members and their hosts changed"
@@ -96,7 +96,14 @@ struct Fault: Sendable {
     var isAct: Bool { [.hand, .settings, .member].contains(group) }
     /// How long the cluster may take to be whole again after the fault, in seconds.
     var patience = 120.0
+    /// How many servers the agents may end for taking too long, in a fault that is not about a stall or a full disk.
+    var kills = 0
+    /// Whether it leaves a member with data that cannot be rewound, or without the WAL that it needs.
+    var needsCopy = false
     var act: @Sendable (FaultRun) throws -> Void
+
+    /// In a stall, one server does nothing. With a full disk, none can start.
+    var allowedKills: Int { group == .disk ? .max : group == .stall ? 1 : kills }
 
     /// Whether an acknowledgement shows that applications are served.
     func showsService(_ one: Acknowledgement) -> Bool {

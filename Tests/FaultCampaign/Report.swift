@@ -49,8 +49,10 @@ final class Report {
         let measured = records.count { $0.outcome == .measured }
         let doubles = records.filter { $0.outcome != .measured }.reduce(0) { $0 + $1.judgement.doubles.count }
         let notRun = records.count { $0.outcome == .notRun }
+        let costs = records.flatMap(\.costs)
         return "\(passed) passed, \(failed) failed, \(measured) measured only, \(notRun) not run; "
-            + "\(doubles) double acknowledgements where none is promised"
+            + "\(doubles) double acknowledgements where none is promised; "
+            + "\(costs.count { $0.kind == .copy }) full copies, \(costs.count { $0.kind == .kill }) servers ended for taking too long"
     }
 
     // MARK: Files

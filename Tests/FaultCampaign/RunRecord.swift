@@ -55,6 +55,7 @@ struct RunRecord: Sendable {
     var longestGap = 0.0
     var lost: [Acknowledgement] = []
     var marks: [Mark] = []
+    var costs: [Cost] = []
 
     init(_ fault: Fault, store: StoreKind, round: Int) {
         self.fault = fault
@@ -104,6 +105,7 @@ struct RunRecord: Sendable {
         object["delivered_after_cut"] = .integer(Int64(judgement.deliveredLate))
         object["lost"] = .integer(Int64(lost.count))
         object["lost_span_ms"] = .integer(Int64(milliseconds(lostSpan)))
+        object["costs"] = .array(costs.map(\.json))
         object["decisions"] = .array(
             marks.map { mark in
                 var one = JSONObject()
@@ -127,6 +129,7 @@ struct RunRecord: Sendable {
             parts.append(leadership)
             parts.append(wholeAfter.map { "whole after \(milliseconds($0) / 100 * 100) ms" } ?? "not whole again")
         }
-        return parts.joined(separator: ", ") + failures.map { "\n    \($0)" }.joined()
+        return parts.joined(separator: ", ")
+            + (costs.filter(\.isJustified).map(\.text) + failures).map { "\n    \($0)" }.joined()
     }
 }

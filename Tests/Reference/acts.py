@@ -10,7 +10,7 @@ import bounds
 import ensemble
 import manual
 import reference
-from cluster import others
+from cluster import document, others
 from hosts import MEMBERS, Failure, on_each, wait
 from ledger import PATHS
 
@@ -121,6 +121,35 @@ def kill_postmaster(scene):
     scene.host.run(f"kill -KILL $(head -n 1 {manual.DATA}/postmaster.pid)")
 
 
+def crash_repeatedly(scene):
+    """An application retries a query that crashes its backend, on whichever member leads."""
+    for _ in range(3):
+        leader = wait("a member leads", lambda: next(
+            (host for host in MEMBERS if document(host, "/patroni").get("role") == "primary"), None))
+        leader.as_postgres("kill -KILL $(psql -XAtc \"select pid from pg_stat_activity "
+                           "where backend_type = 'client backend' and pid <> pg_backend_pid() "
+                           "order by backend_start desc limit 1\")")
+        # A session may get its last answer before the postmaster has noticed the crash.
+        crashed = time.monotonic() + 1
+        wait("writes after the crash", lambda: all(scene.ledger.has_written(path, crashed) for path in PATHS),
+             scene.patience)
+
+
+def promote_slowly(scene):
+    """The leader's host is lost while the standbys are behind with their replay, which then goes on slowly."""
+    standbys, signal = others(scene.host), "pkill -{} -u postgres -f '^postgres: .*startup' || true".format
+    with afterwards(lambda: on_each(standbys, lambda host: host.run(signal("CONT")))):
+        on_each(standbys, lambda host: host.run(signal("STOP")))
+        scene.host.as_postgres("psql -Xc 'create table backlog (n int primary key)' "
+                               "-c 'insert into backlog select generate_series(1, 500000)' -c 'drop table backlog'")
+        scene.host.cut_power()
+        with afterwards(scene.host.switch_on):
+            on_each(standbys, lambda host: host.run(
+                f"end=$(($(date +%s) + {bounds.SLOW_REPLAY})); while [ $(date +%s) -lt $end ]; do "
+                f"{signal('CONT')}; {signal('STOP')}; sleep 1; done; {signal('CONT')}"))
+            scene.last()
+
+
 def restart_unit(scene):
     scene.host.run("systemctl restart matriarch", seconds=330)
 
@@ -175,6 +204,8 @@ class Act:
     target: str
     do: Callable
     bound: bounds.Bound
+    # How many servers the agents may end for taking too long.
+    kills: int = 0
 
 
 ACTS = [
@@ -182,9 +213,9 @@ ACTS = [
     Act("power-cut-standby", "standby", power_cut, bounds.REPLICA_LOST),
     Act("power-cut-all", "leader", power_cut_of_all, bounds.ALL_HOSTS_LOST),
     Act("power-cut-all-switched", "any", power_cut_after_switchover, bounds.ALL_HOSTS_LOST),
-    Act("hang-disk-leader", "leader", hang_disk_of_leader, bounds.DISK_HANGS),
+    Act("hang-disk-leader", "leader", hang_disk_of_leader, bounds.DISK_HANGS, kills=1),
     Act("hang-disk-standby", "standby", hang_disk_of_standby, bounds.REPLICA_DISK_HANGS),
-    Act("fill-disk-leader", "leader", fill_disk_of_leader, bounds.DISK_FULL),
+    Act("fill-disk-leader", "leader", fill_disk_of_leader, bounds.DISK_FULL, kills=1),
     Act("fill-disk-standby", "standby", fill_disk_of_standby, bounds.REPLICA_LOST),
     Act("network-cut-leader", "leader", network_cut, bounds.HOST_CUT_OFF),
     Act("network-cut-standby", "standby", network_cut, bounds.REPLICA_LOST),
@@ -193,6 +224,8 @@ ACTS = [
     Act("kill-agent-leader", "leader", kill_agent, bounds.AGENT_CRASH),
     Act("kill-agent-standby", "standby", kill_agent, bounds.REPLICA_RESTART),
     Act("kill-postmaster-leader", "leader", kill_postmaster, bounds.SERVER_CRASH),
+    Act("repeated-crash", "leader", crash_repeatedly, bounds.SERVER_CRASH),
+    Act("slow-promotion", "leader", promote_slowly, bounds.SLOW_PROMOTION),
     Act("kill-postmaster-standby", "standby", kill_postmaster, bounds.REPLICA_RESTART),
     Act("restart-unit-leader", "leader", restart_unit, bounds.AGENT_STOPPED),
     Act("restart-unit-standby", "standby", restart_unit, bounds.REPLICA_RESTART),

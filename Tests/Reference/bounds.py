@@ -22,10 +22,14 @@ NOTHING = 1.0
 # An agent that is stopped performs a switchover.
 SWITCHOVER = Bound(2, "you stop the leader's agent")
 AGENT_STOPPED = Bound(2, "you stop the leader's agent")
-SERVER_CRASH = Bound(5, "PostgreSQL crashes on the leader, and the database has many files")
+SERVER_CRASH = Bound(5, "PostgreSQL crashes on the leader")
 AGENT_CRASH = Bound(NOTHING, "the leader's agent crashes and is restarted at once")
 HOST_LOST = Bound(2, "the leader's host is down", is_silent=True)
 HOST_CUT_OFF = Bound(2, "the leader's host is running but unreachable (a network partition)", is_silent=True)
+# For so many seconds, the soak slows down the standbys' replay.
+SLOW_REPLAY = 20
+SLOW_PROMOTION = Bound(SLOW_REPLAY + 5, "the leader's host is down, and the standbys have much WAL to replay",
+                       is_silent=True)
 REPLICA_LOST = Bound(NOTHING, "a standby's host is down or unreachable")
 STORE_LEADER_LOST = Bound(NOTHING, "the store's own leader is down")
 LEADER_REBOOT = Bound(2, "the leader's host reboots")

@@ -225,7 +225,7 @@ REPORTS = "a report on the standbys that holds up replay"
 SUBSCRIBER = "a subscriber that does not confirm"
 RECEIVER = "a `pg_receivewal` that does not confirm"
 LARGE = "3 GB in 60,000 files"
-FOR_LARGE = Variant(parameters=(("shared_buffers", "512MB"), ("max_wal_size", "4GB"), ("wal_keep_size", "2GB")))
+FOR_LARGE = Variant(parameters=(("shared_buffers", "512MB"), ("max_wal_size", "4GB")))
 SLOTS = os.environ.get("MATRIARCH_PG_SLOTS")
 
 # Neighbors with the same variant share a cluster.

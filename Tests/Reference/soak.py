@@ -6,6 +6,7 @@ import time
 
 import application
 import bounds
+import costs
 import ensemble
 import manual
 import reference
@@ -18,6 +19,7 @@ from ledger import describe
 BY_HAND = "steps by hand"
 FAILED_ACTS = "acts that ended with an error"
 LONG_GAPS = "gaps beyond their bounds"
+UNJUSTIFIED = "acts with a full copy or a kill that they do not justify"
 
 
 def shuffled(acts, chance):
@@ -66,6 +68,9 @@ class Soak:
         limits = {path: seconds + scene.darkness for path, seconds in limits.items()}
         if beyond := {path: limits[path] for path in gaps if gaps[path] > limits[path]}:
             findings[LONG_GAPS] = f"the bound is {describe(beyond)} ('{act.bound.row}')"
+        paid = list(costs.judge(self.cluster.decisions(wall), act))
+        if unjustified := [cost for cost, is_justified in paid if not is_justified]:
+            findings[UNJUSTIFIED] = "not justified: " + "; ".join(unjustified)
         if (act.bound.is_silent and successor is not self.leader) or act.bound is bounds.ALL_HOSTS_LOST:
             self.takeovers.append(ended)
         if act.bound is bounds.DISK_HANGS:
@@ -75,7 +80,7 @@ class Soak:
         print(f"{start - self.began:5.0f} s  {number:3}  {'FAILED' if findings else 'ok':<6}  {act.name:<24} {place:<4}"
               f"  leader {successor.name if successor else 'none'}  {describe(gaps)}; whole {recovery}"
               + (f"; no store for {scene.darkness:.0f} s" if scene.darkness else ""))
-        for finding in findings.values():
+        for finding in [*(cost for cost, is_justified in paid if is_justified), *findings.values()]:
             print(f"{'':14}{finding}")
         if self.traces:
             print(*self.cluster.decisions(wall), sep="\n")
@@ -110,5 +115,5 @@ def run(acts, options):
         soak.perform(number, act, chance)
     for row in bounds.rows_not_in_manual():
         print(f"note: docs/concepts/failures.md has no row '{row}'")
-    verdicts = [reference.verdict(soak.counts[what], what) for what in (BY_HAND, FAILED_ACTS, LONG_GAPS)]
+    verdicts = [reference.verdict(soak.counts[what], what) for what in (BY_HAND, FAILED_ACTS, LONG_GAPS, UNJUSTIFIED)]
     return reference.judge(soak.cluster, soak.ledger) and all(verdicts)

@@ -1,0 +1,47 @@
+import ClusterModel
+
+/// A remedy that has destroyed something, according to the agents' decisions.
+struct Cost: Sendable {
+    enum Kind: String, CaseIterable, Sendable {
+        case copy = "full copy"
+        /// PostgreSQL was ended for taking too long, and not because the lease expired.
+        case kill
+    }
+
+    var kind: Kind
+    var member: String
+    var cause: String
+    var isJustified: Bool
+
+    private static let rules: [String: Kind] = [
+        "rejoin.clone": .copy, "standbyLeader.clone": .copy, "primary.giveWay": .kill, "primary.hangs": .kill,
+        "primary.crashLoop": .kill, "promote.stuck": .kill, "promote.repeat": .kill, "stall.giveWay": .kill,
+        "stall.ordered": .kill,
+    ]
+
+    static func all(in marks: [RunRecord.Mark], of fault: Fault) -> [Cost] {
+        var kills = 0
+        return marks.compactMap { mark in
+            guard let kind = rules[mark.rule] else { return nil }
+            if kind == .kill { kills += 1 }
+            // Any failover may leave a standby that has seen a lost commit.
+            let isJustified =
+                kind == .kill
+                ? kills <= fault.allowedKills : fault.needsCopy || mark.text.hasSuffix("could leave wrong hint bits")
+            return Cost(kind: kind, member: mark.member, cause: "\(mark.text) [\(mark.rule)]", isJustified: isJustified)
+        }
+    }
+
+    var text: String {
+        "\(kind.rawValue) of \(member)\(isJustified ? "" : ", which the fault does not justify"): \(cause)"
+    }
+
+    var json: JSONValue {
+        var object = JSONObject()
+        object["kind"] = .string(kind.rawValue)
+        object["member"] = .string(member)
+        object["cause"] = .string(cause)
+        object["justified"] = .bool(isJustified)
+        return .object(object)
+    }
+}
