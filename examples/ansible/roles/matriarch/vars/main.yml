@@ -25,8 +25,8 @@ matriarch_is_synchronous: >-
   {{ matriarch_dynamic_settings.synchronous_mode | default('quorum') | string | lower in ['quorum', 'true', 'on', 'yes']
      and not matriarch_dynamic_settings.standby_cluster | default(none)
      and true not in matriarch_member_hosts | map('extract', hostvars, 'prepare_commits_locally') | list }}
-# A host that pauses for 1 s is not replaced.
-matriarch_fast_settings: { takeover_after: 2s, primary_start_timeout: 0 }
+# A host that pauses for 1 s is not replaced, and an ordinary crash recovery ends in place.
+matriarch_fast_settings: { takeover_after: 2s, primary_start_timeout: 15 }
 matriarch_fast_parameters: { recovery_init_sync_method: syncfs }
 matriarch_all_parameters: >-
   {{ (matriarch_fast_parameters if matriarch_is_fast | bool and matriarch_postgresql_version | int >= 14 else {})
