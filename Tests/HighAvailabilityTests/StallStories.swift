@@ -153,6 +153,21 @@ struct StallStories {
         #expect(cluster.said(leader.name, "stall.stays"))
     }
 
+    @Test(arguments: [false, true]) func `an order kills the leader for a tablespace only if a session waits for it`(
+        waits: Bool
+    ) throws {
+        let (cluster, leader, others) = try cluster { $0.stallTimeout = .zero }
+        var finding = HealthReport.Finding(.writeHangs("/data/pg_tblspc/1"), since: cluster.now, checkedAt: cluster.now)
+        (finding.isOfTablespace, finding.awaitedSince) = (true, waits ? cluster.now : nil)
+        for second in 0..<15 {
+            if leader.canAcknowledge { cluster.deliver(leader, .health(HealthReport([finding]))) }
+            if second == 5 { cluster.ask(others[0].name, .failover(candidate: others[0].name)) }
+            cluster.run(for: .seconds(1))
+        }
+        #expect(cluster.primary == others[0].name, "\(cluster.story())")
+        #expect(cluster.said(leader.name, "stall.ordered") == waits, "\(cluster.story())")
+    }
+
     @Test func `an agent that restarts during a stall applies the limit`() throws {
         let (cluster, leader, _) = try cluster()
         cluster.sicken(leader, .serverFrozen)

@@ -78,6 +78,8 @@ extension Scenario {
     static func addCrashes(to scenario: inout Scenario) {
         var random = SplitMix(seed: scenario.seed &* 0xA24B_AED4_963E_E407 ^ 0xC2A5)
         guard random.below(12) == 0, !scenario.isStandbyCluster else { return }
+        // A leader key with a mistaken `ttl` lasts as long as the operator has asked.
+        guard !scenario.faults.contains(where: { $0.kind == .mistakenTTL }) else { return }
         if random.percent(50) { scenario.primaryStartTimeout = .zero }
         let at = random.duration(upTo: (scenario.faults.last?.at ?? .zero) + .seconds(1))
         let kind: FaultKind = random.percent(50) ? .repeatedCrash : .replayBacklog

@@ -58,8 +58,9 @@ extension FaultSchedule {
         stage.waitForService(otherThan: stage.old, within: 20_000)
         guard let next = stage.cluster.leadingPrimary else { return }
         stage.wait(650_000)
+        next.postgres.replayTakes = .seconds(15)
         stage.cluster.crashPostgres(next)
-        stage.wait(5000)
+        stage.wait(20_000)
         stage.expect("the crash has caused another failover", next.canAcknowledge)
     }
 
@@ -86,7 +87,7 @@ extension FaultSchedule {
         guard let next = cluster.leader.flatMap(cluster.member) else { return }
         if stage.placing == 1 {
             cluster.killAgent(next)
-            cluster.start(next)
+            cluster.start(next, resume: true)
         }
         stage.wait("the first candidate is promoted", within: .seconds(140)) { _ in next.canAcknowledge }
     }
@@ -123,7 +124,10 @@ extension FaultSchedule {
         }
         stage.cluster.killHost(stage.old)
         stage.wait("it is promoted", within: .seconds(40)) { _ in last.postgres.run?.isPromoting == true }
-        if stage.placing == 1 { last.postgres.run?.isPromoting = false }
+        if stage.placing == 1 {
+            last.postgres.run?.isPromoting = false
+            last.postgres.run?.workLeft = .zero
+        }
         stage.waitForService(otherThan: stage.old, within: 45_000)
     }
 
@@ -183,7 +187,7 @@ extension FaultSchedule {
         stage.beImpatient()
         stage.old.postgres.run?.isFull = true
         stage.cluster.killAgent(stage.old)
-        stage.cluster.start(stage.old)
+        stage.cluster.start(stage.old, resume: true)
         stage.wait(120_000)
         stage.expect("a primary that commits is stopped", stage.old.canAcknowledge)
         stage.old.postgres.run?.isFull = false

@@ -24,10 +24,15 @@ enum Standstill {
         }
         var limit = limit(world)
         if running.progress?["file"] != nil { limit = least }
-        if case .up(_, let since) = world.server.phase, since <= running.since { limit = max(limit, leastForShutdown) }
+        // The end of the shutdown and the launch of the postmaster are progress too.
+        var stepBegan = world.server.downSince ?? running.since
+        if case .up(_, let since) = world.server.phase {
+            stepBegan = since
+            if since <= running.since { limit = max(limit, leastForShutdown) }
+        }
         return giveWay(
             world, "primary.hangs", "\(name) has made no progress for \(limit.milliseconds / 1000) s",
-            since: running.progressedAt ?? running.since, limit: limit
+            since: max(running.progressedAt ?? running.since, stepBegan), limit: limit
         ).otherwise(PrimaryStartTimeout.recovering(world))
     }
 

@@ -1,0 +1,65 @@
+import ClusterHarness
+import Glibc
+import TestServers
+import Testing
+
+/// Faults whose remedy must not cost a copy of the database, or every promotion.
+@Suite(.serialized) struct CrashTests {
+    @Test(.timeLimit(.minutes(30)))
+    func `a rewind that the leader's crash interrupts is repeated`() async throws {
+        var plan = ClusterPlan(.embedded, ttl: 10)
+        plan.members = 2
+        try await TestCluster.with(plan) { cluster in
+            let old = try cluster.leader()
+            let new = try #require(cluster.members.first { $0 !== old })
+            _ = try cluster.query(
+                old, "create table accounts as select n, 0 as amount from generate_series(1, 50000) n")
+            try cluster.waitUntilReplayed(from: old, by: new)
+            // Only the former primary's own WAL says that these pages have changed.
+            kill(try cluster.postgresProcess(old, "walsender"), SIGSTOP)
+            for statement in ["update accounts set amount = 1", "checkpoint"] { _ = try cluster.query(old, statement) }
+            try cluster.killAll(old)
+            _ = try cluster.waitForLeader(otherThan: old, within: 120)
+            let session = try Session(cluster.connectionString(new))
+            for statement in [
+                "create table bulk with (fillfactor = 10) as select repeat('x', 500) from generate_series(1, 30000)",
+                "checkpoint",
+            ] { _ = try session.value(statement, within: 300) }
+            let file = try cluster.query(new, "select pg_relation_filepath('bulk')")
+
+            try cluster.start(old)
+            let reader = try waitUntil("pg_rewind connects", within: 120, every: 0.002) {
+                pid_t(
+                    try session.value(
+                        "select max(pid) from pg_stat_activity where query like '%pg_read_binary_file%' and pid <> pg_backend_pid()",
+                        within: 60))
+            }
+            try waitUntil("pg_rewind copies the new table", within: 120, every: 0.002) {
+                access("\(old.dataDirectory)/\(file)", F_OK) == 0
+            }
+            kill(reader, SIGKILL)
+
+            try cluster.waitUntilHealthy(within: 180)
+            try check(old.logText.contains("running it again"), "the rewind was not interrupted")
+            try check(!old.logText.contains("[rejoin.clone]"), "\(old.name) was copied again")
+            try cluster.audit()
+        }
+    }
+
+    @Test(.timeLimit(.minutes(30)))
+    func `a restore_command that makes PostgreSQL exit does not prevent the promotion`() async throws {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 2
+        plan.postgresqlLines = ["  recovery_conf: {restore_command: 'test -e @DIR@/broken && no-such-program %f %p'}"]
+        try await TestCluster.with(plan) { cluster in
+            let (old, began) = (try cluster.leader(), wallNow())
+            let new = try #require(cluster.members.first { $0 !== old })
+            try writePrivate("", to: "\(new.directory)/broken", account: cluster.environment.account)
+            try cluster.killAll(old)
+            _ = try cluster.waitForLeader(otherThan: old, within: 120)
+            try cluster.requireExplained(new, ["recovery.commandFailed"], facts: ["command", "file"], since: began)
+            try cluster.start(old)
+            try cluster.waitUntilHealthy(within: 180)
+        }
+    }
+}
