@@ -38,6 +38,11 @@ import Testing
                 access("\(old.dataDirectory)/\(file)", F_OK) == 0
             }
             kill(reader, SIGKILL)
+            // pg_rewind does not copy the segments that the leader begins while it runs.
+            try waitUntil("the rewind ends", within: 180, every: 0.3) {
+                _ = try cluster.query(new, "select txid_current(), pg_switch_wal()")
+                return old.logText.contains("done: rewind") || old.logText.contains("failed: rewind")
+            }
 
             try cluster.waitUntilHealthy(within: 180)
             try check(old.logText.contains("running it again"), "the rewind was not interrupted")

@@ -36,19 +36,22 @@ public enum RewoundWAL {
     /// its ancestors.
     ///
     /// For each segment, the file of the timeline that wrote its end is needed, because a promotion starts its first
-    /// segment with a copy of the old one. The last segment is not checked: the source is still writing it, and a
-    /// standby streams it.
+    /// segment with a copy of the old one.
+    ///
+    /// `written` is the source's position before pg_rewind began. Its segment and later ones are not checked: the source
+    /// went on writing after pg_rewind had listed its files, and a standby streams that WAL.
     ///
     /// Throws if the control file or the backup label cannot be read.
     public static func firstMissingSegment(
-        dataDirectory: String, leader: TimelineAncestry
+        dataDirectory: String, leader: TimelineAncestry, written: LSN = .last
     ) throws(PostgresError) -> String? {
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory),
             let label = try Files.readText(dataDirectory + "/backup_label"), let start = BackupLabel(label).start
         else { return nil }
         let size = UInt64(geometry.walSegmentSize)
-        guard size > 0, start < control.minimumRecoveryEnd else { return nil }
-        for number in start.bytes / size..<control.minimumRecoveryEnd.bytes / size {
+        let end = min(control.minimumRecoveryEnd, written)
+        guard size > 0, start < end else { return nil }
+        for number in start.bytes / size..<end.bytes / size {
             let owner = leader.owner(ofSegmentEndingAt: LSN((number + 1) * size))
             let name = WALSegment(LSN(number * size), owner, size: size).name
             if Files.facts("\(dataDirectory)/pg_wal/\(name)")?.size != Int64(size) { return name }

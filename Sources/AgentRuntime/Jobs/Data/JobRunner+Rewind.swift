@@ -129,7 +129,8 @@ extension JobRunner {
         let archive = ArchiveSetup(setup).flatMap { $0.restoreCommand == restoreCommand ? try? $0.archive() : nil }
         if restoreCommand?.isEmpty ?? true || archive != nil,
             let missing = try await blocking({ () throws(PostgresError) in
-                try RewoundWAL.firstMissingSegment(dataDirectory: directory, leader: facts.ancestry)
+                try RewoundWAL.firstMissingSegment(
+                    dataDirectory: directory, leader: facts.ancestry, written: facts.position)
             }),
             await !has(missing, archive)
         {
