@@ -14,10 +14,13 @@ import Testing
             let new = try #require(cluster.members.first { $0 !== old })
             _ = try cluster.query(
                 old, "create table accounts as select n, 0 as amount from generate_series(1, 50000) n")
+            _ = try cluster.query(old, "create database shop")
             try cluster.waitUntilReplayed(from: old, by: new)
             // Only the former primary's own WAL says that these pages have changed.
             kill(try cluster.postgresProcess(old, "walsender"), SIGSTOP)
-            for statement in ["update accounts set amount = 1", "checkpoint"] { _ = try cluster.query(old, statement) }
+            for statement in ["update accounts set amount = 1", "drop database shop", "checkpoint"] {
+                _ = try cluster.query(old, statement)
+            }
             try cluster.killAll(old)
             _ = try cluster.waitForLeader(otherThan: old, within: 120)
             let session = try Session(cluster.connectionString(new))

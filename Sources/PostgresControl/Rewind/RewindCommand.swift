@@ -109,3 +109,22 @@ public enum RewindCommand {
             ])
     }
 }
+
+extension RewindCommand {
+    /// Prepares for another run after an interruption. pg_rewind creates each file empty before it fetches the contents, and
+    /// `PG_VERSION` is the one file that it never replaces. Blocks.
+    package static func removeEmptyVersionFiles(dataDirectory: String) throws(PostgresError) {
+        func entries(of directories: [String]) throws(PostgresError) -> [String] {
+            var paths: [String] = []
+            for directory in directories where Files.facts(directory)?.isDirectory == true {
+                paths += try Files.list(directory)?.map { "\(directory)/\($0)" } ?? []
+            }
+            return paths
+        }
+        let tablespaces = try entries(of: entries(of: [dataDirectory + "/pg_tblspc"]))
+        for database in try entries(of: [dataDirectory + "/base"] + tablespaces) {
+            let file = database + "/PG_VERSION"
+            if Files.facts(file)?.size == 0 { _ = try Files.remove(file) }
+        }
+    }
+}

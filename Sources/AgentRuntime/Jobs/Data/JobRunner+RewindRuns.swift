@@ -105,6 +105,9 @@ extension JobRunner {
             try await requireNoServer()
             let end = await copyFiles(saved, from: savedWALPlace, to: layout.dataDirectory + "/pg_wal")
             guard end.isSuccess else { throw PostgresError(.program, "copying its WAL back \(end.explanation)") }
+            try await blocking { [layout] () throws(PostgresError) in
+                try RewindCommand.removeEmptyVersionFiles(dataDirectory: layout.dataDirectory)
+            }
             // It may have emptied the configuration files, in which it looks for restore_command.
             tell(try await files.write(.standby(try standbySettings(source)), synchronousStandbyNames: standbyNames))
             try await files.unmarkStandby()
