@@ -13,7 +13,7 @@ extension HAMachine {
         case .replaceStalled(let way): replaceStalled(way)
         case .returnToZone(let candidate): returnToZone(candidate)
         case .nameCandidate(let candidate): nameCandidate(candidate)
-        case .startJob, .cancelJob, .abandonJob, .leaveOut, .refuseRestart, .copySlots, .stopServer:
+        case .startJob, .cancelJob, .abandonJob, .leaveOut, .retryCommands, .refuseRestart, .copySlots, .stopServer:
             carryOutJob(intention)
         case .stopDiverged, .copyAgain, .demote, .stopTwin, .stopPromoted, .disown, .avoidUpstream, .seekRewindTurn:
             carryOutRejoin(intention)

@@ -349,11 +349,11 @@ extension FailoverStories {
     }
 
     @Test(arguments: [
-        ("exited with status 1", true, "rejoin.clone"), ("exited with status 1", false, "rejoin.start"),
-        ("ended by signal 9", true, "rejoin.start"),
+        (ExitCause.partOfTimeline, true, "rejoin.clone"), (.partOfTimeline, false, "rejoin.start"),
+        (nil, true, "rejoin.start"),
     ])
-    func `a standby is copied again only if it keeps exiting by itself before the leader's timeline`(
-        exit: String, isBehind: Bool, last: String
+    func `a standby is copied again only if it keeps exiting on a part of the leader's timeline`(
+        cause: ExitCause?, isBehind: Bool, last: String
     ) throws {
         let (cluster, leader, others) = try calmCluster()
         var data = try #require(cluster[others[0]].postgres.control)
@@ -369,7 +369,8 @@ extension FailoverStories {
         for round in 1...4 {
             let moment = Moment(
                 now: cluster.now + .seconds(round * 2), wall: WallTime(seconds: 1_700_000_000), random: 7)
-            let reaction = machine.handle(.server(.down(.initialized(data), exit: exit)), at: moment)
+            if let cause { _ = machine.handle(.exitExplained(cause), at: moment) }
+            let reaction = machine.handle(.server(.down(.initialized(data), exit: "exited with status 1")), at: moment)
             rules += reaction.decisions.map { "\($0.rule)" }.filter { $0.hasPrefix("rejoin.") }
             for case .startJob(let id, _) in reaction.effects {
                 _ = machine.handle(.server(.running(pid: 7, isAdopted: false)), at: moment)

@@ -100,6 +100,18 @@ struct RecoveryStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
+    @Test func `a standby gets a command back that has made it exit`() throws {
+        let (cluster, _, others) = try cluster(2)
+        let standby = cluster[others[0]]
+        standby.postgres.fatalCommands = [.restore]
+        try #require(cluster.exitsByCommand(standby))
+        #expect(cluster.run(until: { $0.said(standby.name, "recovery.retry") }, within: .seconds(10)) != nil)
+        cluster.run(for: .seconds(30))
+        #expect(cluster.decisions(standby.name, "recovery.retry").count == 1, "\(cluster.story())")
+        #expect(standby.machine?.status.recoveryWarning == nil && cluster.isHealthy(2))
+        #expect(cluster.exitsByCommand(standby), "PostgreSQL still lacks the command")
+    }
+
     @Test func `an agent can be stopped while its promotion waits`() throws {
         let (cluster, old, others) = try cluster(2)
         cluster[others[0]].postgres.hangingCommand = .restore

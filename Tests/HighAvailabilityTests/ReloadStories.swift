@@ -60,8 +60,10 @@ struct ReloadStories {
         }
         let id = cluster.ask(leader, .restart(RestartRequest()))
         #expect(cluster.run(until: { $0.answer(id) != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
+        let control = try #require(cluster[leader].postgres.control)
         func refuse(times: Int) {
             for _ in 0..<times {
+                cluster.deliver(cluster[leader], .unanswered(control, isReady: true))
                 cluster.deliver(cluster[leader], .sampleRefused("no pg_hba.conf entry for the agent"))
                 cluster.run(for: .seconds(1))
             }

@@ -97,6 +97,7 @@ struct StandbyClusterStories {
         cluster.run(for: .seconds(15))
         // The other site follows, and takes over again.
         cluster.addRemote(copying: leader)
+        cluster.failOverRemotely()
         cluster.followRemote(true)
         #expect(cluster.run(until: follows, within: .seconds(60)) != nil, "\(cluster.story())")
         #expect(cluster.said(leader, "demote.begin"))

@@ -155,16 +155,26 @@ import Testing
             host: { $0.crashRecovery = CrashRecovery(files: 60_000, walBytes: 400 << 20, syncMethod: "fsync") },
             store: { ($0.isSynchronous, $0.risks) = (true, []) }, area: .failover, grade: .fine,
             says: "about 7.7 s now: it must sync 60000 files",
-            remedy: "-p recovery_init_sync_method=syncfs -s primary_start_timeout=0"),
+            remedy: "-p recovery_init_sync_method=syncfs"),
+        Row(
+            testDescription: "a crash recovery that takes longer than a failover should",
+            host: { $0.crashRecovery = CrashRecovery(files: 1000, walBytes: 8000 << 20, syncMethod: "syncfs") },
+            store: { ($0.isSynchronous, $0.risks) = (true, []) }, area: .failover, grade: .fine,
+            says: "crash recovery", remedy: "-s primary_start_timeout=15"),
+        Row(
+            testDescription: "every crash causes a failover",
+            host: { $0.crashRecovery = CrashRecovery(files: 1000, walBytes: 0, syncMethod: "syncfs") },
+            store: { ($0.primaryStartTimeout, $0.isSynchronous) = (.zero, true) }, area: .failover, grade: .warning,
+            says: "even the crash of one backend causes a failover", remedy: "-s primary_start_timeout=15"),
         Row(
             testDescription: "a crash that causes an asynchronous failover",
             host: { $0.crashRecovery = CrashRecovery(files: 60_000, walBytes: 400 << 20, syncMethod: "syncfs") },
-            store: { ($0.primaryStartTimeout, $0.risks) = (.zero, []) }, area: .failover, grade: .fine,
-            says: "after 0 s (primary_start_timeout), which can lose the last commits"),
+            store: { ($0.primaryStartTimeout, $0.risks) = (.seconds(1), []) }, area: .failover, grade: .fine,
+            says: "after 1 s (primary_start_timeout), which can lose the last commits"),
         Row(
             testDescription: "a crash that loses local commits",
-            host: { $0.crashRecovery = CrashRecovery(files: 1000, walBytes: 0, syncMethod: "syncfs") },
-            store: { ($0.primaryStartTimeout, $0.isSynchronous, $0.commitsLocally) = (.zero, true, true) },
+            host: { $0.crashRecovery = CrashRecovery(files: 1000, walBytes: 400 << 20, syncMethod: "syncfs") },
+            store: { ($0.primaryStartTimeout, $0.isSynchronous, $0.commitsLocally) = (.seconds(1), true, true) },
             area: .failover, grade: .warning, says: "can lose the last commits", remedy: "raise primary_start_timeout"),
         Row(
             testDescription: "a lost host without takeovers", area: .lease, grade: .fine,

@@ -139,7 +139,7 @@ import Testing
         #expect(
             fake.output.contains(
                 "pg1  restarts and stays the leader; writes stop during the restart; no restart is pending"))
-        #expect(fake.output.contains("(primary_start_timeout), pg2 would take over."), "\(fake.output)")
+        #expect(fake.output.contains("If pg1 failed to start, pg2 would take over."), "\(fake.output)")
         let pending = Self.cluster()
         #expect(await pending.run("plan", "restart", "--pending", "-f", "json", url) == 0)
         let rows = try #require(try Self.document(pending)["restarts"]?.array)

@@ -166,9 +166,9 @@ extension RuleTable {
         Another program has promoted this standby. Unless the cluster is paused, the agent stops it.
         To promote a standby, use `matriarch switchover`.
 
-        recovery.commandFailed
-        PostgreSQL has exited because `restore_command` or `recovery_end_command` could not be run, was killed, or delivered a WAL file of the wrong size. The agent starts or promotes it without that command. The next start tries the command again.
-        Repair the command, or move the damaged file out of the archive. Then restart this member if it is a standby.
+        recovery.commandFailed recovery.retry
+        PostgreSQL has exited because `restore_command` or `recovery_end_command` could not be run, was killed, or delivered a WAL file of the wrong size. The agent starts or promotes it without that command. A standby gets the command back when it streams, or after a pause.
+        Repair the command, or move the damaged file out of the archive.
 
         recovery.waits recovery.stopping recovery.leaveOut
         A command such as `restore_command` blocks recovery. If the command does not finish, the agent restarts PostgreSQL without it.
@@ -186,6 +186,10 @@ extension RuleTable {
 
         rejoin.wait rejoin.waitCheckpoint rejoin.waitHistory
         This member waits to rejoin the cluster, for example until the new leader's server has told its timeline history or completed its first checkpoint.
+
+        rejoin.noHistory
+        This member cannot rejoin, because the leader's server does not tell its timeline history.
+        Let the replication user connect from this host to the leader. The message has the error.
 
         rejoin.waitTurn
         This member must be rewound, and waits until another member's rewind has ended. An interrupted rewind destroys the data, so two at once could leave only the leader's copy.

@@ -36,6 +36,8 @@ package enum Intention: Hashable, Sendable {
     case abandonJob
     /// Start PostgreSQL without this command, which does not end.
     case leaveOut(RecoveryCommand)
+    /// Give PostgreSQL the commands that were left out again, by this job.
+    case retryCommands(Job)
     /// Refuse the restarts that operators are waiting for.
     case refuseRestart(String)
     case stopServer(StopMode)

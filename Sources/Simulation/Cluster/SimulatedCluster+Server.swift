@@ -204,6 +204,7 @@ extension SimulatedCluster {
             later(.milliseconds(5)) { [unowned self] in
                 self.takeUpNames(node)
                 node.postgres.run?.bypassesArchive = bypasses
+                if case .switchArchive = job { node.postgres.run?.leftOut = node.jobInputs?.leftOut ?? [] }
                 // The files also name the upstream.
                 if case .standby(let upstream) = role, node.postgres.run?.isPrimary == false {
                     _ = node.postgres.run?.follow(upstream)

@@ -17,7 +17,8 @@ extension SimulatedCluster {
     }
 
     /// Whether a command of the recovery has made the server exit.
-    func exitsByCommand(_ node: SimulatedMember) -> Bool {
+    @discardableResult
+    package func exitsByCommand(_ node: SimulatedMember) -> Bool {
         let commands = node.postgres.fatalCommands.subtracting(node.postgres.run?.leftOut ?? [])
         guard let command = RecoveryCommand.allCases.first(where: commands.contains) else { return false }
         crash(node, exit: "exited with status 1")

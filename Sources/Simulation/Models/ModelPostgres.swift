@@ -132,7 +132,7 @@ package struct ModelPostgres {
     /// This command of a recovery never ends, so neither does the recovery.
     package var hangingCommand: RecoveryCommand?
     /// These commands of a recovery make a promotion exit.
-    var fatalCommands: Set<RecoveryCommand> = []
+    package var fatalCommands: Set<RecoveryCommand> = []
     /// Whether it has a `restore_command`, and the timelines whose histories that finds; nil if it has none.
     var archive: Set<Timeline>?
     /// How many bytes lie between the last commit and the shutdown checkpoint, as with `archive_mode`.

@@ -24,11 +24,19 @@ package struct RecoveryCommands: Hashable, Sendable {
     private var isInStart = false
     /// The commands that the last server ran without.
     private var lastLeftOut: Set<RecoveryCommand> = []
+    /// Whether a command is left out because it made PostgreSQL exit. That may have been a single failure of the network.
+    private var isBlamed = false
+    /// How often such a command was tried again since the replay last got on, and how far that had got.
+    private(set) var retries = 0
+    private var retriedAt = LSN.zero
 
     package init() {}
 
     /// Whether PostgreSQL has yet to be started without a command.
     package var isPending: Bool { !leftOut.isEmpty && !isInEffect }
+
+    /// Whether the running server lacks a command that is going to be tried again.
+    var isRetryDue: Bool { isBlamed && isInEffect }
 
     /// In words.
     var leftOutNames: String { leftOut.map(\.rawValue).sorted().joined(separator: " and ") }
@@ -63,7 +71,14 @@ package struct RecoveryCommands: Hashable, Sendable {
         // Otherwise two commands that both fail would take turns for ever.
         leftOut.formUnion(lastLeftOut)
         leaveOut(command, at: now)
+        isBlamed = true
         return true
+    }
+
+    mutating func retry(at position: LSN) {
+        retries = position > retriedAt ? 1 : retries + 1
+        retriedAt = position
+        (leftOut, isInEffect, isBlamed) = ([], false, false)
     }
 
     mutating func beginStart() {
@@ -78,7 +93,7 @@ package struct RecoveryCommands: Hashable, Sendable {
     mutating func ended() {
         waiting = nil
         lastLeftOut = isInEffect ? leftOut : []
-        if isInEffect { leftOut = [] }
+        if isInEffect { (leftOut, isBlamed) = ([], false) }
         isInEffect = false
     }
 }
@@ -104,6 +119,11 @@ extension HAMachine {
         guard world.job == nil else { return }
         let upstream = world.wantedUpstream ?? world.server.receiving.upstream.flatMap { $0 }
         start(.restart(.standby(world.term != nil && !world.isStandbyCluster ? nil : upstream)))
+    }
+
+    mutating func retryCommands(by job: Job) {
+        world.server.recovery.retry(at: world.sample?.position ?? .zero)
+        start(job)
     }
 
     /// A command has made PostgreSQL exit: it is started without that command.
@@ -136,7 +156,8 @@ extension World {
             return now - wait.since >= patience ? RecoveryRules.text(wait.call) : nil
         }
         guard !server.recovery.leftOut.isEmpty, !server.recovery.isPending else { return nil }
-        return
-            "PostgreSQL runs without \(server.recovery.leftOutNames), which did not finish or made it exit. The next start tries it again"
+        let without = "PostgreSQL runs without \(server.recovery.leftOutNames)"
+        return server.recovery.isRetryDue
+            ? "\(without), which made it exit" : "\(without), which did not finish. The next start tries it again"
     }
 }

@@ -14,6 +14,11 @@ enum RecoveryRules {
     /// How long PostgreSQL has to stop, to be started without the command.
     static let stoppingLimit: Duration = .seconds(15)
 
+    /// The pause before a command that has made a standby exit is tried again. It doubles while the replay does not get on.
+    private static let firstRetry: Duration = .seconds(5)
+    /// That is more than a minute.
+    private static let retriesBeforeCopy = 4
+
     static func text(_ call: RecoveryCall) -> String {
         "PostgreSQL waits for \(call.command.rawValue) (process \(call.process)), which has not finished"
     }
@@ -90,12 +95,37 @@ enum RecoveryRules {
         }
         let recovery = world.server.recovery
         if recovery.isPending, world.term != nil { return stopping(world) }
-        guard let wait = recovery.waiting else { return nil }
+        guard let wait = recovery.waiting else { return retry(world) }
         let limit = max(Standstill.limit(world), world.term == nil ? leastLimit : .zero)
         return world.later(max(wait.advancedAt + limit, world.jobs.nextAt)) ?? giveWay(world, wait)
             ?? Verdict(
                 "recovery.leaveOut", .warning,
                 "\(wait.call.command.rawValue) has not finished: restarting PostgreSQL without it", facts(world, wait),
                 .leaveOut(wait.call.command))
+    }
+
+    /// A standby gets back a command that has made it exit. It may need the archive to catch up, and a promotion should ask it.
+    private static func retry(_ world: World) -> Verdict? {
+        let recovery = world.server.recovery
+        guard recovery.isRetryDue, world.term == nil || world.isStandbyCluster,
+            let upstream = world.server.receiving.upstream
+        else { return nil }
+        // PostgreSQL 13 reads `restore_command` only when it starts, and then runs it at once.
+        let mayReload = world.sample.map { $0.serverVersion >= 140_000 } == true
+        let isStreaming = world.sample?.receiver?.status == "streaming"
+        if isStreaming, !mayReload, recovery.retries > 0 { return nil }
+        // A standby that streams does not run the command.
+        let pause = isStreaming ? .zero : firstRetry * (1 << min(recovery.retries, 5))
+        let since = mayReload ? recovery.leftOutAt : max(recovery.leftOutAt, world.server.replayedAt)
+        return world.later(max(since + pause, world.jobs.nextAt))
+            ?? Verdict(
+                "recovery.retry", .action, "trying \(recovery.leftOutNames) again", [],
+                .retryCommands(mayReload ? .switchArchive(.standby(upstream)) : .restart(.standby(upstream))))
+    }
+
+    /// Whether a standby that lacks WAL waits for its `restore_command` to be tried again, rather than be reinitialized.
+    static func mayStillRestore(_ world: World) -> Bool {
+        let recovery = world.server.recovery
+        return recovery.isRetryDue && recovery.leftOut.contains(.restore) && recovery.retries < retriesBeforeCopy
     }
 }

@@ -267,6 +267,7 @@ extension HAMachine {
         case .abandonJob:
             world.jobs.abandon()
             return true
+        case .retryCommands(let job): retryCommands(by: job)
         case .leaveOut(let command):
             leaveOut(command)
             return true

@@ -220,7 +220,8 @@ enum FollowRules {
             // An archive may have brought the WAL that the question was about.
             world.server.receiving.check.asked?.position == sample.replayLSN,
             theirs.systemIdentifier == sample.systemIdentifier, theirs.position > sample.position,
-            sample.receiver?.status != "streaming", sample.isWaitingForWAL, !sample.isReplayPaused
+            sample.receiver?.status != "streaming", sample.isWaitingForWAL, !sample.isReplayPaused,
+            !RecoveryRules.mayStillRestore(world)
         else { return nil }
         let patience = sample.hasRestoreCommand ? archivePatience : noArchivePatience
         if let later = world.later(world.server.receiving.movedAt + patience) { return later }

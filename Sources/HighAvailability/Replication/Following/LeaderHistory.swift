@@ -16,6 +16,10 @@ struct LeaderHistory: Hashable, Sendable {
     private(set) var answer: UpstreamAnswer?
     private(set) var nextAt = Instant.distantPast
     private var pauses = Backoff(first: .milliseconds(250), longest: .seconds(5))
+    private var answers = 0
+
+    /// An answer that is of use is the last one.
+    var keepsFailing: Bool { answers >= 6 }
 
     mutating func begin(_ question: Question) {
         guard question != self.question else { return }
@@ -30,6 +34,7 @@ struct LeaderHistory: Hashable, Sendable {
     mutating func answered(_ id: EffectID, _ answer: UpstreamAnswer, _ moment: Moment) {
         guard inFlight == id else { return }
         (inFlight, self.answer) = (nil, answer)
+        answers += 1
         nextAt = moment.now + pauses.pause(moment.random)
     }
 }

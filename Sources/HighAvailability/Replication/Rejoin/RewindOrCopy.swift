@@ -60,6 +60,11 @@ enum RewindOrCopy {
             if trouble != nil, control.isStandby && world.missedRestore == nil || isRewound {
                 return start(world, "rejoin.start", facts)
             }
+            if let trouble, world.leaderHistory.keepsFailing {
+                return Verdict(
+                    "rejoin.noHistory", .warning,
+                    "cannot rejoin without the timeline history of \(leader.name): \(trouble)", facts)
+            }
             return .wait(
                 "rejoin.waitHistory", "waiting for the timeline history of \(leader.name) before rejoining",
                 facts + (trouble.map { [Fact("trouble", $0)] } ?? []))
