@@ -112,6 +112,15 @@ struct RecoveryStories {
         #expect(cluster.exitsByCommand(standby), "PostgreSQL still lacks the command")
     }
 
+    @Test func `a standby whose exit is explained only after its next start can be promoted`() throws {
+        let (cluster, old, others) = try cluster(2)
+        cluster.deliver(cluster[others[0]], .exitExplained(.command(.restore, file: nil, why: "exit code 255")))
+        cluster.run(for: .seconds(20))
+        cluster.killHost(cluster[old])
+        #expect(cluster.run(until: { $0.primary == others[0] }, within: .seconds(20)) != nil, "\(cluster.story())")
+        #expect(!cluster.said(others[0], "promote.stuck") && !cluster.said(others[0], "recovery.stopping"))
+    }
+
     @Test func `an agent can be stopped while its promotion waits`() throws {
         let (cluster, old, others) = try cluster(2)
         cluster[others[0]].postgres.hangingCommand = .restore

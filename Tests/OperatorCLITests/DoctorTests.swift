@@ -160,7 +160,7 @@ import Testing
             testDescription: "a crash recovery that takes longer than a failover should",
             host: { $0.crashRecovery = CrashRecovery(files: 1000, walBytes: 8000 << 20, syncMethod: "syncfs") },
             store: { ($0.isSynchronous, $0.risks) = (true, []) }, area: .failover, grade: .fine,
-            says: "crash recovery", remedy: "-s primary_start_timeout=15"),
+            says: "recovery from a crash", remedy: "-s primary_start_timeout=15"),
         Row(
             testDescription: "every crash causes a failover",
             host: { $0.crashRecovery = CrashRecovery(files: 1000, walBytes: 0, syncMethod: "syncfs") },

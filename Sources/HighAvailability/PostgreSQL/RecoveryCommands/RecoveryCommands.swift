@@ -25,9 +25,9 @@ package struct RecoveryCommands: Hashable, Sendable {
     /// The commands that the last server ran without.
     private var lastLeftOut: Set<RecoveryCommand> = []
     /// Whether a command is left out because it made PostgreSQL exit. That may have been a single failure of the network.
-    private var isBlamed = false
-    /// How often such a command was tried again since the replay last got on, and how far that had got.
-    private(set) var retries = 0
+    private(set) var isBlamed = false
+    /// How often such a command was tried again at the same position, and that position.
+    private var retries = 0
     private var retriedAt = LSN.zero
 
     package init() {}
@@ -35,8 +35,10 @@ package struct RecoveryCommands: Hashable, Sendable {
     /// Whether PostgreSQL has yet to be started without a command.
     package var isPending: Bool { !leftOut.isEmpty && !isInEffect }
 
-    /// Whether the running server lacks a command that is going to be tried again.
-    var isRetryDue: Bool { isBlamed && isInEffect }
+    var wasEverRetried: Bool { retries > 0 }
+
+    /// How often a command was tried again since the replay last got on.
+    func retries(at position: LSN?) -> Int { (position ?? .zero) > retriedAt ? 0 : retries }
 
     /// In words.
     var leftOutNames: String { leftOut.map(\.rawValue).sorted().joined(separator: " and ") }
@@ -75,9 +77,8 @@ package struct RecoveryCommands: Hashable, Sendable {
         return true
     }
 
-    mutating func retry(at position: LSN) {
-        retries = position > retriedAt ? 1 : retries + 1
-        retriedAt = position
+    mutating func retry(at position: LSN?) {
+        (retries, retriedAt) = (retries(at: position) + 1, position ?? retriedAt)
         (leftOut, isInEffect, isBlamed) = ([], false, false)
     }
 
@@ -122,7 +123,7 @@ extension HAMachine {
     }
 
     mutating func retryCommands(by job: Job) {
-        world.server.recovery.retry(at: world.sample?.position ?? .zero)
+        world.server.recovery.retry(at: world.sample?.position)
         start(job)
     }
 
@@ -157,7 +158,7 @@ extension World {
         }
         guard !server.recovery.leftOut.isEmpty, !server.recovery.isPending else { return nil }
         let without = "PostgreSQL runs without \(server.recovery.leftOutNames)"
-        return server.recovery.isRetryDue
+        return server.recovery.isBlamed
             ? "\(without), which made it exit" : "\(without), which did not finish. The next start tries it again"
     }
 }

@@ -94,7 +94,9 @@ enum RecoveryRules {
             return nil
         }
         let recovery = world.server.recovery
-        if recovery.isPending, world.term != nil { return stopping(world) }
+        if recovery.isPending, world.term != nil, !(recovery.isBlamed && world.isStandbyCluster) {
+            return stopping(world)
+        }
         guard let wait = recovery.waiting else { return retry(world) }
         let limit = max(Standstill.limit(world), world.term == nil ? leastLimit : .zero)
         return world.later(max(wait.advancedAt + limit, world.jobs.nextAt)) ?? giveWay(world, wait)
@@ -105,27 +107,35 @@ enum RecoveryRules {
     }
 
     /// A standby gets back a command that has made it exit. It may need the archive to catch up, and a promotion should ask it.
+    ///
+    /// The exit may have been explained only after the next start had begun. That server has the command, and keeps it if it lasts.
     private static func retry(_ world: World) -> Verdict? {
-        let recovery = world.server.recovery
-        guard recovery.isRetryDue, world.term == nil || world.isStandbyCluster,
+        let (recovery, sample) = (world.server.recovery, world.sample)
+        guard recovery.isBlamed, world.term == nil || world.isStandbyCluster,
             let upstream = world.server.receiving.upstream
         else { return nil }
         // PostgreSQL 13 reads `restore_command` only when it starts, and then runs it at once.
-        let mayReload = world.sample.map { $0.serverVersion >= 140_000 } == true
-        let isStreaming = world.sample?.receiver?.status == "streaming"
-        if isStreaming, !mayReload, recovery.retries > 0 { return nil }
-        // A standby that streams does not run the command.
-        let pause = isStreaming ? .zero : firstRetry * (1 << min(recovery.retries, 5))
-        let since = mayReload ? recovery.leftOutAt : max(recovery.leftOutAt, world.server.replayedAt)
-        return world.later(max(since + pause, world.jobs.nextAt))
+        let restarts = !recovery.isPending && (sample?.serverVersion ?? 0) < 140_000
+        var due = recovery.leftOutAt
+        if sample?.receiver?.status == "streaming" {
+            // A standby that streams does not run the command.
+            if restarts, recovery.wasEverRetried { return nil }
+        } else {
+            // Another exit would throw away the replay that is under way.
+            if sample?.isWaitingForWAL == false, !recovery.isPending { return nil }
+            if sample == nil { due = max(due, world.server.replayedAt) }
+            due = due + firstRetry * (1 << min(recovery.retries(at: sample?.position), 5))
+        }
+        return world.later(max(due, world.jobs.nextAt))
             ?? Verdict(
                 "recovery.retry", .action, "trying \(recovery.leftOutNames) again", [],
-                .retryCommands(mayReload ? .switchArchive(.standby(upstream)) : .restart(.standby(upstream))))
+                .retryCommands(restarts ? .restart(.standby(upstream)) : .switchArchive(.standby(upstream))))
     }
 
     /// Whether a standby that lacks WAL waits for its `restore_command` to be tried again, rather than be reinitialized.
     static func mayStillRestore(_ world: World) -> Bool {
         let recovery = world.server.recovery
-        return recovery.isRetryDue && recovery.leftOut.contains(.restore) && recovery.retries < retriesBeforeCopy
+        return recovery.isBlamed && recovery.leftOut.contains(.restore)
+            && recovery.retries(at: world.sample?.position) < retriesBeforeCopy
     }
 }
