@@ -121,6 +121,15 @@ struct RecoveryStories {
         #expect(!cluster.said(others[0], "promote.stuck") && !cluster.said(others[0], "recovery.stopping"))
     }
 
+    @Test func `so can one that is elected before it has got the command back`() throws {
+        let (cluster, old, others) = try cluster(2)
+        cluster.killHost(cluster[old])
+        cluster.run(for: .seconds(1))
+        cluster.deliver(cluster[others[0]], .exitExplained(.command(.restore, file: nil, why: "exit code 255")))
+        #expect(cluster.run(until: { $0.primary == others[0] }, within: .seconds(20)) != nil, "\(cluster.story())")
+        #expect(!cluster.said(others[0], "recovery.stopping"), "\(cluster.story())")
+    }
+
     @Test func `an agent can be stopped while its promotion waits`() throws {
         let (cluster, old, others) = try cluster(2)
         cluster[others[0]].postgres.hangingCommand = .restore

@@ -77,7 +77,7 @@ enum RecoveryRules {
 
     private static func stopping(_ world: World) -> Verdict {
         let name = world.server.recovery.leftOutNames
-        let limit = world.server.recovery.leftOutAt + stoppingLimit
+        let limit = max(world.server.recovery.leftOutAt, world.promotion.since) + stoppingLimit
         if world.now >= limit {
             return Verdict(
                 "promote.stuck", .warning, "PostgreSQL does not stop: releasing the leader key", [],
@@ -95,7 +95,13 @@ enum RecoveryRules {
         }
         let recovery = world.server.recovery
         if recovery.isPending, world.term != nil, !(recovery.isBlamed && world.isStandbyCluster) {
-            return stopping(world)
+            // A server that has outlived the blame has the command, so its promotion asks the archive first.
+            guard recovery.isBlamed, let sample = world.sample, sample.takenAt > recovery.leftOutAt else {
+                return stopping(world)
+            }
+            return Verdict(
+                "recovery.retry", .action, "trying \(recovery.leftOutNames) again", [],
+                .retryCommands(.switchArchive(.standby(world.server.receiving.upstream.flatMap { $0 }))))
         }
         guard let wait = recovery.waiting else { return retry(world) }
         let limit = max(Standstill.limit(world), world.term == nil ? leastLimit : .zero)
