@@ -1,4 +1,5 @@
 import ClusterHarness
+import ClusterModel
 import Glibc
 import TestServers
 import Testing
@@ -17,11 +18,15 @@ import Testing
             _ = try cluster.query(old, "create database shop")
             try cluster.waitUntilReplayed(from: old, by: new)
             // Only the former primary's own WAL says that these pages have changed.
-            kill(try cluster.postgresProcess(old, "walsender"), SIGSTOP)
+            try cluster.set(["maximum_lag_on_failover": .integer(1 << 30)])
+            let receiver = try cluster.postgresProcess(new, "walreceiver")
+            kill(receiver, SIGSTOP)
+            _ = try cluster.query(old, "select pg_terminate_backend(pid) from pg_stat_replication")
             for statement in ["update accounts set amount = 1", "drop database shop", "checkpoint"] {
                 _ = try cluster.query(old, statement)
             }
             try cluster.killAll(old)
+            kill(receiver, SIGCONT)
             _ = try cluster.waitForLeader(otherThan: old, within: 120)
             let session = try Session(cluster.connectionString(new))
             for statement in [
