@@ -366,18 +366,19 @@ extension FailoverStories {
         let standby = try #require(others.first { $0 != cluster.leader })
         var machine = try #require(cluster[standby].machine)
         var rules: [String] = []
-        for round in 1...4 {
+        for round in 1...5 {
             let moment = Moment(
                 now: cluster.now + .seconds(round * 2), wall: WallTime(seconds: 1_700_000_000), random: 7)
-            if let cause { _ = machine.handle(.exitExplained(cause), at: moment) }
             let reaction = machine.handle(.server(.down(.initialized(data), exit: "exited with status 1")), at: moment)
             rules += reaction.decisions.map { "\($0.rule)" }.filter { $0.hasPrefix("rejoin.") }
+            // The next start has begun by then.
+            if let cause { _ = machine.handle(.exitExplained(cause), at: moment) }
             for case .startJob(let id, _) in reaction.effects {
                 _ = machine.handle(.server(.running(pid: 7, isAdopted: false)), at: moment)
                 _ = machine.handle(.jobEnded(id, .done), at: moment)
             }
         }
-        #expect(rules == ["rejoin.start", "rejoin.start", "rejoin.start", last])
+        #expect(rules == Array(repeating: "rejoin.start", count: 4) + [last])
     }
 
     @Test func `the timeline of the data is known while the server starts, and a restart does not lower it`() throws {

@@ -131,8 +131,8 @@ def crash_repeatedly(scene):
                            "order by backend_start desc limit 1\")")
         # A session may get its last answer before the postmaster has noticed the crash.
         crashed = time.monotonic() + 1
-        wait("writes after the crash", lambda: all(scene.ledger.has_written(path, crashed) for path in PATHS),
-             scene.patience)
+        wait("writes after the crash",
+             lambda since=crashed: all(scene.ledger.has_written(path, since) for path in PATHS), scene.patience)
 
 
 def promote_slowly(scene):

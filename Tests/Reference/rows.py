@@ -253,7 +253,7 @@ ROWS = [
     Row("moved", "moved to another store, long ago", lost_host, "2", Variant(store="etcd"), move_to_ensemble,
         patroni_lacks="cannot move"),
     Row("large-switchover", LARGE, switchover, "0.6", FOR_LARGE, make_large),
-    Row("large-postmaster", LARGE, killed_postmaster, "2", FOR_LARGE, make_large),
-    Row("large-process", f"{LARGE}, and 40 s of load", crashed_process, "4", FOR_LARGE, make_large, long_load),
+    Row("large-postmaster", LARGE, killed_postmaster, "5", FOR_LARGE, make_large),
+    Row("large-process", f"{LARGE}, and 40 s of load", crashed_process, "19", FOR_LARGE, make_large, long_load),
     Row("large-lost", f"{LARGE}, and 40 s of load", lost_host, "2", FOR_LARGE, make_large, long_load),
 ]

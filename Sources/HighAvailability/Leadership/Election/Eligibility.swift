@@ -111,6 +111,8 @@ package struct Eligibility {
         (requirements.listed, requirements.acknowledged, requirements.restored) = (nil, nil, nil)
         requirements.sync = world.isOrderedToLead ? SyncState() : world.syncInForce
         if world.isOrderedToLead { requirements.awaited = nil }
+        // Its promotion would discard a later timeline that it cannot follow, with all commits of the last leader.
+        if world.sample?.hasFixedTimeline == true, !world.isOrderedToLead { requirements.checksTimeline = true }
         // A primary may take a free key too.
         var found = requirements.objections(to: own).filter { $0 != .notStandby }
         if let obstacle = world.strictObstacle { found.append(.obstacle(obstacle.text)) }
