@@ -4,7 +4,7 @@ import ClusterModel
 /// running standby.
 ///
 /// Many steps lie between the key and that state, and any of them can hang or fail again and again. Most have their own
-/// reasons to give way early. This is the limit for all of them together, unless a starting server is replaying WAL.
+/// reasons to give way early. This is the limit for all of them together, unless a start or a promotion is replaying WAL.
 struct MissingPrimary: Hashable, Sendable {
     /// Since when it has been so; nil if it is not.
     private(set) var since: Instant?
@@ -14,7 +14,7 @@ struct MissingPrimary: Hashable, Sendable {
     /// How often PostgreSQL has gone down since then.
     private var exits = 0
 
-    /// - Parameter replayedAt: when a server that does not answer yet last went on with its WAL.
+    /// - Parameter replayedAt: when a server that does not answer yet, or is being promoted, last went on with its WAL.
     mutating func note(isMissing: Bool, isOutOfService: Bool, replayedAt: Instant?, at now: Instant) {
         outOfServiceSince = isOutOfService ? outOfServiceSince ?? now : nil
         if !isOutOfService { exits = 0 }
@@ -54,7 +54,7 @@ extension HAMachine {
     mutating func keepMissingPrimary() -> Instant? {
         world.missingPrimary.note(
             isMissing: world.isPrimaryMissing, isOutOfService: world.isOutOfService,
-            replayedAt: world.sample == nil ? world.server.replayedAt : nil, at: world.now)
+            replayedAt: world.sample == nil || !world.isStandbyCluster ? world.server.replayedAt : nil, at: world.now)
         guard let since = world.missingPrimary.since else { return world.copyStallsAt }
         return since + MissingPrimary.limit(world)
     }
