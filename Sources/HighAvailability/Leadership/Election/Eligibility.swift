@@ -112,7 +112,10 @@ package struct Eligibility {
         requirements.sync = world.isOrderedToLead ? SyncState() : world.syncInForce
         if world.isOrderedToLead { requirements.awaited = nil }
         // Its promotion would discard a later timeline that it cannot follow, with all commits of the last leader.
-        if world.sample?.hasFixedTimeline == true, !world.isOrderedToLead { requirements.checksTimeline = true }
+        // After a revoked restore, that is what an operator has ordered.
+        if world.sample?.hasFixedTimeline == true, !world.isOrderedToLead, world.revokedRestore == nil {
+            requirements.checksTimeline = true
+        }
         // A primary may take a free key too.
         var found = requirements.objections(to: own).filter { $0 != .notStandby }
         if let obstacle = world.strictObstacle { found.append(.obstacle(obstacle.text)) }
