@@ -77,7 +77,8 @@ package struct Promotion: Hashable, Sendable {
     }
 
     mutating func restart(in term: Fence, at now: Instant) {
-        (repeatedTerm, restartedAt) = (term, now)
+        repeatedTerm = term
+        restartedAt = now
         repetitions += 1
     }
 
@@ -87,7 +88,8 @@ package struct Promotion: Hashable, Sendable {
 
     mutating func done() {
         needsCheckpoint = true
-        (repetitions, restartedAt) = (0, nil)
+        repetitions = 0
+        restartedAt = nil
     }
 
     mutating func beginCheckpoint(_ id: EffectID) {

@@ -54,7 +54,8 @@ extension HAMachine {
                 isExceeded: stall.lasted >= world.reportedStallLimit && !stall.isUnconfirmed,
                 isOwnCheck: stall.isOwnCheck)
             shown.isOfTablespace = stall.isOfTablespace
-            (shown.isOfLogins, shown.isUnconfirmed) = (stall.isOfLogins, stall.isUnconfirmed)
+            shown.isOfLogins = stall.isOfLogins
+            shown.isUnconfirmed = stall.isUnconfirmed
             let isSwitchingOver = world.handover != nil || stall.isOwnCheck && world.now < world.upkeep.nextMoveAt
             if stall.lasted >= world.reportedStallLimit, world.term != nil, !isSwitchingOver,
                 case .stay(let why) = StallRules.choice(world, stall)

@@ -8,12 +8,14 @@ struct LoginProof: Hashable, Sendable {
     private(set) var hasPassed = false
 
     mutating func begin(_ id: EffectID, nextAt: Instant) {
-        (inFlight, self.nextAt) = (id, nextAt)
+        inFlight = id
+        self.nextAt = nextAt
     }
 
     mutating func end(_ id: EffectID, hasPassed: Bool) {
         guard inFlight == id else { return }
-        (inFlight, self.hasPassed) = (nil, hasPassed)
+        inFlight = nil
+        self.hasPassed = hasPassed
     }
 }
 

@@ -64,7 +64,8 @@ package struct RecoveryCommands: Hashable, Sendable {
     mutating func leaveOut(_ command: RecoveryCommand, at now: Instant) {
         leftOut.insert(command)
         leftOutAt = now
-        (isInEffect, isInStart) = (false, false)
+        isInEffect = false
+        isInStart = false
     }
 
     /// A command has made the last server exit. Returns false if that is no news.
