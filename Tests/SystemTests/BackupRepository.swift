@@ -121,7 +121,7 @@ final class BarmanRepository: BackupRepository {
     }
 
     let settings = ""
-    /// The members do not archive, and Barman's receiver has ended before the audit.
+    /// Barman has ended before the audit. `Tests/run.sh archive` audits its repository.
     let auditOptions = ["--restore-command="]
 
     func environment(_ member: TestCluster.Member) -> [String: String] { ["HOME": home] }

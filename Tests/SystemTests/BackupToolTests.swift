@@ -118,6 +118,7 @@ import Testing
             if indentation == 2 { subsection = line.filter { $0 != " " } }
             if indentation == 0 || line.dropFirst(indentation).hasPrefix("#") { continue }
             let line = line.replacing("/var/lib/postgresql/demo", with: "@DIR@/volume/data")
+                .replacing("/var/lib/barman", with: "$HOME")
                 .replacing("--type=time --target='2026-01-31 10:00:00+00'", with: "--type=name --target=good")
                 .replacing("--target-time '2026-01-31 10:00:00+00'", with: "--target-name good")
             switch (section, subsection) {

@@ -1,5 +1,7 @@
 # The parts of a member's configuration file for using Barman. Tested with Barman 3.4. In this example, Barman runs on the
-# member's host as the agent's user. It streams WAL like a standby, so no archive_command is needed.
+# member's host as the agent's user. It streams WAL like a standby, and also receives it from archive_command. Both are
+# needed: the stream has the newest WAL, but it lacks the history files of timeline numbers that were skipped. Without those
+# files, a recovery does not find the latest timeline.
 #
 # /etc/barman.d/demo.conf lists all members, so that Barman follows the leader:
 #   [demo]
@@ -7,6 +9,7 @@
 #   conninfo = host=pg1,pg2,pg3 user=postgres dbname=postgres target_session_attrs=read-write
 #   streaming_conninfo = host=pg1,pg2,pg3 user=replicator dbname=postgres target_session_attrs=read-write
 #   backup_method = postgres
+#   archiver = on
 #   streaming_archiver = on
 #   slot_name = barman
 #   path_prefix = /usr/lib/postgresql/15/bin
@@ -14,6 +17,7 @@
 #
 # If Barman runs on a separate host named `backup`, each side needs SSH access to the other, and the commands become:
 #   ssh barman@backup barman recover --remote-ssh-command "'ssh postgres@pg1'" --get-wal demo latest /var/lib/postgresql/demo
+#   barman-wal-archive -U barman backup demo %p
 #   barman-wal-restore --partial -U barman backup demo %f %p
 # Alternatively, keep the `patroni_barman recover` command and its settings from your Patroni configuration.
 
@@ -44,3 +48,8 @@ postgresql:
     no_leader: true                             # allows restoring the cluster from the backup if all members are lost
   recovery_conf:
     restore_command: barman get-wal --partial demo %f > "%p"
+  parameters:
+    archive_mode: 'on'
+    # The directory is the incoming_wals_directory of `barman show-server demo`. Unlike cp, rsync gives a file its name only when
+    # it is complete, so `barman cron` cannot take a part of it.
+    archive_command: test ! -f /var/lib/barman/demo/incoming/%f && rsync --fsync %p /var/lib/barman/demo/incoming/%f
