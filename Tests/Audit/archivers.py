@@ -3,9 +3,11 @@
 import contextlib
 import os
 import pathlib
+import re
 import stat
 
-from cluster import Cluster
+from cluster import EXAMPLES, PASSWORD, Cluster, Host, merge
+from machine import wait
 
 SEGMENT = 2 ** 20
 # It writes in place, like cp. Only the files that are smaller than a segment are copied at once.
@@ -14,12 +16,35 @@ SLOW_COPY = f"""#!/bin/sh
 exec >"$2"
 head -c {SEGMENT // 2} "$1" && sleep 3 && tail -c +{SEGMENT // 2 + 1} "$1"
 """
+# The kernel releases the lock when the host is lost. The pause lets every call last long enough to meet another.
+TEMPORARY_NAME = """#!/bin/sh
+exec 9>>{lock}
+if ! flock -n 9; then
+    echo "$(date +%T.%3N) {host}: $1 during $(cat {lock})" | tee -a {overlaps} >&2
+    exit 1
+fi
+echo "$1" >{lock}
+sleep 0.2
+[ ! -e "{archive}/$2" ] || exec cmp "$1" "{archive}/$2"
+cp "$1" {archive}/{host}.tmp && mv {archive}/{host}.tmp "{archive}/$2"
+"""
+
+
+def ini(section, settings):
+    return f"[{section}]\n" + "".join(f"{key}={value}\n" for key, value in settings.items())
 
 
 class BuiltIn(Cluster):
     # The average time between segments that the load aims at, and the time in which a backlog must be archived.
     pace, patience = 0.5, 90
+    # The share of the events that have an outage.
+    outage_rate = 0.2
     reads_back = True
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        # Each of these directories must be sufficient for a recovery.
+        self.repositories = [self.archive]
 
     def adjust(self, host, file):
         file["bootstrap"]["initdb"].append({"wal-segsize": str(SEGMENT // 2 ** 20)})
@@ -29,7 +54,19 @@ class BuiltIn(Cluster):
         file["postgresql"]["parameters"]["wal_recycle"] = "on"
 
     def has(self, name):
-        return any(self.archive.rglob(f"{name}*"))
+        return all(any(repository.rglob(f"{name}*")) for repository in self.repositories)
+
+    def outages(self):
+        """The groups of repositories that can be unreachable together."""
+        return [self.repositories]
+
+    def recovery_options(self, _repository):
+        """The options that restrict the audit to this repository."""
+        return []
+
+    def overlaps(self):
+        """The calls of archive_command that began during another call on the same host."""
+        return []
 
     def torn(self):
         """The names of the incomplete files in the archive that nobody writes any more."""
@@ -77,27 +114,141 @@ class SlowCopy(Copy):
         parameters["archive_command"] = parameters["archive_command"].replace("&& cp ", f"&& {script} ")
 
 
-class PgBackRest(BuiltIn):
-    def command(self, data):
-        return f"pgbackrest --config={self.work}/pgbackrest.conf --stanza=audit --pg1-path={data}"
+class TemporaryName(Copy):
+    """A script that relies on being called as PostgreSQL calls it: one call at a time on a host."""
 
     def adjust(self, host, file):
         super().adjust(host, file)
-        self.account.write(self.work / "pgbackrest.conf", (
-            f"[global]\nrepo1-path={self.archive}\nlock-path={self.work}/lock\nspool-path={self.work}/spool\n"
-            f"log-path={self.logs}\ncompress-type=lz4\nstart-fast=y\n"))
-        command = self.command(host.disk / "data")
-        file["postgresql"]["parameters"]["archive_command"] = f"{command} archive-push %p"
-        file["postgresql"]["recovery_conf"]["restore_command"] = f'{command} archive-get %f "%p"'
+        script = self.work / f"{host.name}-archive"
+        self.account.write(script, TEMPORARY_NAME.format(
+            host=host.name, lock=host.disk / "archive.lock", archive=self.archive, overlaps=self.overlap_log), 0o700)
+        file["postgresql"]["parameters"]["archive_command"] = f"{script} %p %f"
+
+    @property
+    def overlap_log(self):
+        return self.logs / "overlaps.log"
+
+    def overlaps(self):
+        return self.overlap_log.read_text().splitlines() if self.overlap_log.exists() else []
+
+    def torn(self):
+        return {name for name in super().torn() if not name.endswith(".tmp")}
+
+
+class PgBackRest(BuiltIn):
+    def command(self, host, data=None):
+        return f"pgbackrest --config={host.disk}/pgbackrest.conf --stanza=audit --pg1-path={data or host.disk / 'data'}"
+
+    def settings(self, host):
+        paths = {f"repo{number}-path": path for number, path in enumerate(self.repositories, 1)}
+        return paths | {"lock-path": host.disk / "lock", "spool-path": host.disk / "spool", "compress-type": "lz4",
+                        "log-path": self.account.directory(self.logs / f"{host.name}-pgbackrest"), "start-fast": "y"}
+
+    def adjust(self, host, file):
+        super().adjust(host, file)
+        self.account.write(self.account.directory(host.disk) / "pgbackrest.conf", ini("global", self.settings(host)))
+        file["postgresql"]["parameters"]["archive_command"] = f"{self.command(host)} archive-push %p"
+        file["postgresql"]["recovery_conf"]["restore_command"] = f'{self.command(host)} archive-get %f "%p"'
 
     def back_up(self):
         leader = self.settle()
-        for verb in ("stanza-create", "backup"):
-            leader.require(*self.command(leader.disk / "data").split(), f"--pg1-socket-path={leader.disk}",
-                           f"--pg1-port={leader.port}", "--pg1-user=postgres", verb)
+        command = [*self.command(leader).split(), f"--pg1-socket-path={leader.disk}", f"--pg1-port={leader.port}",
+                   "--pg1-user=postgres"]
+        leader.require(*command, "stanza-create")
+        for repository in self.repositories:
+            leader.require(*command, self.selection(repository), "backup")
+
+    def selection(self, repository):
+        return f"--repo={self.repositories.index(repository) + 1}"
 
     def audit_options(self):
-        return ["--backup-command", f"{self.command('%d')} restore"]
+        return []
+
+    def recovery_options(self, repository):
+        host, only = self.settle(), self.selection(repository)
+        # The host's spool may have files from another repository.
+        return ["--restore-command", f"{self.command(host)} {only} --no-archive-async archive-get %f %p",
+                "--backup-command", f"{self.command(host, '%d')} {only} restore"]
 
 
-ARCHIVERS = {"wal_archive": BuiltIn, "cp": Copy, "slow-cp": SlowCopy, "pgbackrest": PgBackRest}
+class AsynchronousPgBackRest(PgBackRest):
+    # There are three kinds of outage.
+    outage_rate = 0.5
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.repositories = [self.account.directory(self.archive / name) for name in ("repo1", "repo2")]
+
+    def settings(self, host):
+        return super().settings(host) | {"archive-async": "y"}
+
+    def outages(self):
+        first, second = self.repositories
+        return [[first], [second], [first, second]]
+
+
+class Barman(BuiltIn):
+    """As in the example. All hosts see Barman's directory. Its own processes have a host that is never lost."""
+
+    # On a busy machine, `barman get-wal` takes up to 2 s, and a standby streams only when it has overtaken the archive.
+    pace = 6
+    CRON_SECONDS = 5
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.example = (EXAMPLES / "barman.yml").read_text().replace("/var/lib/barman", str(self.archive))
+        self.server, self.cron = Host(self, "backup", self.ports[7], self.ports[8]), None
+
+    def configure_barman(self, host):
+        """Writes the server's section from the example's comment, with the addresses of this cluster."""
+        server = dict(re.findall(r"^#   (\w+) = (.*)$", self.example, re.M))
+        addresses = ",".join(member.address for member in self.hosts)
+        ports = ",".join(str(member.port) for member in self.hosts)
+        for key in ("conninfo", "streaming_conninfo"):
+            server[key] = server[key].replace("host=pg1,pg2,pg3", f"host={addresses} port={ports} password={PASSWORD}")
+        server |= {"path_prefix": self.postgres, "immediate_checkpoint": "true"}
+        general = {"barman_user": self.work.owner(), "barman_home": self.archive, "log_file": self.logs / "barman.log"}
+        self.account.write(self.account.directory(host.disk) / ".barman.conf",
+                           ini("barman", general) + ini("demo", server))
+
+    def adjust(self, host, file):
+        import yaml  # Not for --help, which runs before it is installed.
+
+        super().adjust(host, file)
+        self.configure_barman(host)
+        example = yaml.safe_load(self.example.replace("/var/lib/postgresql/demo", str(host.disk / "data")))
+        # The rest of `bootstrap` is for restoring a backup.
+        merge(file["bootstrap"]["dcs"], example["bootstrap"]["dcs"])
+        merge(file["postgresql"], example["postgresql"])
+
+    def back_up(self):
+        self.configure_barman(self.server)
+        self.server.boot()
+        self.cron = self.server.spawn(self.logs / "barman-cron.log", "sh", "-c",
+                                      f"while :; do barman cron; sleep {self.CRON_SECONDS}; done")
+        leader = self.settle()
+        wait("Barman streams from its slot",
+             lambda: leader.sql("select active from pg_replication_slots where slot_name = 'barman'") == "t")
+        leader.sql("select pg_create_restore_point('a switch needs new WAL')")
+        self.server.require("barman", "switch-wal", "--archive", "demo")
+        wait("Barman's check passes", lambda: self.server.require("barman", "check", "demo"), every=1)
+        self.server.require("barman", "backup", "--wait", "demo")
+
+    def has(self, name):
+        # The file must have come from archive_command, whether or not the stream has also delivered it.
+        is_pushed = f"from file archival: demo/{name}\n" in (self.logs / "barman.log").read_text()
+        return is_pushed and (self.archive / "demo/wals" / name[:16] / name).exists()
+
+    def audit_options(self):
+        return ["--restore-command", "barman get-wal demo %f > %p",
+                "--backup-command", "barman recover --get-wal demo oldest %d"]
+
+    def end(self, keeps=False):
+        self.server.cut_power()
+        if self.cron:
+            self.cron.wait()
+        super().end(keeps)
+
+
+ARCHIVERS = {"wal_archive": BuiltIn, "cp": Copy, "slow-cp": SlowCopy, "temporary-name": TemporaryName,
+             "pgbackrest": PgBackRest, "pgbackrest-async": AsynchronousPgBackRest, "barman": Barman}

@@ -8,6 +8,7 @@ Exit status: 0 if all archivers pass, 1 if one fails, 2 if the arguments are wro
 
 import argparse
 import contextlib
+import functools
 import itertools
 import random
 import re
@@ -74,7 +75,7 @@ class Campaign:
 
     def say(self, text):
         self.cluster.note(text)
-        print(f"{self.name:<11} {text}")
+        print(f"{self.name:<16} {text}")
 
     def run(self, options):
         with self.check():
@@ -87,9 +88,13 @@ class Campaign:
             finally:
                 self.load.stopping.set()
             self.load.join()
-            for step in (self.check_archiver, self.check_torn_files, self.check_warnings, self.cluster.audit):
+            audits = [functools.partial(self.audit, repository) for repository in self.cluster.repositories]
+            for step in (self.check_archiver, self.check_torn_files, self.check_warnings, *audits):
                 with self.check():
                     step()
+        # An overlap may be the reason why an event has failed.
+        with self.check():
+            self.check_overlaps()
 
     @contextlib.contextmanager
     def check(self):
@@ -102,20 +107,23 @@ class Campaign:
 
     def event(self, number, chance):
         cluster, began, known = self.cluster, time.monotonic(), set(self.torn)
-        kind, has_outage = chance.choice(EVENTS), chance.random() < 0.2
+        kind, has_outage = chance.choice(EVENTS), chance.random() < cluster.outage_rate
         burst = chance.choice((0, 0, 0, 0, 3, 6, 24))
         pause, absence = chance.uniform(0.3, 2), chance.uniform(0, 3)
         leader = cluster.settle()
         other = chance.choice([host for host in cluster.hosts if host is not leader])
+        unreachable = chance.choice(cluster.outages()) if has_outage else []
         if kind == "failback" and not self.former:
             kind = "switchover"
         # A slow archiver first gets the time for the previous burst.
         if self.load.excess() * cluster.pace > 45:
             burst = 0
-        title = f"{kind} of {leader.name}" + f", burst of {burst}" * bool(burst) + ", outage" * has_outage
+        title = f"{kind} of {leader.name}" + f", burst of {burst}" * bool(burst)
+        if has_outage:
+            title += f", outage of {' and '.join(repository.name for repository in unreachable)}"
         cluster.note(f"Event {number}: {title}")
         try:
-            with self.outage() if has_outage else contextlib.nullcontext():
+            with self.outage(unreachable) if has_outage else contextlib.nullcontext():
                 # This varies the moment at which the event meets the archiver.
                 time.sleep(pause)
                 leader.sql(*[WRITE, SWITCH] * burst, WRITE)
@@ -151,17 +159,21 @@ class Campaign:
             with contextlib.suppress(*[Failure] * may_fail):
                 leader.operate(*words, "--force")
 
+    @staticmethod
     @contextlib.contextmanager
-    def outage(self):
-        archive = self.cluster.archive
-        timer = threading.Timer(LONGEST_OUTAGE, archive.chmod, [0o700])
-        archive.chmod(0)
+    def outage(repositories):
+        def set_mode(mode):
+            for repository in repositories:
+                repository.chmod(mode)
+
+        timer = threading.Timer(LONGEST_OUTAGE, set_mode, [0o700])
+        set_mode(0)
         timer.start()
         try:
             yield
         finally:
             timer.cancel()
-            archive.chmod(0o700)
+            set_mode(0o700)
 
     def note_torn(self, when, is_excused=False):
         for name in self.cluster.torn():
@@ -224,6 +236,16 @@ class Campaign:
 
         wait("no warning about the archive is left", none_left, 60 + self.cluster.pace * len(self.moved), every=1)
 
+    def audit(self, repository):
+        try:
+            self.cluster.audit(*self.cluster.recovery_options(repository))
+        except Failure as failure:
+            raise Failure(f"the audit of {repository.name}: {failure}") from None
+
+    def check_overlaps(self):
+        if overlaps := self.cluster.overlaps():
+            raise Failure("\n  ".join([f"{len(overlaps)} calls of archive_command overlapped another:", *overlaps[:5]]))
+
 
 def run_archiver(name, options):
     """Returns whether it passes."""
@@ -254,7 +276,8 @@ def main():
     add = parser.add_argument
     add("--archiver", choices=(*ARCHIVERS, "all"), default="all", help="default: all, one after another")
     add("--events", type=int, default=30, metavar="N", help="for each archiver (30)")
-    add("--no-restore-command", action="store_true", help="with cp and slow-cp: the members cannot read the archive")
+    add("--no-restore-command", action="store_true",
+        help="with cp, slow-cp and temporary-name: the members cannot read the archive")
     add("--ttl", type=int, default=6, metavar="SECONDS", help="default: 6")
     options = parse_with_common_options(parser)
     sys.stdout.reconfigure(line_buffering=True)

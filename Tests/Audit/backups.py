@@ -23,21 +23,12 @@ import urllib.request
 import machine
 import workload
 from campaign import parse_with_common_options, path
-from cluster import Cluster, Plan
+from cluster import EXAMPLES, Cluster, Plan, merge
 from machine import Failure, wait
 
-EXAMPLES = machine.AUDIT.parents[2] / "examples/backups"
 PGBACKREST = ("pgbackrest", "--stanza=demo")
 # The hosts share their files, so a command for another host can run on this one.
 SSH = '#!/bin/sh\nfor last; do :; done\nexec sh -c "$last"\n'
-
-
-def merge(into, other):
-    for key, value in other.items():
-        if isinstance(value, dict):
-            merge(into.setdefault(key, {}), value)
-        else:
-            into[key] = value
 
 
 class BackedUp(Cluster):

@@ -14,7 +14,16 @@ import urllib.request
 import machine
 from machine import Failure, wait
 
+EXAMPLES = machine.AUDIT.parents[2] / "examples/backups"
 PASSWORD = "audit"
+
+
+def merge(into, other):
+    for key, value in other.items():
+        if isinstance(value, dict):
+            merge(into.setdefault(key, {}), value)
+        else:
+            into[key] = value
 
 
 @dataclasses.dataclass(frozen=True)
@@ -208,7 +217,8 @@ class Cluster:
             streaming = [row for row in rows if row.get("state") == "streaming"]
             synchronous = [row for row in streaming if row.get("role") == "quorum_standby"]
             if len(streaming) < 2 or len(synchronous) < len(self.candidates) - 1 or leader.sql(
-                    "select count(*) from pg_stat_replication where state = 'streaming'") != "2":
+                    "select count(*) from pg_stat_replication "
+                    "where state = 'streaming' and application_name <> 'barman_receive_wal'") != "2":
                 raise Failure(", ".join(f"{row.get('name')} {row.get('role')} {row.get('state')}" for row in rows))
             return leader
 
@@ -247,9 +257,9 @@ class Cluster:
         return ["env", f"PGPASSWORD={PASSWORD}", machine.PYTHON, machine.AUDIT.name, "--pg-bin", self.postgres, "--dir",
                 self.work, *self.audit_options(), *(f"{host.name}={host.conninfo}" for host in self.hosts)]
 
-    def audit(self):
+    def audit(self, *options):
         self.set_delay("0")
-        status, output = self.settle().call(*self.audit_command())
+        status, output = self.settle().call(*self.audit_command(), *options)
         if status or "omitted" in output or "not apply" in output:
             raise Failure(output.strip())
 

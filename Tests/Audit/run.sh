@@ -30,7 +30,12 @@ set -- ${options[@]+"${options[@]}"}
 if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec python3 -B "$script" --help; fi
 ((EUID == 0)) || fail_setup 'the campaign needs root' 'Each member runs in namespaces of its own.'
 ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_TO_AUDIT[@]}"
-if [[ $script == */archiving.py ]]; then ensure_installed 'pgbackrest|command -v pgbackrest'; fi
+python=python3
+if [[ $script == */archiving.py ]]; then
+    ensure_installed 'pgbackrest|command -v pgbackrest' 'barman|command -v barman' 'rsync|command -v rsync' \
+        'python3-yaml|/usr/bin/python3 -c "import yaml"'
+    python=/usr/bin/python3
+fi
 ensure_account
 if [[ -z $programs ]]; then
     ensure_swift
@@ -58,4 +63,4 @@ if [[ $script == */backups.py ]]; then
         --minio "$tools/conda/bin/minio" --account "$MATRIARCH_ACCOUNT" "$@"
     exit
 fi
-python3 -B "$script" --bin "$stage" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" "$@"
+"$python" -B "$script" --bin "$stage" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" "$@"
