@@ -88,6 +88,13 @@ public enum DeploymentCheck {
         }
         var version: Int?
         let server = postgresql.executable(.postgres)
+        if probes.isExecutable(server), !probes.isExecutable(postgresql.executable(.pgWaldump)) {
+            complain(
+                binaries,
+                "cannot find the program \(postgresql.executable(.pgWaldump)), without which `matriarch restore` and "
+                    + "rehearsals fail, and a diverged standby may need a new base backup; on Red Hat systems, install "
+                    + "postgresql-contrib", .warning)
+        }
         if probes.isExecutable(server) {
             switch probes.majorVersion(server) {
             case .success(let major):

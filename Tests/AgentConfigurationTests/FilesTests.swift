@@ -101,6 +101,11 @@ import Testing
             #expect(DeploymentCheck.run(settings, probes: newer).map(\.severity) == severities)
         }
 
+        var withoutContrib = good
+        withoutContrib.isExecutable = { $0 != "/pg/bin/pg_waldump" }
+        let missing = DeploymentCheck.run(settings, probes: withoutContrib)
+        #expect(missing.map(\.severity) == [.warning] && "\(missing)".contains("postgresql-contrib"))
+
         var bad = good
         bad.bindingFailure = { "port \($0.port) is taken" }
         bad.isExecutable = { $0 != "/pg/bin/pg_rewind" }

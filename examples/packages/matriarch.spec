@@ -22,8 +22,10 @@ mkdir -p %{buildroot}
 cp -r %{tree}/usr %{tree}/etc %{buildroot}/
 
 %pre
-getent passwd postgres >/dev/null ||
-    useradd --system --user-group --home-dir /var/lib/pgsql --shell /bin/bash --comment 'PostgreSQL Server' postgres
+# The numbers of PostgreSQL's own packages, so that all hosts agree on the owner of a shared archive.
+getent group postgres >/dev/null || groupadd --system --gid 26 postgres || groupadd --system postgres
+add_user() { useradd --system --gid postgres --home-dir /var/lib/pgsql --shell /bin/bash --comment 'PostgreSQL Server' "$@" postgres; }
+getent passwd postgres >/dev/null || add_user --uid 26 || add_user
 
 %post
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
