@@ -13,7 +13,7 @@ public struct BackupRetention: Hashable, Sendable {
     }
 
     /// The backups of one cluster that are not needed any more, oldest first. The newest one always stays, and so does each
-    /// one that a backup needs which stays. Those that were never completed go.
+    /// one that a recovery reads, or that a backup needs which stays. Those that were never completed go.
     public func expired(_ backups: [BaseBackup], at now: WallTime) -> [BaseBackup] {
         let complete = backups.filter(\.isCurrent).sorted { $0.order > $1.order }
         var kept = Set(backups.filter { $0.isRunning || $0.isUnreadable }.map(\.name))
@@ -29,6 +29,7 @@ public struct BackupRetention: Hashable, Sendable {
         // What the cluster has left behind goes with the backups of its time.
         let oldest = complete.last { kept.contains($0.name) }?.name ?? ""
         kept.formUnion(backups.filter { $0.isComplete && $0.isLeftBehind && $0.name > oldest }.map(\.name))
+        kept.formUnion(backups.filter(\.isInUse).map(\.name))
         for backup in backups.sorted(by: { $0.name > $1.name }) where kept.contains(backup.name) {
             if let base = backup.base { kept.insert(base) }
         }

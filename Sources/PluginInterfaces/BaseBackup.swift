@@ -14,6 +14,8 @@ public struct BaseBackup: Hashable, Sendable {
     public var finishedAt: WallTime?
     /// Whether a process is making it now.
     public var isRunning = false
+    /// Whether a recovery is reading it, or the WAL after it. Then it stays.
+    public var isInUse = false
     /// Whether its description is damaged, so that nothing is known of it. Then it stays.
     public var isUnreadable = false
     /// Whether the cluster cannot be recovered from it up to now: it left this timeline before, as in a recovery to an earlier

@@ -36,6 +36,8 @@ public protocol WALArchive: Sendable {
     func verify(_ backup: BaseBackup, _ context: JobContext) async throws(PluginFailure)
     /// Writes a backup to ``JobContext/dataDirectory``, its tablespaces to the places in ``JobContext/outside``.
     func restore(_ backup: BaseBackup, _ context: JobContext) async throws(PluginFailure)
+    /// Has the backup count as ``BaseBackup/isInUse`` on all hosts, until the task is cancelled. By default, nothing happens.
+    func protect(_ backup: BaseBackup) async
     /// Removes these backups of one cluster, and the WAL that those which stay do not need. Returns how many WAL files went.
     func remove(_ backups: [BaseBackup], _ context: JobContext) async throws(PluginFailure) -> Int
 }
@@ -51,6 +53,8 @@ public struct BackupOrder: Hashable, Sendable {
     public var bytes: UInt64?
     /// Whether the copy is checked before it counts as complete.
     public var isChecked = true
+    /// The data directory of the member on this host, if there is one.
+    public var dataDirectory: String?
 
     public init(systemIdentifier: String) {
         self.systemIdentifier = systemIdentifier
@@ -58,6 +62,22 @@ public struct BackupOrder: Hashable, Sendable {
 }
 
 extension WALArchive {
+    /// Does work during which retention spares a backup, and the WAL after it.
+    public func protecting<Value, Failure>(_ backup: BaseBackup, _ work: () async throws(Failure) -> Value)
+        async throws(Failure) -> Value
+    {
+        let protection = Task { await protect(backup) }
+        let result: Result<Value, Failure>
+        do throws(Failure) {
+            result = .success(try await work())
+        } catch {
+            result = .failure(error)
+        }
+        protection.cancel()
+        await protection.value
+        return try result.get()
+    }
+
     /// What the archive has of the cluster's own history, although it may have a later timeline from a copy of the data.
     ///
     /// - Parameter foreign: see ``JobContext/foreignTimeline``.
@@ -80,6 +100,7 @@ extension WALArchive {
     public func lastCommit(of backup: BaseBackup, _ context: JobContext) async throws(PluginFailure) -> WallTime? {
         nil
     }
+    public func protect(_ backup: BaseBackup) async {}
     public func fetchAhead(of name: String, dataDirectory: String) async {}
     public func wantsMore(after name: String, at path: String, dataDirectory: String) -> Bool { false }
 }

@@ -198,6 +198,54 @@ import Testing
         await place.playground.remove()
     }
 
+    @Test("A member that has seen the archive writes nothing to its empty mount point", arguments: [true, false])
+    func unmounted(hasPushed: Bool) async throws {
+        let place = try Place()
+        let archive = try place.archive()
+        try place.write(place.segment(1), to: "/pg_wal/" + Self.first)
+        func push() async throws {
+            try await archive.push("\(place.data)/pg_wal/\(Self.first)", name: Self.first, dataDirectory: place.data)
+        }
+        if hasPushed {
+            try await push()
+        } else {
+            for directory in ["/demo", "/demo/77"] { mkdir(place.root + directory, 0o755) }
+            _ = try await archive.fetch("00000002.history", to: place.data + "/back", dataDirectory: place.data)
+        }
+        #expect(rename(place.root + "/demo", place.root + "/hidden") == 0)
+        await #expect(throws: PluginFailure.self) { try await push() }
+        #expect(access(place.root + "/demo", F_OK) != 0)
+        #expect(rename(place.root + "/hidden", place.root + "/demo") == 0)
+        try await push()
+        await place.playground.remove()
+    }
+
+    @Test("A recovery renews its sign with each segment, and the promoted server removes it")
+    func reader() async throws {
+        let place = try Place()
+        let archive = try place.archive(["fetch_ahead": .plain("0")])
+        let path = "\(place.data)/pg_wal/\(Self.first)"
+        try place.write(place.segment(1), to: "/pg_wal/" + Self.first)
+        try await archive.push(path, name: Self.first, dataDirectory: place.data)
+        let reader = BackupReader(backup: place.root)
+        try reader.handOver(to: place.data)
+        #expect(BackupReader.isPresent(in: place.root))
+        #expect(utimes(reader.path, [timeval(), timeval()]) == 0 && !BackupReader.isPresent(in: place.root))
+        #expect(try await archive.fetch(Self.first, to: place.data + "/pg_wal/RECOVERYXLOG", dataDirectory: place.data))
+        #expect(BackupReader.isPresent(in: place.root))
+        try await archive.push(path, name: Self.first, dataDirectory: place.data)
+        #expect(!BackupReader.isPresent(in: place.root))
+        await place.playground.remove()
+    }
+
+    @Test("A backup that a recovery reads stays, with the one that it adds to")
+    func inUse() {
+        var all = backups([24, 48, 72, 96])
+        all[1].base = all[0].name
+        all[1].isInUse = true
+        #expect(BackupRetention(count: 1).expired(all, at: WallTime(seconds: 97 * 3600)) == [all[2]])
+    }
+
     @Test("Segments are fetched ahead, and removed when recovery has reached the end")
     func ahead() async throws {
         let place = try Place()

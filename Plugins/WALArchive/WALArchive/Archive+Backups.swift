@@ -56,6 +56,25 @@ extension Archive {
         try await BackupRestore(backup, cluster, among: all).run(context)
     }
 
+    func protect(_ backup: BaseBackup) async {
+        guard let place = try? cluster(of: backup).place(of: backup.name) else { return }
+        let reader = BackupReader(backup: place)
+        repeat {
+            try? await onDisk { _ in reader.renew() }
+        } while (try? await Task.sleep(for: .seconds(20), tolerance: .seconds(5))) != nil
+        // Not in this task, which is cancelled.
+        await Task { try? await onDisk { _ in reader.remove() } }.value
+    }
+
+    /// Restores a backup for a recovery that the agent runs, and protects it for as long as that fetches WAL.
+    func restoreForRecovery(_ backup: BaseBackup, _ context: JobContext) async throws(PluginFailure) {
+        try await protecting(backup) { () throws(PluginFailure) in
+            try await restore(backup, context)
+            let reader = BackupReader(backup: try cluster(of: backup).place(of: backup.name))
+            try await onDisk { [data = context.dataDirectory] _ throws(PluginFailure) in try reader.handOver(to: data) }
+        }
+    }
+
     func remove(_ backups: [BaseBackup], _ context: JobContext) async throws(PluginFailure) -> Int {
         guard let first = backups.first else { return 0 }
         let cluster = try cluster(of: first)

@@ -13,9 +13,12 @@ struct ArchiveDirectory: Sendable {
     let form: FileForm
     /// Of each file. Work that takes longer stops and leaves nothing behind.
     let timeout: Duration
+    var known: KnownDirectories?
+
+    private func cluster(_ identifier: UInt64) -> String { "\(root)/\(scope)/\(identifier)" }
 
     private func place(_ name: ArchivedName, _ identifier: UInt64) -> String {
-        "\(root)/\(scope)/\(identifier)/\(name.directory)/\(name.text)"
+        "\(cluster(identifier))/\(name.directory)/\(name.text)"
     }
 
     /// Copies a file into the archive. Returns false if it was there already. Throws if the archive has another file with
@@ -26,10 +29,12 @@ struct ArchiveDirectory: Sendable {
         var piece = try source.read(ByteSource.piece)
         if name.isSegment { try check(piece, path, source.size, name, identifier) }
         try ArchiveRoots.require(root)
+        try known?.require(cluster(identifier))
+        defer { known?.note(cluster(identifier)) }
         let place = place(name, identifier)
         if try has(place, equalTo: path) { return false }
         try makeDirectories(for: place, below: root)
-        try form.require(in: "\(root)/\(scope)/\(identifier)")
+        try form.require(in: cluster(identifier))
         let target = try ByteTarget(place + form.suffix, .new, form)
         while !piece.isEmpty {
             try checkTime(deadline)
@@ -46,9 +51,11 @@ struct ArchiveDirectory: Sendable {
     func fetch(_ name: ArchivedName, to path: String, of identifier: UInt64) throws(PluginFailure) -> Bool {
         let deadline = ContinuousClock.now + timeout
         let place = place(name, identifier)
+        let cluster = cluster(identifier)
+        // A standby learns it before its promotion.
+        known?.note(cluster)
         guard let source = try ByteSource.any(place, keys: form.keys) else {
             try ArchiveRoots.require(root)
-            let cluster = "\(root)/\(scope)/\(identifier)"
             guard access(cluster, F_OK) == 0 else {
                 throw PluginFailure(
                     "there is no \(cluster), where the WAL of this cluster would be: is the disk mounted, and is scope "

@@ -96,6 +96,10 @@ struct BackupMaker: Sendable {
     ) throws(PluginFailure) -> BaseBackup {
         guard let root = roots.backups else { return new }
         try ArchiveRoots.require(root)
+        let known = order.dataDirectory.map(KnownDirectories.init)
+        let directory = "\(root)/\(roots.scope)/\(cluster.identifier)"
+        try known?.require(directory)
+        defer { known?.note(directory) }
         var backup = new
         var place = ""
         // Another member may have begun one in the same second.
@@ -103,7 +107,7 @@ struct BackupMaker: Sendable {
             backup.name = BackupName.name(at: new.startedAt + .seconds(second))
             let path = cluster.place(of: backup.name)
             try makeDirectories(for: path, below: root)
-            try roots.form.require(in: "\(root)/\(roots.scope)/\(cluster.identifier)")
+            try roots.form.require(in: directory)
             if mkdir(path, 0o700) == 0 {
                 place = path
             } else if errno != EEXIST {

@@ -13,6 +13,7 @@ import SystemServices
 ///                                                            tablespaces/1/
 ///                                                            backup.json    written last: without it, the backup is not complete
 ///                                                            alive          while it is being made
+///                                                            reader.NUMBER  while a recovery reads it
 /// ```
 struct ClusterDirectory: Sendable {
     let identifier: String
@@ -49,6 +50,7 @@ struct ClusterDirectory: Sendable {
         if let text = try read(place + "/" + BackupRecord.file) {
             if var known = BackupRecord.decode(text, name: name, identifier: identifier) {
                 known.tablespaceIdentifiers = tablespaceIdentifiers(of: known)
+                known.isInUse = BackupReader.isPresent(in: place)
                 return known
             }
             backup.isUnreadable = true

@@ -1,11 +1,18 @@
 import ClusterModel
+import Glibc
 import PluginInterfaces
 import Synchronization
 import SystemServices
 
 /// A directory, on a disk that may hang.
 struct DirectoryPlace: ArchivePlace {
-    let directory: ArchiveDirectory
+    var directory: ArchiveDirectory
+
+    func knowing(_ dataDirectory: String) -> any ArchivePlace {
+        var place = self
+        place.directory.known = KnownDirectories(dataDirectory: dataDirectory)
+        return place
+    }
 
     func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) async throws(PluginFailure) {
         _ = try await inTime(directory.timeout, directory.root) { [directory] () throws(PluginFailure) in
@@ -52,6 +59,8 @@ struct CommandPlace: ArchivePlace {
     let timeout: Duration
     let run: @Sendable (PluginCommand, (@Sendable (String) -> Void)?) async -> CommandEnd
 
+    func knowing(_: String) -> any ArchivePlace { self }
+
     func push(_ path: String, _ name: ArchivedName, of _: UInt64) async throws(PluginFailure) {
         let (end, output) = await call(push, path, name)
         guard end.isSuccess else { throw PluginFailure("push_command \(end.explanation)\(output)") }
@@ -62,7 +71,7 @@ struct CommandPlace: ArchivePlace {
     func fetch(_ name: ArchivedName, to path: String, of _: UInt64) async throws(PluginFailure) -> Bool {
         let (end, output) = await call(fetch, path, name)
         switch end {
-        case .exited(0): return true
+        case .exited(0): return access(path, F_OK) == 0
         case .exited(let code) where code <= 125: return false
         default: throw PluginFailure("fetch_command \(end.explanation)\(output)")
         }

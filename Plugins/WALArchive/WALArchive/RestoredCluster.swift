@@ -102,7 +102,7 @@ struct RestoredCluster: BootstrapMethod {
         try await archive.requireWAL(after: backup, upTo: target, on: timeline, context.logger)
         var context = context
         context.outside.tablespaces = tablespaces
-        try await archive.restore(backup, context)
+        try await archive.restoreForRecovery(backup, context)
     }
 
     /// The newest backup from which recovery can reach the target.
@@ -167,6 +167,6 @@ struct RestoredReplica: ReplicaCreationMethod {
         if let first = content.missing.first {
             throw PluginFailure("the WAL after the backup \(backup.name) is not complete: \(first) is missing")
         }
-        try await archive.restore(backup, context)
+        try await archive.restoreForRecovery(backup, context)
     }
 }

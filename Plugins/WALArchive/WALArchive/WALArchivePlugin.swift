@@ -61,6 +61,8 @@ public struct WALArchivePlugin: WALArchiveFactory {
 protocol ArchivePlace: Sendable {
     func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) async throws(PluginFailure)
     func fetch(_ name: ArchivedName, to path: String, of identifier: UInt64) async throws(PluginFailure) -> Bool
+    /// The same place, for the member with this data.
+    func knowing(_ dataDirectory: String) -> any ArchivePlace
 }
 
 struct Archive: WALArchive {
@@ -72,19 +74,32 @@ struct Archive: WALArchive {
     let maximumRate: String?
 
     func push(_ path: String, name: String, dataDirectory: String) async throws(PluginFailure) {
-        try await place.push(path, try archived(name), of: try identifier(dataDirectory))
+        try await place.knowing(dataDirectory).push(path, try archived(name), of: try identifier(dataDirectory))
         // Recovery that ended at a target did not ask for all of them.
-        if access(dataDirectory + "/standby.signal", F_OK) != 0 { FetchedAhead(dataDirectory: dataDirectory).remove() }
+        guard access(dataDirectory + "/standby.signal", F_OK) != 0 else { return }
+        FetchedAhead(dataDirectory: dataDirectory).remove()
+        await tellReader(of: dataDirectory, isReading: false)
     }
 
     func fetch(_ name: String, to path: String, dataDirectory: String) async throws(PluginFailure) -> Bool {
         let name = try archived(name)
         let store = FetchedAhead(dataDirectory: dataDirectory)
-        if name.kind == .segment, store.take(name, to: path) { return true }
-        if try await place.fetch(name, to: path, of: try identifier(dataDirectory)) { return true }
+        var isFound = name.kind == .segment && store.take(name, to: path)
+        if !isFound {
+            isFound = try await place.knowing(dataDirectory).fetch(name, to: path, of: try identifier(dataDirectory))
+        }
+        guard name.kind == .segment else { return isFound }
         // Recovery has reached the end, or goes on with another timeline.
-        if name.kind == .segment { store.remove() }
-        return false
+        if !isFound { store.remove() }
+        if isFound, path.hasSuffix("/RECOVERYXLOG") { await tellReader(of: dataDirectory, isReading: true) }
+        return isFound
+    }
+
+    private func tellReader(of dataDirectory: String, isReading: Bool) async {
+        guard let reader = BackupReader(dataDirectory: dataDirectory) else { return }
+        try? await inTime(.seconds(2), reader.path) {
+            if isReading { reader.renew() } else { BackupReader.release(dataDirectory: dataDirectory) }
+        }
     }
 
     func wantsMore(after name: String, at path: String, dataDirectory: String) -> Bool {

@@ -102,6 +102,12 @@ struct BackupCreateCommand: AsyncParsableCommand {
         var order = BackupOrder(systemIdentifier: facts.systemIdentifier)
         order.isIncremental = incremental
         order.isChecked = !isUnchecked
+        order.dataDirectory = site.layout.dataDirectory
+        if incremental, let version = facts.serverVersion, Self.combinesStaleData(version) {
+            terminal.complain(
+                "warning: PostgreSQL \(version / 10_000).\(version % 10_000) can restore stale data from incremental "
+                    + "backups: update to the latest minor release, and then make a full backup")
+        }
         var size = await server.size(within: .seconds(60))
         // Any replication role can get the size this way.
         if size == nil { size = try await server.beginBackup(isFast: true, within: .seconds(3600)) }
@@ -124,6 +130,11 @@ struct BackupCreateCommand: AsyncParsableCommand {
             "the backup \(backup.name) of \(member.name) is complete: \(FreeSpace.size(backup.bytes)) in \(time) s"
                 + (isUnchecked ? "" : ", checked"))
         if let retention = retention.retention { _ = try await site.expire(retention) }
+    }
+
+    /// The minor releases before 17.12 and 18.6.
+    private static func combinesStaleData(_ version: Int) -> Bool {
+        (170_000..<170_012).contains(version) || (180_000..<180_006).contains(version)
     }
 
     /// The member to copy, and the leader.
@@ -288,6 +299,9 @@ struct BackupExpireCommand: AsyncParsableCommand {
         let all = try await site.content().backups
         let old = Dictionary(grouping: all, by: \.systemIdentifier).values.flatMap {
             rules.expired($0, at: SystemClock.wallTime())
+        }
+        for backup in all where backup.isInUse {
+            terminal.writeLine("a recovery is reading \(backup.name), so it stays")
         }
         if old.isEmpty { return terminal.writeLine("all \(all.count) backups stay") }
         terminal.writeLine("these backups are not needed any more: \(old.map(\.name).sorted().joined(separator: ", "))")

@@ -132,6 +132,12 @@ struct RecoverySource: Sendable {
 
     // MARK: - Copying
 
+    /// Does work during which retention spares the plan's backup, and the WAL after it.
+    func protecting<Value>(_ plan: RecoveryPlan, _ work: () async throws -> Value) async throws -> Value {
+        guard case .archive(let site) = kind, let backup = plan.backup else { return try await work() }
+        return try await site.archive.protecting(backup, work)
+    }
+
     /// Copies the backup to a place, and makes it ready for recovery. Returns its `restore_command`.
     func restore(_ plan: RecoveryPlan, to place: TrialPlace) async throws -> String {
         var context = JobContext(settings, layout, directory: place.data)

@@ -51,7 +51,9 @@ extension RestoreRun {
         showLosses(target, report)
         if options.isDryRun { return terminal.writeLine("\nDry run: the restore is possible, and was not started.") }
         if !options.force, !command.preparesOnly, !isResumed {
-            let answer = try await ask("\nStart the recovery? You are asked again before the cut-over. [y/N]: ")
+            let answer = try await source.protecting(plan) {
+                try await ask("\nStart the recovery? You are asked again before the cut-over. [y/N]: ")
+            }
             guard ["y", "yes"].contains(answer.lowercased()) else { throw CommandFailure("nothing was changed") }
         }
         var (journal, target) = (journal, target)
@@ -59,10 +61,12 @@ extension RestoreRun {
             journal.goal = .target(target, timeline: command.target.timeline)
             try await site.files(journal.write)
             announce(step: 1, "recovering to \(target.words), while the cluster keeps running")
-            try await keepingData { try await recover(plan, command, source) }
+            let other = try await source.protecting(plan) {
+                try await keepingData { try await recover(plan, command, source) }
+                return command.preparesOnly || options.force ? nil : try await examine(target, plan, command, source)
+            }
             if command.preparesOnly { return terminal.writeLine("\n" + dataIsKept) }
-            if options.force { break }
-            guard let other = try await examine(target, plan, command, source) else { break }
+            guard let other else { break }
             (target, plan) = other
             journal.typedTime = nil
         }

@@ -23,6 +23,8 @@ public struct RemoteServer: Hashable, Sendable {
         public var ancestry: TimelineAncestry
         /// PostgreSQL's major version.
         public var majorVersion: Int?
+        /// As in `server_version_num`.
+        public var serverVersion: Int?
     }
 
     /// Runs `IDENTIFY_SYSTEM` and `TIMELINE_HISTORY`, and checks whether the server is really not in recovery.
@@ -58,7 +60,8 @@ public struct RemoteServer: Hashable, Sendable {
         }
         return Facts(
             systemIdentifier: system, timeline: timeline, position: position, isInRecovery: recovering,
-            ancestry: ancestry, majorVersion: await connection.serverVersion / 10_000)
+            ancestry: ancestry, majorVersion: await connection.serverVersion / 10_000,
+            serverVersion: await connection.serverVersion)
     }
 
     /// The server's history files of these timelines, as a WAL receiver fetches them.
