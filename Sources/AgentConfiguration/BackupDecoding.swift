@@ -17,10 +17,13 @@ struct BackupDecoding {
         let timeout =
             value(section, "timeout", "using the default") { $0.duration($1) }
             ?? SettingsTable.duration("backup.timeout")
-        let onStandby = prefersStandby(section) ?? false
+        let place = prefersStandby(section)
+        let onStandby = place ?? false
         let schedule = schedule(section)
         if !section.has("command") {
             plan.schedule = schedule
+            plan.prefersStandby = place ?? true
+            plan.timeout = timeout
         } else if let command = command(section), let schedule {
             plan.jobs = [BackupJob("default", schedule, command, prefersStandby: onStandby, timeout: timeout)]
         } else if !section.has("schedule") {

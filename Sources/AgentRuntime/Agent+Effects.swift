@@ -67,7 +67,7 @@ extension Agent {
         case .useStandbyNames(let names): standbyNames = names
         case .useLastSettings(let areUsed): lastStart.isUsed = areUsed
         case .callback(let call): tell(call)
-        case .makeBackup(let plan): makeBackup(plan)
+        case .makeBackup: break
         case .runBackupJob(let job): run(job)
         case .stopBackupJob: backupJob?.cancel()
         case .archive(let id, let work): perform(id, work)
@@ -306,6 +306,7 @@ extension Agent {
                 yield(.jobEnded(id, .failed("the data directory has changed since PostgreSQL stopped")))
                 return self.forget(id)
             }
+            await self.finishArchiving(before: job)
             if case .clone = job { await self.cleaning?.value }
             if job.isDataCopy { await self.recordsAreWritten() }
             var watching: Task<Void, Never>?

@@ -74,7 +74,7 @@ extension HAMachine {
         case .walSurveyed(let survey): walSurveyed(survey)
         case .archiveWorkEnded(let id, let outcome): archiveWorkEnded(id, outcome)
         case .strayTimelineSought(let timeline, let isFound): strayTimelineSought(timeline, isFound: isFound)
-        case .backupEnded(let failure): backupEnded(failure)
+        case .backupEnded: break
         case .backupJobEnded(let failure): backupJobEnded(failure)
         case .keptDataListed(let kept): keptDataListed(kept)
         case .programsCompared(let outdated): world.outdatedPrograms = outdated

@@ -98,9 +98,8 @@ extension HAMachine {
         status.budget = world.budget
         status.disks = world.disks
         status.archive = world.archive
-        (status.backupJobs, status.backupRuns) = (
-            world.backupJobs, world.backupJobs.compactMap { world.view?.lastRun($0) }
-        )
+        status.backupJobs = world.backupJobs
+        status.backupRuns = status.backupJobs.compactMap(world.lastRun)
         status.lackOfRoom = world.rejoin.lackOfRoom?.text
         status.recoveryWarning = world.recoveryWarning
         status.unfencedWarning = world.unfencedWarning

@@ -51,6 +51,7 @@ package struct World: Sendable {
     @Shared package internal(set) var disks = DiskWatch()
     @Shared package internal(set) var archive = ArchiveWatch()
     @Shared package internal(set) var archiveLedger = ArchiveLedger()
+    @Shared var skips = SkippedTimelines()
     @Shared package internal(set) var backupDuty = BackupDuty()
     @Shared package internal(set) var synchrony = Synchrony()
     @Shared package internal(set) var confirmations = Confirmations()

@@ -66,7 +66,7 @@ struct ArchiveRulesTests {
         old.end = Self.start(7)
         for segment in UInt64(1)...6 { old.files[Self.name(1, segment)] = segment < 4 ? .done : .ready }
         func kept(_ published: ArchiveProgress?) -> [String] {
-            ArchiveRules.toKeep(old, leader: Self.history, published: published).sorted()
+            WALCopies.toKeep(old, leader: Self.history, published: published).sorted()
         }
         // On a standby, `done` only says that the segment was received.
         #expect(kept(Self.progress(3, upTo: 2)) == [2, 3, 4].map { Self.name(1, $0) })

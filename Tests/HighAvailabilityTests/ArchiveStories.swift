@@ -20,27 +20,6 @@ struct ArchiveStories {
         }
     }
 
-    private func begun(_ cluster: SimulatedCluster) -> [String] {
-        cluster.names.filter { !cluster.decisions($0, "backup.begun").isEmpty }
-    }
-
-    @Test func `the first standby makes the backup, and the next one only if it does not`() throws {
-        let (cluster, leader, others) = try calmCluster { settings, _ in settings.backups = Self.plan }
-        look(cluster, for: .seconds(60)) { $0.isKnown = false }
-        #expect(begun(cluster) == [], "without an archive there is no backup")
-        look(cluster, for: .seconds(60))
-        #expect(begun(cluster) == [others[0]])
-        cluster.deliver(cluster[others[0]], .backupEnded(failure: "no room"))
-        #expect(cluster.decisions(others[0], "backup.failed").isEmpty)
-        look(cluster, for: .seconds(500))
-        #expect(begun(cluster) == [others[0]])
-        #expect(cluster.decisions(others[0], "backup.failed").map(\.text) == ["the backup failed: no room"])
-        look(cluster, for: .seconds(200))
-        #expect(begun(cluster) == others.sorted())
-        look(cluster, for: .seconds(1300)) { $0.lastBackupAt = WallTime(seconds: 4_000_000_000) }
-        #expect(!begun(cluster).contains(leader))
-    }
-
     @Test func `a schedule without an archive is named`() throws {
         let (cluster, leader, _) = try calmCluster { settings, _ in settings.backups = Self.plan }
         look(cluster, for: .seconds(60)) { $0.isKnown = false }

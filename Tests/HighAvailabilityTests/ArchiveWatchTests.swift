@@ -6,18 +6,14 @@ import Testing
 
 /// What makes each warning about the archive true, and the nearest thing that does not.
 struct ArchiveWatchTests {
-    /// At noon; backups are due every night at three.
     private static let noon = WallTime(seconds: 20_000 * 86_400 + 12 * 3600)
-    private static let nightly = BackupSchedule("0 3 * * *")
 
     /// A leader looks twice, as it does before it warns of a gap.
     private func warnings(
-        schedule: BackupSchedule? = nil, since: WallTime? = nil, offBecause: String? = nil,
+        offBecause: String? = nil,
         _ change: (inout ArchiveReport) -> Void
     ) -> [String] {
         var watch = ArchiveWatch()
-        if let since { watch.note(schedule: nil, at: since) }
-        watch.note(schedule: schedule, at: since ?? Self.noon)
         var report = ArchiveReport()
         report.isKnown = true
         for look in 1...2 {
@@ -37,17 +33,6 @@ struct ArchiveWatchTests {
         guard var world = cluster["pg1"].machine?.world else { preconditionFailure("the member does not run") }
         world.advance(to: Moment(now: world.now, wall: Self.noon))
         return world
-    }
-
-    @Test func `without a section there are no backups, but only if somebody wants them`() {
-        #expect(warnings(schedule: Self.nightly) { $0.isKnown = false }.count == 1)
-        #expect(warnings { $0.isKnown = false } == [])
-        // Nobody has looked yet.
-        let early = warnings(schedule: Self.nightly) { report in
-            report.isKnown = false
-            report.look = 0
-        }
-        #expect(early == [])
     }
 
     @Test func `archiving that is off is a problem only with an archive`() {
@@ -71,23 +56,5 @@ struct ArchiveWatchTests {
         #expect(warnings { $0.missing = ["000000010000000000000005"] }.count == 1)
         #expect(warnings { $0.missing = $0.look == 2 ? ["000000010000000000000005"] : [] } == [])
         #expect(warnings { $0.failure = "no such directory" }.count == 1)
-    }
-
-    @Test func `a backup is missed if it was asked for, and none has been made since`() {
-        let day = Duration.seconds(86_400)
-        func made(before time: Duration, since: WallTime? = nil, isRunning: Bool = false) -> [String] {
-            warnings(schedule: Self.nightly, since: since) { report in
-                report.lastBackupAt = Self.noon + (.zero - time)
-                report.isBackupRunning = isRunning
-            }
-        }
-        let missed = made(before: day * 3)
-        #expect(missed.count == 1 && missed.first?.contains("03:00:00 UTC was not made") == true, "\(missed)")
-        // The one of this night may still be on its way.
-        #expect(made(before: day) == [])
-        #expect(made(before: day * 3, isRunning: true) == [])
-        // The schedule is from this morning, or from last week.
-        #expect(made(before: day * 3, since: Self.noon + .seconds(-3600)) == [])
-        #expect(made(before: day * 3, since: Self.noon + (.zero - day * 7)).count == 1)
     }
 }

@@ -21,6 +21,9 @@ private final class BackupStage {
     private(set) var overlaps: [String] = []
     var takes: Duration = .seconds(30)
     var failure: (Command) -> String? = { _ in nil }
+    /// What the members see of `wal_archive`, except those that have none.
+    var archive = ArchiveReport()
+    var withoutArchive: Set<String> = []
 
     init(seed: UInt64 = 1, _ jobs: BackupJob...) throws {
         (cluster, leader, others) = try calmCluster(seed: seed)
@@ -35,6 +38,15 @@ private final class BackupStage {
         for member in (names ?? cluster.names).map({ cluster[$0] }) {
             member.settings.backups = BackupPlan(schedule: nil)
             member.settings.backups?.jobs = jobs
+            cluster.deliver(member, .settings(member.settings))
+        }
+    }
+
+    /// Schedules backups in `wal_archive`.
+    func schedule(_ schedule: String, on names: [String]? = nil) {
+        archive.isKnown = true
+        for member in (names ?? cluster.names).map({ cluster[$0] }) {
+            member.settings.backups = BackupPlan(schedule: BackupSchedule(schedule))
             cluster.deliver(member, .settings(member.settings))
         }
     }
@@ -61,10 +73,16 @@ private final class BackupStage {
             running.removeAll { cluster[$0.member].machine == nil }
             for command in running where command.endsAt <= cluster.now {
                 cluster.deliver(cluster[command.member], .backupJobEnded(failure: command.failure))
+                if archive.isKnown, command.failure == nil { archive.lastBackupAt = cluster.wall + (.zero - takes) }
             }
             running.removeAll { $0.endsAt <= cluster.now }
             if second % 15 == 0 {
-                for member in cluster.all { cluster.deliver(member, .archiveSeen(ArchiveReport())) }
+                archive.look += 1
+                for member in cluster.all {
+                    var report = archive
+                    if withoutArchive.contains(member.name) { report.isKnown = false }
+                    cluster.deliver(member, .archiveSeen(report))
+                }
             }
             cluster.run(for: .seconds(1))
         }
@@ -240,6 +258,39 @@ struct BackupJobStories {
         #expect(try stage.status(stage.others[0]).archive.warnings == [])
         stage.run(seconds: 100)
         #expect(try stage.status(stage.others[0]).archive.warnings.first?.hasPrefix("no backup command is run") == true)
+    }
+
+    @Test func `a standby that has wal_archive makes its backups, and another member after a failure`() throws {
+        let stage = try BackupStage()
+        stage.withoutArchive = [stage.others[0]]
+        stage.failure = { [standby = stage.others[1]] in $0.member == standby ? "no room" : nil }
+        stage.schedule("0 3 * * *")
+        stage.run(seconds: 75)
+        #expect(try stage.status().archive.warnings.first?.hasPrefix("the backup wal_archive failed on") == true)
+        stage.run(seconds: 200)
+        #expect(stage.runs == [stage.others[1], stage.leader].map { "wal_archive on \($0)" })
+        #expect(try stage.status().archive.warnings == [])
+    }
+
+    @Test func `a backup in wal_archive counts although no job has made it, and one that hangs is reported`() throws {
+        let stage = try BackupStage()
+        stage.archive.lastBackupAt = stage.cluster.wall
+        stage.schedule("*/5 * * * *")
+        stage.run(seconds: 60)
+        stage.archive.isBackupRunning = true
+        stage.run(seconds: 600)
+        #expect(stage.runs == [])
+        #expect(try stage.status().archive.warnings.first?.hasPrefix("the backup wal_archive is overdue") == true)
+    }
+
+    @Test func `a standby schedules the backups in wal_archive under a leader that does not`() throws {
+        let stage = try BackupStage()
+        stage.failure = { [standby = stage.others[0]] in $0.member == standby ? "no room" : nil }
+        stage.schedule("*/10 * * * *", on: stage.others)
+        stage.run(seconds: 700)
+        #expect(stage.begun.map(\.member) == [stage.others[0], stage.others[1], stage.others[1]])
+        #expect(stage.overlaps == [])
+        for name in stage.others { #expect(try stage.status(name).archive.warnings == []) }
     }
 
     @Test(arguments: UInt64(1)...2) func `commands never overlap, and backups continue after random faults`(

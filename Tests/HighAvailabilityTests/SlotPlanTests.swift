@@ -38,6 +38,14 @@ struct SlotPlanTests {
         #expect(changes(resting: nil).isEmpty)
     }
 
+    @Test func `a slot that has to stay is used before idle_replication_slot_timeout ends it`() {
+        var slots = ["pg1", "pg3", ArchiveProgress.slot, "foreign"].map { Self.slot($0) }
+        for place in slots.indices.dropFirst() { slots[place].isAging = true }
+        let start = LSN(99 * Self.segment)
+        let plan = SlotPlan(Self.situation(me: "pg2", slots: slots) { $0.archive = start })
+        #expect(plan.changes == [.advance("pg3", to: start), .advance(ArchiveProgress.slot, to: start)])
+    }
+
     struct Row: Sendable, CustomTestStringConvertible {
         var testDescription: String
         var situation: SlotPlan.Situation

@@ -25,6 +25,8 @@ STANDBYPACE = "HighAvailability/Replication/Slots/StandbyPace.swift"
 STANDBYSLOTS = "HighAvailability/Replication/Slots/HAMachine+StandbySlots.swift"
 TERMSTART = "HighAvailability/Leadership/Lease/HAMachine+TermStart.swift"
 ARCHIVE = "HighAvailability/Replication/Archive/ArchiveRules.swift"
+RETENTION = "HighAvailability/Replication/Archive/World+Archive.swift"
+COPIES = "HighAvailability/Replication/Archive/WALCopies.swift"
 LEDGER = "HighAvailability/Replication/Archive/ArchiveLedger.swift"
 BOOTSTRAP = "HighAvailability/Leadership/Bootstrap/BootstrapRules.swift"
 COMMITPOINT = "HighAvailability/Maintenance/Restore/CommitPoint.swift"
@@ -1045,7 +1047,7 @@ MUTATIONS = [
      "if isNamed, world.isCuttingOver(peer.name) {", "if !@, isNamed, world.isCuttingOver(peer.name) {",
      "a restore is impossible on a standby that is not synchronous",
      Found("schedules --only 'restore: and undo'", by="the restore is committed", at=1)),
-    ("archive-not-retained", ARCHIVE,
+    ("archive-not-retained", RETENTION,
      "wanted = uncopied", "wanted = @ ? sample.position : uncopied",
      "standbys recycle WAL that the leader has not archived",
      Found("schedules --only 'archive: switchovers'", by="which is not archived", at=0)),
@@ -1054,14 +1056,23 @@ MUTATIONS = [
      "a new leader believes the status files that it has written as a standby",
      Found("schedules --only 'archive: hosts'", by="which is not archived", at=0)),
     ("archiver-stays-blocked", ARCHIVE,
-     "guard let name = data.failing,", "guard !@, let name = data.failing,",
+     "guard let tried = attempts[name], !isPre", "guard !@, let tried = attempts[name], !isPre",
      "a torn segment holds up all later ones",
      Found("schedules --only 'archive: hosts'", by="the archive lacks", at=3)),
     ("different-counts-as-archived", LEDGER,
-     "isRefused(name) && (new.placeholders", "isRefused(name) && (@ || new.placeholders",
+     "if isNeedless ||", "if @ || isNeedless ||",
      "a segment that the archive refuses is given up",
      Found("schedules --only 'archive: hosts'", by="which is not archived", at=0)),
-    ("former-primary-keeps-nothing", ARCHIVE,
+    ("read-back-counts-as-archived", LEDGER,
+     "if outcome == .done, untracked.contains(name) { noteReached(name) }",
+     "if @, outcome == .done { settle(name) } else if outcome == .done, untracked.contains(name) { noteReached(name) }",
+     "a segment that only one of two destinations has is given up",
+     Found("schedules --only 'archive: one of two'", by="which is not archived", at=0)),
+    ("agent-archives-beside-archiver", ARCHIVE,
+     "guard world.hasArchiver(data) else {", "guard !@, world.hasArchiver(data) else {",
+     "the agent runs archive_command on a primary",
+     Found("schedules --only 'archive: hosts'", by="beside its archiver", at=0)),
+    ("former-primary-keeps-nothing", COPIES,
      "return data.isPrimary ? data.names", "return !@ && data.isPrimary ? data.names",
      "a former primary recycles its queue as a standby",
      Found("schedules --only 'archive: switchovers'", by="which is not archived", at=6)),

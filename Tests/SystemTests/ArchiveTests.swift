@@ -170,8 +170,10 @@ import Testing
             try site.put("down")
             let backlog = try site.segments(3, on: leader)
             try site.waitUntilReceived(from: leader, by: standby)
-            try waitUntil("the agent has tried a later file", within: 60) {
-                leader.logText.contains("archive_command: down")
+            try waitUntil("the archiver has tried a later file, and is back at the first", within: 60) {
+                let failures = "select failed_count >= 9 and last_failed_wal = '\(backlog[0])' from pg_stat_archiver"
+                return try cluster.query(leader, failures) == "t"
+                    && access("\(leader.stateDirectory)/unarchived/\(backlog[0])", F_OK) != 0
             }
             unlink("\(leader.dataDirectory)/pg_wal/\(backlog[0])")
             try waitUntil("the standby has made a copy", within: 60) {
@@ -179,6 +181,26 @@ import Testing
             }
             unlink("\(site.archive)/down")
             try site.waitForWhole(backlog + (try site.segments(1, on: leader)))
+        }
+    }
+
+    @Test("A segment that only one of two destinations has stays in the queue", .timeLimit(.minutes(30)))
+    func secondDestination() async throws {
+        try await Site.with(readsBack: true) { site in
+            let (cluster, leader) = (site.cluster, try site.cluster.leader())
+            let command =
+                "cp %p \(site.archive)/%f && test ! -e \(site.archive)/away && cp %p \(site.archive)/second.%f"
+            try site.put("away")
+            _ = try cluster.query(leader, "alter system set archive_command = '\(command)'")
+            _ = try cluster.query(leader, "select pg_reload_conf()")
+            try waitUntil("the command is in effect", within: 60) {
+                try cluster.query(leader, "show archive_command") == command
+            }
+            let backlog = try site.segments(3, on: leader)
+            // The archiver tries the second one only after the agent has read back the first.
+            try site.waitForWhole(Array(backlog.prefix(2)))
+            unlink("\(site.archive)/away")
+            try site.waitForWhole((backlog + (try site.segments(1, on: leader))).map { "second." + $0 })
         }
     }
 

@@ -90,6 +90,7 @@ import Testing
     func `the archive gets a history file for a timeline that was lost with its host`() async throws {
         var plan = Self.plan(members: 3, archive: "../../../archive")
         plan.dynamicLines.append("    maximum_lag_on_failover: 1073741824")
+        plan.postgresqlLines = ["  recovery_conf: {restore_command: 'cp ../../../archive/%f %p'}"]
         try await TestCluster.with(plan, starts: false) { cluster in
             let (archive, account) = ("\(cluster.directory)/archive", cluster.environment.account)
             try makeDirectory(archive, account: account)

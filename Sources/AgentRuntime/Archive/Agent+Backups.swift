@@ -9,14 +9,6 @@ import PostgresControl
 
 /// Scheduled backups and rehearsals. Each runs in a process of its own, which ends with the agent.
 extension Agent {
-    /// Makes a backup in `wal_archive`.
-    func makeBackup(_ plan: BackupPlan) {
-        var words = ["backup", "create", "-c", "{config}"]
-        if let keep = plan.keep { words.append("--keep=\(keep)") }
-        if let time = plan.keepFor { words.append("--keep-for=\(time.components.seconds)s") }
-        Task { yield(.backupEnded(failure: await runBackup("matriarch", words, within: nil))) }
-    }
-
     func run(_ job: BackupJob) {
         backupJob = Task {
             do throws(ShellWordsError) {
@@ -34,7 +26,7 @@ extension Agent {
     }
 
     /// Returns why it has failed, without the arguments.
-    private func runBackup(_ program: String, _ words: [String], within limit: Duration?) async -> String? {
+    private func runBackup(_ program: String, _ words: [String], within limit: Duration) async -> String? {
         let directory = inForce.layout.dataDirectory
         let values = [
             ("datadir", directory), ("scope", local.scope), ("name", local.name),

@@ -9,8 +9,6 @@ import SystemServices
 
 /// The files and commands behind ``ArchiveRules``.
 extension JobRunner {
-    private var copies: String { state.path + "/unarchived" }
-
     /// Nil if the data cannot be read, or a rewind has mixed it with another member's.
     ///
     /// - Parameter timeline: that of the running server, which its control file may not show yet.
@@ -23,68 +21,26 @@ extension JobRunner {
                 let former = try? RestorePlace(dataDirectory: directory).unarchivedFormerWAL()
             else { return nil }
             survey.kept = Set(kept + former.map(\.file))
+            for name in survey.kept where name.hasSuffix(".history") {
+                survey.placeholders.remove(name)
+                if (try? path(of: name)).map(TimelineNumbers.isPlaceholder) == true { survey.placeholders.insert(name) }
+            }
             survey.canReadBack = restoreCommand?.isEmpty == false
+            survey.freeForCopies = DiskSpace.free(state.path) ?? .max
             return survey
         }
     }
 
-    /// Copies what stopped data has and the archive may lack, before the data becomes a standby, is rewound or is replaced.
-    ///
-    /// - Parameter leader: see ``ArchiveRules/toKeep(_:leader:published:)``.
-    func keepUnarchivedWAL(upTo leader: TimelineAncestry? = nil) async {
-        guard let survey = await surveyWAL() else { return }
-        surveyed(survey)
-        let all = ArchiveRules.toKeep(survey, leader: leader, published: inputs.archiveProgress).filter {
-            !survey.kept.contains($0)
-        }
-        let names = Array(all.prefix(max(0, ArchiveRules.mostCopies - survey.kept.count)))
-        if names.count < all.count {
-            logger.warning(
-                "\(all.count) WAL files are not archived yet. This member keeps no copies from \(all[names.count]) on: only the leader can archive those"
-            )
-        }
-        guard let first = names.first else { return }
-        if case .failed(let why) = await perform(.keep(names)) {
-            return logger.warning("cannot keep the WAL that is not archived yet, from \(first) on: \(why)")
-        }
-        logger.info("keeping \(names.count) WAL files, from \(first) on, until they are archived")
-        _ = await perform(.mark(names, .done))
-    }
-
     func perform(_ work: ArchiveWork) async -> ArchiveWork.Outcome {
-        let directory = layout.dataDirectory
         do throws(PostgresError) {
             switch work {
-            case .mark(let names, let status):
-                try await blocking { () throws(PostgresError) in
-                    for name in names { try UnarchivedWAL.mark(name, as: status, dataDirectory: directory) }
-                    // After three failures it sleeps for a minute.
-                    _ = Postmaster.running(dataDirectory: directory)?.signalArchiver(SIGUSR1)
-                }
+            case .mark(let names, let status): try await mark(names, as: status)
             case .keep(let names):
-                let end = await copyWAL(names, to: copies)
-                if !end.isSuccess { return .failed("copying it \(end.explanation)") }
-            case .discard(let names):
-                try await blocking { [copies] () throws(PostgresError) in
-                    for name in names { try Files.remove("\(copies)/\(name)") }
-                    for (former, file) in try RestorePlace(dataDirectory: directory).unarchivedFormerWAL()
-                    where names.contains(file) {
-                        try UnarchivedWAL.markArchived(file, dataDirectory: former)
-                    }
-                }
+                if let failure = await copy(names).failure { return .failed(failure) }
+            case .discard(let names): try await discard(names)
             case .readBack(let name): return try await readBack(name)
-            case .archive(let name):
-                let archiving = try await PostgresOperations(layout: layout, logger: logger).archiving(
-                    within: .seconds(10))
-                let path = try await path(of: name)
-                if case .library = archiving, await surveyWAL()?.isPrimary == true {
-                    return await queue(name, at: path)
-                }
-                guard let command = archiving.command else {
-                    return .failed("there is no archive_command, so archive \(path) by hand, and remove it")
-                }
-                let end = await run(archiving: command, file: name, path: path, within: .seconds(3600))
-                if !end.isSuccess { return .failed("archive_command \(end.explanation)") }
+            case .archive(let name): return try await archive(name)
+            case .offer(let names, let past): return try await offer(names, past: past)
             }
             return .done
         } catch {
@@ -92,81 +48,79 @@ extension JobRunner {
         }
     }
 
-    /// Only PostgreSQL's archiver can use an `archive_library`, so the file returns to its queue.
-    private func queue(_ name: String, at path: String) async -> ArchiveWork.Outcome {
-        let script =
-            "test -e pg_wal/%f || { cp %p pg_wal/returning && sync pg_wal/returning && mv pg_wal/returning pg_wal/%f; }"
-        let end = await run(archiving: script, file: name, path: ArchiveCommandLine.quoted(path), within: .seconds(60))
-        guard end.isSuccess else { return .failed("copying it \(end.explanation)") }
-        guard await perform(.mark([name], .ready)) == .done else { return .failed("it cannot be queued") }
-        let status = "\(layout.dataDirectory)/pg_wal/archive_status/\(name).done"
-        let (began, operations) = (SystemClock.now(), PostgresOperations(layout: layout, logger: logger))
-        while SystemClock.now() < began + ArchiveRules.commandLimit,
-            (try? await Task.sleep(for: .milliseconds(200))) != nil
-        {
-            if await blocking({ Files.exists(status) }) { return .done }
-            do {
-                let failure = try await operations.archiverFailure(within: .seconds(2))
-                if let failure, failure.ago < SystemClock.now() - began { break }
-            } catch { break }
+    private func mark(_ names: [String], as status: WALSurvey.Status) async throws(PostgresError) {
+        let queue = ArchiverQueue(dataDirectory: layout.dataDirectory)
+        if status == .done, await blocking({ names.contains(where: queue.isWaiting) }) { await letArchiverRest() }
+        try await blocking { () throws(PostgresError) in
+            for name in names { try UnarchivedWAL.mark(name, as: status, dataDirectory: queue.dataDirectory) }
+            _ = queue.wake()
         }
-        return .failed("archive_library has not archived it")
     }
 
-    private func path(of name: String) async throws(PostgresError) -> String {
-        let (directory, copy) = (layout.dataDirectory, "\(copies)/\(name)")
-        return try await blocking { () throws(PostgresError) in
-            if Files.exists(copy) { return copy }
-            let former = try RestorePlace(dataDirectory: directory).unarchivedFormerWAL().first { $0.file == name }
-            return "\(former?.dataDirectory ?? directory)/pg_wal/\(name)"
+    private func archive(_ name: String) async throws(PostgresError) -> ArchiveWork.Outcome {
+        let archiving = try await PostgresOperations(layout: layout, logger: logger).archiving(within: .seconds(10))
+        let path = try await blocking { () throws(PostgresError) in try self.path(of: name) }
+        guard let command = archiving.command else {
+            return .failed("there is no archive_command, so archive \(path) by hand, and remove it")
         }
+        let end = await run(archiving: command, file: name, path: path, within: .seconds(3600))
+        return end.isSuccess ? .done : .failed("archive_command \(end.explanation)")
     }
 
     private func readBack(_ name: String) async throws(PostgresError) -> ArchiveWork.Outcome {
-        let (own, theirs, directory) = (try await path(of: name), state.path + "/read.back", layout.dataDirectory)
-        let isThere = await isArchived(name, by: restoreCommand, keepingAt: theirs) == true
+        let (scratch, directory) = (state.path + "/read.back", layout.dataDirectory)
+        try await blocking { () throws(PostgresError) in
+            try Files.removeTree(scratch)
+            try Files.makeDirectory(scratch, mode: 0o700)
+        }
+        let isThere = await lookUp(name, within: .seconds(60), keepingAt: "\(scratch)/\(name)")
         return try await blocking { () throws(PostgresError) in
-            defer { unlink(theirs) }
-            guard isThere else { return .failed("restore_command does not find it") }
-            return try UnarchivedWAL.isSame(theirs, as: own, dataDirectory: directory) ? .done : .different
+            defer { try? Files.removeTree(scratch) }
+            guard let isThere else { return .failed("restore_command does not work") }
+            guard isThere else { return .absent }
+            let isSame = try UnarchivedWAL.isSame(
+                "\(scratch)/\(name)", as: try path(of: name), dataDirectory: directory)
+            return isSame ? .done : .different
         }
     }
 
-    /// Copies files of `pg_wal` into a directory, and syncs them.
-    ///
-    /// - Parameter isLinked: makes links to the files instead, if both are on the same disk.
-    func copyWAL(_ files: [String], to place: String, isLinked: Bool = false) async -> CommandEnd {
-        await ChildProcess.run(
-            PluginCommand(
-                "/bin/sh",
-                [
-                    "-c",
-                    """
-                    set -e; place=$1; shift; new="$place.new"; rm -rf "$new"; trap 'rm -rf "$new"' EXIT; mkdir -p "$place" "$new"
-                    \(isLinked ? "cp -l -- \"$@\" \"$new/\" || " : "")cp -- "$@" "$new/"; sync "$new"/*; mv -f -- "$new"/* "$place/"; sync "$place"
-                    """, "sh", place,
-                ] + files.map { "\(layout.dataDirectory)/pg_wal/\($0)" }, deadline: .seconds(60)), logger: logger)
+    /// Whether the archive has a file; nil if that is not certain. Most commands fail in the same way if the archive is
+    /// unreachable, so a file is absent only if it is missing before and after the command has fetched another one.
+    func lookUp(_ file: String, within time: Duration, keepingAt path: String? = nil) async -> Bool? {
+        let isThere = await isArchived(file, by: restoreCommand, within: time, keepingAt: path)
+        guard isThere == false else { return isThere }
+        for sample in inputs.archivedSamples where sample != file {
+            guard await isArchived(sample, by: restoreCommand, within: time) == true else { continue }
+            return await isArchived(file, by: restoreCommand, within: time, keepingAt: path)
+        }
+        return nil
     }
 
-    /// Whether the archive has a file, by `restore_command`; nil if that cannot tell.
+    /// Whether `restore_command` fetches a file; nil if PostgreSQL would take its failure for fatal.
     func isArchived(
         _ file: String, by command: String?, within time: Duration = .seconds(60), keepingAt path: String? = nil
     ) async -> Bool? {
         guard let command, !command.isEmpty else { return false }
-        let end = await fetch(file, by: command, within: time, keepingAt: path)
-        if end.isSuccess { return true }
+        let (end, hasFile) = await fetch(file, by: command, within: time, keepingAt: path)
         guard case .exited(let status) = end, status <= 125 else { return nil }
-        return false
+        return end.isSuccess && hasFile
     }
 
-    /// Runs `restore_command` for a file.
+    /// Runs `restore_command` for a file. Some commands succeed without writing it.
     func fetch(_ file: String, by command: String, within time: Duration, keepingAt path: String? = nil) async
-        -> CommandEnd
+        -> (end: CommandEnd, hasFile: Bool)
     {
-        let copy = path ?? state.path + "/history.probe"
-        let end = await shell(ArchiveCommandLine.expand(command, path: copy, file: file), within: time) { _ in }
-        if path == nil { await blocking { _ = unlink(copy) } }
-        return end
+        // Several of these may run at once.
+        let copy = path ?? "\(state.path)/history.probe.\(UInt32.random(in: 0 ... .max))"
+        await blocking { _ = unlink(copy) }
+        // WAL-G would otherwise leave the following segments beside the file.
+        let line = "export WALG_DOWNLOAD_CONCURRENCY=1\n" + ArchiveCommandLine.expand(command, path: copy, file: file)
+        let end = await shell(line, within: time) { _ in }
+        let hasFile = await blocking {
+            defer { if path == nil { unlink(copy) } }
+            return Files.exists(copy)
+        }
+        return (end, hasFile)
     }
 
     /// Whether the archive has a timeline's history file; nil if that is not known in time.

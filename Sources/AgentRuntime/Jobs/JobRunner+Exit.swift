@@ -43,7 +43,7 @@ extension JobRunner {
             return .command(.restore, file: nil, why: "pg_wal/RECOVERYXLOG has the wrong size of \(size) bytes")
         }
         let file = TimelineAncestry.fileName(max(control.timeline, control.minimumRecoveryTimeline).next)
-        let end = await fetch(file, by: restoreCommand, within: .seconds(3))
+        let end = await fetch(file, by: restoreCommand, within: .seconds(3)).end
         guard case .exited(let status) = end, status > 125 else { return nil }
         return .command(.restore, file: file, why: "it \(end.explanation)")
     }

@@ -18,6 +18,10 @@ extension JobRunner {
             // way lacks a file.
             if own < target {
                 try await TimelineNumbers.leaveOut(dataDirectory: layout.dataDirectory, from: own, to: target)
+                let history = await historyFile(of: target).flatMap { TimelineAncestry(timeline: target, text: $0) }
+                try await blocking { [layout] () throws(PostgresError) in
+                    try history?.writeAncestors(dataDirectory: layout.dataDirectory)
+                }
             }
             return nil
         }

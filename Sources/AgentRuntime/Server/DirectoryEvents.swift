@@ -21,4 +21,21 @@ final class DirectoryEvents: Sendable {
             watch = new
         }
     }
+
+    /// The names of the files that were written since the last call.
+    func takeNames() -> [String] {
+        let header = MemoryLayout<inotify_event>.size
+        var names: [String] = []
+        var buffer = [UInt8](repeating: 0, count: 1 << 16)
+        while case let count = read(descriptor, &buffer, buffer.count), count > 0 {
+            var offset = 0
+            while offset + header <= count {
+                let event = buffer.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: offset, as: inotify_event.self) }
+                let end = min(count, offset + header + Int(event.len))
+                names.append(String(decoding: buffer[(offset + header)..<end].prefix { $0 != 0 }, as: UTF8.self))
+                offset = end
+            }
+        }
+        return names
+    }
 }

@@ -93,6 +93,8 @@ public struct ClusterStatus: Hashable, Sendable {
     public var archive: ArchiveProgress?
     /// Matriarch only: the latest run of each backup job.
     public var backups: [BackupRun] = []
+    /// Matriarch only: the timeline on which the newest known base backup began.
+    public var backupTimeline: Timeline?
 
     public init(optime: LSN? = nil, slots: [String: LSN] = [:], retainSlots: [String] = []) {
         self.optime = optime
@@ -121,6 +123,7 @@ public struct ClusterStatus: Hashable, Sendable {
         own["roster"] = roster?.json
         own["archive"] = archive?.json
         if !backups.isEmpty { own["backups"] = .array(backups.map(\.json)) }
+        own["backup_timeline"] = backupTimeline.map { .integer(Int64($0.number)) }
         own["released_term"] = releasedTerm.map { .string($0.description) }
         if !own.isEmpty { object[Member.ownField] = .object(own) }
         return .object(object)
@@ -153,6 +156,7 @@ public struct ClusterStatus: Hashable, Sendable {
         status.roster = own?["roster"].flatMap(Roster.init(json:))
         status.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
         status.backups = BackupRun.all(in: own?["backups"])
+        status.backupTimeline = Timeline(stored: own?["backup_timeline"])
         status.releasedTerm = own?["released_term"]?.string.flatMap { Fence($0) }
         if own?["acknowledged"] != nil && status.acknowledged == nil
             || own?["unfenced"] != nil && status.unfenced == nil

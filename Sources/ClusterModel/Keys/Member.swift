@@ -126,6 +126,9 @@ public struct Member: Hashable, Sendable {
     public var archive: ArchiveProgress?
     /// Matriarch only: whether backup jobs are configured, and the member's release can run them.
     public var runsBackupJobs = false
+    /// Matriarch only: whether the member can make the scheduled backups in `wal_archive`. Nil if there are none, or if its
+    /// release does not run them as a job.
+    public var makesArchiveBackups: Bool?
     /// Matriarch only: the run that the leader has given to this member.
     public var backup: BackupRun?
     /// Matriarch only: for monitoring that reads only the store. No member decides by it.
@@ -182,6 +185,7 @@ public struct Member: Hashable, Sendable {
         if !outdatedPrograms.isEmpty { own["outdated"] = .array(outdatedPrograms.map { .string($0.rawValue) }) }
         own["archive"] = archive?.json
         if runsBackupJobs { own["backup_jobs"] = true }
+        own["archive_backups"] = makesArchiveBackups.map(JSONValue.bool)
         own["backup"] = backup?.json
         own["stall"] = stall.map { .string($0.rawValue) }
         return own
@@ -298,6 +302,7 @@ public struct Member: Hashable, Sendable {
         member.outdatedPrograms = OutdatedProgram.all(in: own?["outdated"])
         member.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
         member.runsBackupJobs = own?["backup_jobs"]?.bool ?? false
+        member.makesArchiveBackups = own?["archive_backups"]?.bool
         member.backup = own?["backup"].flatMap(BackupRun.init(json:))
         member.stall = own?["stall"]?.string.flatMap(Stall.init)
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []

@@ -8,8 +8,10 @@ public struct ReplicationSlot: Hashable, Sendable {
     public var restartLSN: LSN?
     /// Whether it prevents vacuum from removing old rows.
     public var hasXmin: Bool
-    /// Whether WAL that it needed was removed because of `max_slot_wal_keep_size`.
+    /// Whether WAL that it needed was removed because of `max_slot_wal_keep_size`, or it was unused for too long.
     public var isLost: Bool
+    /// Whether it has been unused for a part of `idle_replication_slot_timeout` (since version 18).
+    public var isAging = false
     /// The database and the output plugin of a logical slot.
     public var database: String?
     public var plugin: String?
@@ -128,7 +130,7 @@ public enum SlotChange: Hashable, Sendable {
     case create(String)
     /// Drops a slot unless it is in use.
     case drop(String)
-    /// Advances a slot to a position, so that older WAL can be removed, unless it is in use.
+    /// Advances a slot to a position, so that older WAL can be removed, unless it is in use. PostgreSQL counts that as a use.
     case advance(String, to: LSN)
 }
 

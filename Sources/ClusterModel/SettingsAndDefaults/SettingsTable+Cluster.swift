@@ -159,10 +159,11 @@ extension SettingsTable {
             "The command that takes these backups on one member. Without it, they are taken into wal_archive."),
         SettingRow(
             "backup.run_on", backupPlaces, default: "leader", ours: true,
-            "Where backup commands run. With standby, the leader runs them only if no standby is streaming."),
+            "Where backups run. With standby, the leader runs them only if no standby is streaming. For wal_archive, the default is standby."
+        ),
         SettingRow(
             "backup.timeout", .duration, default: 86_400, least: 1, most: year, ours: true,
-            "After this time, a backup command or a scheduled rehearsal is terminated and counts as failed."),
+            "After this time, a scheduled backup or rehearsal is terminated and counts as failed."),
         SettingRow("backup.jobs", .mapping, ours: true, "Further schedules, each with a name of your choice."),
         SettingRow("backup.jobs.*.schedule", .text, ours: true, "When the job runs, in cron syntax and in UTC."),
         SettingRow("backup.jobs.*.command", .text, ours: true, "The job's command."),

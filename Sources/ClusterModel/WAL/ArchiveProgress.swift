@@ -52,6 +52,9 @@ public struct ArchiveProgress: Hashable, Sendable {
         name.hasSuffix(".history") ? UInt32(name.prefix(8), radix: 16).flatMap { $0 < .max ? $0 : nil } : nil
     }
 
+    /// Where the last archived segment ends.
+    public var end: LSN? { archived.ranges.last?.upperBound }
+
     /// The WAL before ``position`` that is not known to be archived.
     public var gaps: RangeSet<LSN> { RangeSet(.zero..<position).subtracting(archived) }
 

@@ -7,15 +7,31 @@ public struct BackupPlan: Hashable, Sendable {
     /// Recovery to any moment of this last time stays possible; nil: no rule.
     public var keepFor: Duration?
     public var jobs: [BackupJob] = []
+    /// Where the backups of ``schedule`` run, and for how long at most.
+    public var prefersStandby = true
+    public var timeout = SettingsTable.duration("backup.timeout")
 
     public init(schedule: BackupSchedule?, keep: Int? = nil, keepFor: Duration? = nil) {
         self.schedule = schedule
         self.keep = keep
         self.keepFor = keepFor
     }
+
+    /// ``jobs``, after the job that carries out ``schedule``.
+    public var allJobs: [BackupJob] {
+        guard let schedule else { return jobs }
+        var command = "matriarch backup create -c {config}"
+        if let keep { command += " --keep=\(keep)" }
+        if let keepFor { command += " --keep-for=\(keepFor.components.seconds)s" }
+        var name = "wal_archive"
+        while jobs.contains(where: { $0.name == name }) { name += "_" }
+        var job = BackupJob(name, schedule, command, prefersStandby: prefersStandby, timeout: timeout)
+        job.isBuiltIn = true
+        return [job] + jobs
+    }
 }
 
-/// A command that one member runs on a schedule: a backup by the site's own tool, or a rehearsal of its restore.
+/// A command that one member runs on a schedule: a backup, or a rehearsal of its restore.
 public struct BackupJob: Hashable, Sendable {
     public var name: String
     public var schedule: BackupSchedule
@@ -25,6 +41,8 @@ public struct BackupJob: Hashable, Sendable {
     public var timeout: Duration
     /// Whether its success does not count as a backup.
     public var isRehearsal = false
+    /// Whether it makes a backup in `wal_archive`, which itself shows the last one and refuses a second one at a time.
+    public var isBuiltIn = false
 
     /// The greatest number of jobs.
     public static let limit = 16

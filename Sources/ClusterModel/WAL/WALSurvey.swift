@@ -16,12 +16,14 @@ public struct WALSurvey: Hashable, Sendable {
     public var files: [String: Status] = [:]
     /// The files that are in the archiver's queue, but that somebody has removed.
     public var orphans: [String] = []
-    /// The history files among ``files`` that stand for a skipped number.
+    /// The history files among ``files`` and ``kept`` that stand for a skipped number.
     public var placeholders: Set<String> = []
     /// The files that wait for the archive outside of `pg_wal`: the agent's copies, and those of data that a restore replaced.
     public var kept: Set<String> = []
     /// Where the backups begin that have left a history file in `pg_wal`. A copy for a standby does not count.
     public var backups: [LSN] = []
+    /// Whether a base backup has ended since the last survey, whose history file PostgreSQL has removed.
+    public var hasUnlabelledBackup = false
     /// The file for which the last attempt of PostgreSQL's archiver has failed.
     public var failing: String?
     public var failedAgo = Duration.zero
@@ -29,10 +31,18 @@ public struct WALSurvey: Hashable, Sendable {
     public var canReadBack = false
     /// The free space on the disk of `pg_wal`.
     public var free = UInt64.max
+    /// The free space on the disk of the copies.
+    public var freeForCopies = UInt64.max
 
     public init(systemIdentifier: String, history: TimelineAncestry, segmentSize: UInt64) {
         (self.systemIdentifier, self.history, self.segmentSize) = (systemIdentifier, history, segmentSize)
     }
+
+    /// The file that holds up the archiver's queue.
+    public var blocking: String? { failing.flatMap { files[$0] == .ready ? $0 : nil } }
+
+    /// Whether the member has a file, in `pg_wal` or as a copy.
+    public func has(_ name: String) -> Bool { files[name] != nil || kept.contains(name) }
 
     public func segmentStart(_ position: LSN) -> LSN { WALSegment(position, history.timeline, size: segmentSize).start }
 

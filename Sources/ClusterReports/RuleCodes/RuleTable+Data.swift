@@ -2,11 +2,15 @@ extension RuleTable {
     /// The rules about PostgreSQL and its data.
     static let data = """
         archive.incomplete
-        WAL files are missing from the archive or unconfirmed, the archive cannot be read or has a foreign timeline, archiving is off or too slow, or a scheduled backup or rehearsal has failed or was not made. The message says which.
+        WAL files are missing from the archive or unconfirmed, the archive cannot be read or has a foreign timeline, a recovery would end at a skipped timeline, archiving is off or too slow, or a scheduled backup or rehearsal has failed or was not made. The message says which.
         Repair the archive as the message says. If WAL is permanently lost, take a new backup.
 
         archive.inherited archive.late
         This member archives WAL that a former primary, or its own archiver, has not archived.
+
+        archive.passed
+        archive_command fails for a file that the archive already has, although it succeeds for other files. The member goes on without it.
+        Nothing, if the command refuses files that exist. If it has several destinations, check within an hour that each has the file.
 
         backup.begun backup.made
         This member has started or completed a scheduled backup or rehearsal.

@@ -10,14 +10,21 @@ public enum ArchiveWork: Hashable, Sendable {
     case discard([String])
     /// Gets a file with `restore_command`, and compares it with the member's own if it has one.
     case readBack(String)
-    /// Runs `archive_command`.
+    /// Runs `archive_command`, on a server that has no archiver.
     case archive(String)
+    /// Gives files to PostgreSQL's archiver, and takes back the rest when one fails. The files `past` are out of its queue
+    /// meanwhile. If no file is given, the work ends with the archiver's next file.
+    case offer([String], past: [String])
 
     public enum Outcome: Hashable, Sendable {
         /// For ``readBack(_:)``: the archive has the same file.
         case done
         /// The archive has other bytes under that name.
         case different
+        /// The archive lacks the file, although `restore_command` has just fetched another one.
+        case absent
+        /// What the archiver has finished during ``offer(_:past:)``, and the file for which it has then failed.
+        case tried(archived: [String], failed: String?)
         case failed(String)
     }
 }

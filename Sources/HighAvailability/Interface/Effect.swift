@@ -259,7 +259,7 @@ public enum Effect: Hashable, Sendable {
     /// Reads the history file of the running server's timeline.
     case readHistory(EffectID)
     case callback(CallbackCall)
-    /// Makes a base backup of the cluster, then removes those that need not stay; answered with `backupEnded`.
+    /// No longer emitted: a backup in `wal_archive` is a ``runBackupJob(_:)``.
     case makeBackup(BackupPlan)
     /// Runs the job's command; answered with `backupJobEnded`, also after `stopBackupJob`.
     case runBackupJob(BackupJob)

@@ -309,7 +309,7 @@ public enum Event: Hashable, Sendable {
     case archiveWorkEnded(EffectID, ArchiveWork.Outcome)
     /// Whether the archive has the history file of a timeline that the cluster has not reached.
     case strayTimelineSought(Timeline, isFound: Bool)
-    /// The backup of ``Effect/makeBackup(_:)`` has ended; nil: it is complete.
+    /// Ignored, because ``Effect/makeBackup(_:)`` is no longer emitted.
     case backupEnded(failure: String?)
     /// The same for ``Effect/runBackupJob(_:)``.
     case backupJobEnded(failure: String?)

@@ -21,6 +21,10 @@ package struct JobInputs: Sendable {
     package let leftOut: Set<RecoveryCommand>
     /// What the leader has published.
     package let archiveProgress: ArchiveProgress?
+    /// The timeline of a running standby.
+    package let standbyTimeline: Timeline?
+    /// Files that the archive should have.
+    package let archivedSamples: [String]
     /// The timeline that the archive must not have, and the same if it does.
     package let foreignTimeline: Timeline?
     package var strayTimeline: Timeline?
@@ -46,6 +50,8 @@ package struct JobInputs: Sendable {
         bypassesArchive = world.bypass.isOn
         leftOut = world.server.recovery.leftOut
         archiveProgress = world.view?.status?.archive
+        standbyTimeline = world.isRunningStandby ? world.sample?.timeline : nil
+        archivedSamples = world.archivedSamples
         foreignTimeline = world.foreignTimeline
         strayTimeline = world.strayTimeline
         restoredPrimary = world.restoredPrimary
@@ -70,11 +76,12 @@ package struct Duties: Sendable {
     package let watchesRecovery: Bool
     /// The timeline that a promotion under way creates.
     package let timelineToCome: Timeline?
-    /// Whether there is WAL to survey, whether the data may be read for that now, and the timeline of a running standby.
+    /// Whether there is WAL to survey, and whether the data may be read for that now.
     package let hasWALToSurvey: Bool
     package let maySurvey: Bool
-    package let standbyTimeline: Timeline?
     package let countsArchiveQueue: Bool
+    /// Whether base backups have to be noticed that leave no file in `pg_wal`.
+    package let watchesBackups: Bool
     /// A timeline to look for in the archive, because the cluster has not reached it.
     package let timelineToSeek: Timeline?
     /// Whether the member that is to lead still receives the last WAL of this primary.
@@ -96,10 +103,12 @@ package struct Duties: Sendable {
         ownCheckRole = !world.runsOwnCheck ? nil : !isInRecovery ? .primary : leadsStandbys ? .standbyLeader : .replica
         watchesRecovery = world.mayRunRecoveryCommands
         timelineToCome = world.timelineToCome
-        hasWALToSurvey = world.sample?.archiveMode != .off || world.archiveLedger.survey?.kept.isEmpty != true
+        hasWALToSurvey =
+            world.sample?.archiveMode != .off || world.archiveLedger.survey?.kept.isEmpty != true
+            || world.skips.needsSurvey(world)
+        watchesBackups = world.sample?.archiveMode == .off && world.skips.needsSurvey(world)
         // During a pause, an operator may be rewinding stopped data.
         maySurvey = isServerUp || world.job == nil && !world.isPaused
-        standbyTimeline = world.isRunningStandby ? world.sample?.timeline : nil
         countsArchiveQueue = world.isRunningPrimary
         timelineToSeek = isServerUp && world.server.recovery.leftOut.isEmpty ? world.foreignTimeline : nil
         isSuccessorReceiving = world.isSuccessorReceiving

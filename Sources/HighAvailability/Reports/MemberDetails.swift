@@ -13,6 +13,8 @@ package struct MemberDetails: Sendable {
     package let unusedSlots: [String]
     package let isBackupRunning: Bool
     package let backupRuns: [BackupRun]
+    /// How far the leader has archived the WAL.
+    package let archiveEnd: LSN?
     /// For how long the store has not responded; nil if it does.
     package let storeSilence: Duration?
     /// The same for each member that does not respond.
@@ -29,6 +31,7 @@ package struct MemberDetails: Sendable {
         unusedSlots = unused?.compactMap { $0["name"]?.string } ?? []
         isBackupRunning = json["archive"]?["backup_running"]?.bool == true
         backupRuns = BackupRun.all(in: json["archive"]?["jobs"])
+        archiveEnd = json["archive"]?["end"]?.string.flatMap { LSN(text: $0) }
         storeSilence = Duration(reported: json["store_silent_ms"])
         let silent = json["silent_ms"]?.object?.members ?? []
         silentMembers = silent.reduce(into: [:]) { $0[$1.key] = Duration(reported: $1.value) }
@@ -59,6 +62,7 @@ package struct MemberDetails: Sendable {
                 "missing": .integer(Int64(status.archive.missing)), "backup_running": .bool(archive.isBackupRunning),
                 "last_backup_ms": status.lastBackupAt.map { .integer($0.microseconds / 1000) } ?? .null,
                 "jobs": .array(status.backupRuns.map(\.json)),
+                "end": status.archive.end.map { .string($0.description) } ?? .null,
             ],
         ]
     }

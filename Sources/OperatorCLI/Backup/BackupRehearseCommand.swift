@@ -1,6 +1,8 @@
 import ArgumentParser
 import ClusterModel
+import ClusterReports
 import Glibc
+import HighAvailability
 import PluginInterfaces
 import PostgresControl
 
@@ -94,7 +96,7 @@ struct BackupRehearseCommand: AsyncParsableCommand {
             guard !Files.exists(work + Self.mark) else { throw Self.busy(work) }
             do {
                 try Files.replace(work + Self.mark, with: [], mode: 0o600)
-                try await rehearse(plan, source, server)
+                try await source.protecting(plan) { try await rehearse(plan, source, server) }
             } catch {
                 if !Files.exists(work + Self.keptMark) { try? await Self.remove(server) }
                 throw error
@@ -137,6 +139,7 @@ struct BackupRehearseCommand: AsyncParsableCommand {
         let start = SystemClock.now()
         let restoreCommand = try await source.restore(plan, to: server.place)
         let (restored, began) = (SystemClock.now(), plan.end == nil ? terminal.now() : nil)
+        let published = plan.target == nil && recovery.timeline == nil ? await publishedEnd(source.host) : nil
         terminal.writeLine("replaying the WAL of the archive")
         var configuration = try await PrivateConfiguration(.rehearsal, source.host, data: server.place.data)
         configuration.restoreCommand = server.place.screening(restoreCommand, stop: plan.stop)
@@ -147,7 +150,7 @@ struct BackupRehearseCommand: AsyncParsableCommand {
         // Before the statements: one that fails is no reason to repeat a long recovery.
         if keepsRunning { try keep(server) }
         if let why = try await ArchiveEnd.shortfall(
-            server.layout, restoreCommand: restoreCommand, began: began, run: runReading)
+            server.layout, restoreCommand: restoreCommand, began: began, published: published, run: runReading)
         {
             throw CommandFailure(why)
         }
@@ -159,6 +162,15 @@ struct BackupRehearseCommand: AsyncParsableCommand {
             "a new cluster would be ready in about \(RecoveryPlan.words(copying + replaying)): "
                 + "\(RecoveryPlan.words(copying)) to restore the backup\(backup), "
                 + "\(RecoveryPlan.words(replaying)) to replay \(amount) WAL, up to \(point.position)")
+    }
+
+    /// How far the leader has archived the WAL; nil if the cluster is not running, or does not tell.
+    private func publishedEnd(_ host: RecoveryHost) async -> (systemIdentifier: String, end: LSN)? {
+        let report = try? await ClusterAccess.with(ConnectionOptions.parse(["-c", host.file])) { try await $0.report() }
+        guard let identifier = report?.systemIdentifier,
+            let end = report?.leader?.status?.details?.archiveEnd ?? report?.view?.status?.archive?.end
+        else { return nil }
+        return (identifier, end)
     }
 
     private func keep(_ server: PrivateServer) throws {

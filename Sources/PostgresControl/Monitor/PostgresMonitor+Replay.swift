@@ -48,7 +48,7 @@ extension PostgresMonitor {
         ).value.flatMap { Int32($0) }
     }
 
-    private func query(_ statement: String, within time: Duration) async throws(PostgresError) -> QueryResult {
+    func query(_ statement: String, within time: Duration) async throws(PostgresError) -> QueryResult {
         let until = SystemClock.now() + time
         return try await connected(until: until).0.simpleQuery(statement, within: until - SystemClock.now())
     }

@@ -44,7 +44,7 @@ extension PostgresMonitor {
             (
                 """
                 SELECT pg_replication_slot_advance(slot_name, $2::pg_lsn) FROM pg_replication_slots
-                WHERE slot_name = $1 AND slot_type = 'physical' AND NOT active AND restart_lsn < $2::pg_lsn
+                WHERE slot_name = $1 AND slot_type = 'physical' AND NOT active AND restart_lsn <= $2::pg_lsn
                 """, [name, position.description]
             )
         }

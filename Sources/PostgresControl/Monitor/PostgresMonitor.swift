@@ -295,7 +295,9 @@ public actor PostgresMonitor {
           (SELECT json_agg(json_build_object('name', l.slot_name, 'type', l.slot_type, 'active', l.active, 'restart',
             l.restart_lsn, 'xmin', l.xmin, 'wal', l.wal_status, 'database', l.database, 'plugin', l.plugin, 'confirmed',
             l.confirmed_flush_lsn, 'catalog_xmin', l.catalog_xmin, 'failover', to_jsonb(l)->'failover', 'synced',
-            to_jsonb(l)->'synced')) FROM pg_replication_slots l
+            to_jsonb(l)->'synced', 'aging', (to_jsonb(l)->>'inactive_since')::timestamptz < now()
+              - nullif(current_setting('idle_replication_slot_timeout', true), '0')::interval / 10))
+            FROM pg_replication_slots l
             WHERE NOT l.temporary AND (recovering OR l.slot_name <> 'pg_conflict_detection')) AS slots,
           pg_size_bytes(current_setting('max_slot_wal_keep_size')) AS slot_limit,
           current_setting('max_replication_slots') AS slot_capacity,
@@ -425,6 +427,7 @@ public actor PostgresMonitor {
         }
         slot.isFailover = row["failover"]?.bool == true
         slot.isSynced = row["synced"]?.bool == true
+        slot.isAging = row["aging"]?.bool == true
         return slot
     }
 

@@ -10,37 +10,50 @@ package enum ArchiveEnd {
 
     /// What the promoted data of a layout lacks; nil if it lacks nothing, or if its recovery had a target.
     ///
-    /// - Parameter began: when the recovery began. Later commits may have reached the archive only after its end. Nil if
-    ///   `restore_command` never reports a file as missing that the archive has.
+    /// - Parameters:
+    ///   - began: when the recovery began. Later commits may have reached the archive only after its end. Nil if
+    ///     `restore_command` never reports a file as missing that the archive has.
+    ///   - published: how far the leader of the running cluster had archived the WAL by then.
     package static func shortfall(
-        _ layout: PostgresLayout, restoreCommand: String, began: WallTime?, run: @escaping WALSearch.Run
+        _ layout: PostgresLayout, restoreCommand: String, began: WallTime?,
+        published: (systemIdentifier: String, end: LSN)? = nil, run: @escaping WALSearch.Run
     ) async throws(PostgresError) -> String? {
         let data = layout.dataDirectory
         guard let (control, geometry) = try await ControlFile.load(dataDirectory: data) else { return nil }
         var steps = try TimelineAncestry.read(dataDirectory: data, of: control).steps
         guard let end = steps.popLast(), end.reason.hasPrefix("no recovery target") else { return nil }
         let (size, position) = (UInt64(geometry.walSegmentSize), end.switchpoint)
-        let nearby = TimelineAncestry(timeline: end.timeline, steps: steps)
-            .segments(LSN(position.bytes(aheadOf: LSN(1)))...LSN(position.bytes + 3 * size), size: size)
+        let history = TimelineAncestry(timeline: end.timeline, steps: steps)
+        let nearby = history.segments(LSN(position.bytes(aheadOf: LSN(1)))...LSN(position.bytes + 3 * size), size: size)
+        // Behind a longer gap, one of these is found if the archive goes on for as long again.
+        let distant = (2...12).map { WALSegment(LSN(position.bytes + size << $0), end.timeline, size: size) }
         let scratch = try Files.temporaryDirectory("matriarch-end")
         defer { try? Files.removeTree(scratch) }
         // From the last one: a running cluster archives in the other order, which must not look like a gap.
         var archived: Set<WALSegment> = []
-        for segment in nearby.reversed() {
-            let line = ArchiveCommandLine.expand(restoreCommand, path: "\(scratch)/\(segment.name)", file: segment.name)
+        for segment in (nearby + distant).reversed() {
+            let path = "\(scratch)/\(segment.name)"
+            let line = ArchiveCommandLine.expand(restoreCommand, path: path, file: segment.name)
             let script = "cd \(ArchiveCommandLine.quoted(data)) && \(line)"
-            if await run(PluginCommand("/bin/sh", ["-c", script], deadline: .seconds(600)), { _ in }).isSuccess {
+            if await run(PluginCommand("/bin/sh", ["-c", script], deadline: .seconds(600)), { _ in }).isSuccess,
+                Files.exists(path)
+            {
                 archived.insert(segment)
             }
+            if !nearby.contains(segment) { try Files.remove(path) }
         }
         let problem = "the recovery has ended at \(position), before the end of the archive"
         let remedy = "Later commits cannot be recovered from this backup. To accept that, specify a recovery target"
         let unbroken = Array(
             nearby.drop { $0.end <= position && !archived.contains($0) }.prefix(while: archived.contains))
-        if let gap = nearby.first(where: { $0.end > position && !archived.contains($0) }),
-            archived.contains(where: { $0.start > gap.start })
-        {
-            return "\(problem): \(gap.name) is missing. \(remedy)"
+        if let gap = nearby.first(where: { $0.end > position && !archived.contains($0) }) {
+            if archived.contains(where: { $0.start > gap.start }) {
+                return "\(problem): \(gap.name) is missing. \(remedy)"
+            }
+            if let published, published.systemIdentifier == control.systemIdentifier, published.end > gap.start {
+                return
+                    "\(problem), to which the leader has written WAL up to \(published.end): \(gap.name) is missing. \(remedy)"
+            }
         }
         do {
             let (damage, next) = try await WALSearch.with(

@@ -66,12 +66,20 @@ extension TimelineAncestry {
     public func write(dataDirectory: String) throws(PostgresError) {
         let file = Self.fileName(timeline)
         let path = "\(dataDirectory)/pg_wal/\(file)"
-        if steps.isEmpty || Files.exists(path) { return }
+        if steps.isEmpty || Files.exists(path) && !TimelineNumbers.isPlaceholder(at: path) { return }
         let text = steps.map { "\($0.timeline)\t\($0.switchpoint)\t\($0.reason)\n" }.joined()
         try Files.replace(path, with: Array(text.utf8), mode: 0o600)
         // Its author archives it.
         if Files.exists("\(dataDirectory)/pg_wal/archive_status") {
             try UnarchivedWAL.markArchived(file, dataDirectory: dataDirectory)
+        }
+    }
+
+    /// Does the same for the ancestors, so that no placeholder stands for one of them. Blocks.
+    package func writeAncestors(dataDirectory: String) throws(PostgresError) {
+        for (count, step) in steps.enumerated() {
+            try TimelineAncestry(timeline: step.timeline, steps: Array(steps.prefix(count)))
+                .write(dataDirectory: dataDirectory)
         }
     }
 

@@ -42,6 +42,8 @@ public enum TimelineNumbers {
             reached.isPossible(after: from)
         else { return }
         try fill(dataDirectory, from: from, to: reached)
+        try TimelineAncestry.read(dataDirectory: dataDirectory, timeline: reached)?.ancestry
+            .writeAncestors(dataDirectory: dataDirectory)
     }
 
     private static func fill(_ dataDirectory: String, from: Timeline, to target: Timeline) throws(PostgresError) {
@@ -65,6 +67,11 @@ public enum TimelineNumbers {
     /// Whether a history file exists, and is no placeholder. Blocks.
     package static func isHistory(at path: String) -> Bool {
         (try? Files.readText(path))?.contains(reason) == false
+    }
+
+    /// Blocks.
+    package static func isPlaceholder(at path: String) -> Bool {
+        (try? Files.readText(path))?.contains(reason) == true
     }
 
     /// Replaces placeholders with the real history files that other data has, so that no placeholder reaches the archive

@@ -78,9 +78,46 @@ public enum UnarchivedWAL {
         return try ControlFile.read(dataDirectory: dataDirectory)?.data.state == control.state ? survey : nil
     }
 
+    /// From where the WAL of stopped data may be read: by its recovery, or through a slot, as for a rewind. Zero if that is not
+    /// known.
+    package static func neededFrom(dataDirectory: String) -> LSN {
+        // Both places are the same in PostgreSQL 13 to 19.
+        func position(in file: String, at offset: Int64) -> LSN? {
+            Files.read("\(dataDirectory)/\(file)", at: offset, count: 8).map { bytes in
+                LSN(bytes.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) })
+            }
+        }
+        guard !Files.exists(dataDirectory + "/backup_label"), let redo = position(in: "global/pg_control", at: 40),
+            let slots = try? Files.list(dataDirectory + "/pg_replslot")
+        else { return .zero }
+        return slots.filter { $0 != ArchiveProgress.slot }.reduce(redo) { needed, slot in
+            guard let start = position(in: "pg_replslot/\(slot)/state", at: 96) else { return .zero }
+            return start == .zero ? needed : min(needed, start)
+        }
+    }
+
+    /// Moves a file out of `pg_wal`, with its status. Throws if the directory is on another file system.
+    package static func move(_ file: String, to directory: String, dataDirectory: String) throws(PostgresError) {
+        try Files.makeDirectory(directory, mode: 0o700)
+        try Files.move("\(dataDirectory)/pg_wal/\(file)", to: "\(directory)/\(file)")
+        try removeStatus(of: file, dataDirectory: dataDirectory)
+    }
+
+    package static func removeStatus(of file: String, dataDirectory: String) throws(PostgresError) {
+        for ending in [".ready", ".done"] {
+            try Files.remove("\(dataDirectory)/pg_wal/archive_status/\(file)\(ending)")
+        }
+    }
+
     /// Whether a file from the archive is the same as the member's. If the member has none, a segment of full size counts.
     package static func isSame(_ archived: String, as own: String, dataDirectory: String) throws(PostgresError) -> Bool
     {
+        // The agent writes the files of ancestors from a later history, in its own layout.
+        if own.hasSuffix(".history"), let text = try Files.readText(own) {
+            let history = TimelineAncestry(timeline: Timeline(.max), text: text)
+            let theirs = try Files.readText(archived).flatMap { TimelineAncestry(timeline: Timeline(.max), text: $0) }
+            return history != nil && history == theirs
+        }
         let size = Files.facts(archived)?.size
         guard let ownSize = Files.facts(own)?.size else {
             return try ControlFile.read(dataDirectory: dataDirectory).map { size == Int64($0.geometry.walSegmentSize) }

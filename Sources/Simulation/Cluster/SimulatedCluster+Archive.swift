@@ -55,9 +55,10 @@ extension SimulatedCluster {
             let name = walSurvey(node).names(.ready).first
         else { return }
         node.wal.isArchiving = true
-        archive(name, isAlive: { node.postgres.run?.started == run.started }) { [unowned self] isDone in
+        archive(name, on: node, isAlive: { node.postgres.run?.started == run.started }) { [unowned self] isDone in
             node.wal.isArchiving = false
             node.wal.failure = isDone ? nil : (name, self.now)
+            node.wal.attempts.append((name, isDone))
             if isDone, node.wal.files[name] == .ready { node.wal.files[name] = .done }
             if self.walArchive?.files[name] == false, run.started != node.postgres.run?.started,
                 node.postgres.state == .shutDown || node.postgres.run != nil, !self.hasLostHost
@@ -67,14 +68,18 @@ extension SimulatedCluster {
         }
     }
 
-    private func archive(_ name: String, isAlive: @escaping () -> Bool, _ done: @escaping (Bool) -> Void) {
-        guard let archive = walArchive, !archive.isDown, archive.files[name] == nil else {
+    private func archive(
+        _ name: String, on node: SimulatedMember, isAlive: @escaping () -> Bool, _ done: @escaping (Bool) -> Void
+    ) {
+        if node.wal.command?() == true { complain("\(node.name) runs archive_command twice at once") }
+        guard let archive = walArchive, !archive.isDown, !archive.refuses(name) else {
             return after(.milliseconds(10)) { done(false) }
         }
-        walArchive?.files[name] = false
+        walArchive?.files[name] = archive.files[name] ?? false
+        node.wal.command = isAlive
         after(archive.takes) { [unowned self] in
-            if isAlive() { self.walArchive?.files[name] = true }
-            done(isAlive())
+            node.wal.command = nil
+            done(isAlive() && self.walArchive?.finish(name) == true)
         }
     }
 
@@ -96,7 +101,7 @@ extension SimulatedCluster {
         for (name, status) in data.files.sorted(by: { $0.key < $1.key }) where !run.isPrimary || status == .done {
             guard let range = data.range(of: name), range.upperBound <= limit else { continue }
             node.wal.files[name] = nil
-            if walArchive?.files[name] != true, !node.wal.kept.contains(name), range.lowerBound >= archivesFrom {
+            if walArchive?.has(name) != true, !node.wal.kept.contains(name), range.lowerBound >= archivesFrom {
                 complain("\(node.name) removes \(name), which is not archived")
             }
         }
@@ -111,7 +116,7 @@ extension SimulatedCluster {
             let data = walSurvey(node)
             deliverInOrder(node, .walSurveyed(data))
             let published = node.jobInputs?.archiveProgress
-            for name in ArchiveRules.toKeep(data, leader: source.map { walSurvey($0).history }, published: published) {
+            for name in WALCopies.toKeep(data, leader: source.map { walSurvey($0).history }, published: published) {
                 node.wal.kept.insert(name)
                 node.wal.files[name] = .done
             }
@@ -138,16 +143,48 @@ extension SimulatedCluster {
         case .keep(let names): node.wal.kept.formUnion(names)
         case .discard(let names):
             node.wal.kept.subtract(names)
-            if let name = names.first(where: { walArchive?.files[$0] != true && walSurvey(node).range(of: $0) != nil })
-            {
+            if let name = names.first(where: { walArchive?.has($0) != true && walSurvey(node).range(of: $0) != nil }) {
                 complain("\(node.name) removes its copy of \(name), which is not archived")
             }
         case .readBack(let name):
-            let isWhole = walArchive?.isDown == false ? walArchive?.files[name] : nil
-            outcome = isWhole.map { $0 ? .done : .different } ?? .failed("not found")
+            let isWhole = walArchive?.files[name]
+            outcome =
+                walArchive?.isDown == true ? .failed("unreachable") : isWhole.map { $0 ? .done : .different } ?? .absent
         case .archive(let name):
-            return archive(name, isAlive: { node.instance == instance }) { end($0 ? .done : .failed("status 1")) }
+            // A promotion terminates the command.
+            let isAlive = { node.instance == instance && node.postgres.run?.isPrimary != true }
+            if node.postgres.run?.isPrimary == true {
+                complain("\(node.name) runs archive_command beside its archiver")
+            }
+            return archive(name, on: node, isAlive: isAlive) { end($0 ? .done : .failed("status 1")) }
+        case .offer(let names, let past): return offer(node, names, past: past, end)
         }
         after(.milliseconds(20)) { end(outcome) }
+    }
+
+    private func offer(
+        _ node: SimulatedMember, _ names: [String], past: [String], _ end: @escaping (ArchiveWork.Outcome) -> Void
+    ) {
+        let (instance, run) = (node.instance, node.postgres.run?.started)
+        let withdrawn = past.filter { node.wal.files[$0] == .ready }
+        let copied = Set(withdrawn).subtracting(node.wal.kept)
+        node.wal.kept.formUnion(copied)
+        for name in withdrawn { node.wal.files[name] = .done }
+        for name in names { node.wal.files[name] = .ready }
+        node.wal.attempts = []
+        func watch() {
+            guard node.instance == instance else { return }
+            let archived = node.wal.attempts.filter(\.hasSucceeded).map(\.file)
+            let failed = node.wal.attempts.first { !$0.hasSucceeded && !past.contains($0.file) }?.file
+            let isComplete = names.isEmpty ? !archived.isEmpty : names.allSatisfy(archived.contains)
+            guard isComplete || failed != nil || node.postgres.run?.started != run else {
+                return after(.milliseconds(20), watch)
+            }
+            for name in names where node.wal.files[name] == .ready { node.wal.files[name] = .done }
+            for name in withdrawn where !archived.contains(name) { node.wal.files[name] = .ready }
+            node.wal.kept.subtract(copied)
+            end(.tried(archived: archived, failed: failed))
+        }
+        watch()
     }
 }

@@ -10,6 +10,21 @@ struct ModelArchive {
     var isDown = false
     /// Whether the members have a `restore_command`.
     var canReadBack = true
+    /// The files in a second destination; nil if there is none. Such a command accepts a file again, as pgBackRest does.
+    var mirror: Set<String>?
+    var isMirrorDown = false
+
+    func refuses(_ name: String) -> Bool { files[name] == false || files[name] == true && mirror == nil }
+
+    /// Whether every destination has the whole file.
+    func has(_ name: String) -> Bool { files[name] == true && mirror?.contains(name) != false }
+
+    /// Returns whether the command succeeds.
+    mutating func finish(_ name: String) -> Bool {
+        files[name] = true
+        if !isMirrorDown { mirror?.insert(name) }
+        return !isMirrorDown
+    }
 }
 
 /// The WAL files of one member, and its archiver.
@@ -22,6 +37,10 @@ struct ModelWAL {
     var start: (run: Int, position: LSN, at: Instant)?
     var hasSlot = false
     var isArchiving = false
+    /// Whether the running `archive_command` is still alive; nil if none runs.
+    var command: (() -> Bool)?
+    /// Those of the archiver, since the agent's last offer.
+    var attempts: [(file: String, hasSucceeded: Bool)] = []
     var failure: (file: String, at: Instant)?
     /// That of stopped data, which a rewind moves back.
     var restartpoint: LSN?

@@ -3,14 +3,16 @@ import HighAvailability
 
 extension FaultSchedule.Stage {
     /// Each placing has its own events. Even ones have a `restore_command`, and every third has a slow archive.
-    fileprivate func changeLeaders(losesHosts: Bool) {
+    fileprivate func changeLeaders(losesHosts: Bool, hasMirror: Bool = false) {
         var random = SplitMix(seed: UInt64(placing))
         let takes: Duration = placing % 3 == 0 ? .seconds(2) : .milliseconds(50)
-        cluster.beginArchiving(ModelArchive(takes: takes, canReadBack: placing % 2 == 0))
+        cluster.beginArchiving(
+            ModelArchive(takes: takes, canReadBack: hasMirror || placing % 2 == 0, mirror: hasMirror ? [] : nil))
         wait(20_000)
         cluster.archivesFrom = old.wal.end
         for _ in 0..<6 {
             cluster.walArchive?.isDown = random.percent(40)
+            cluster.walArchive?.isMirrorDown = hasMirror && random.percent(70)
             wait(1000 + random.below(25_000))
             guard let leader = cluster.leader.flatMap(cluster.member),
                 let other = random.pick(cluster.all.filter { $0 !== leader })
@@ -26,6 +28,7 @@ extension FaultSchedule.Stage {
                 wait(random.below(10_000))
             }
             cluster.walArchive?.isDown = false
+            cluster.walArchive?.isMirrorDown = false
             wait("the cluster is whole again", within: .seconds(120)) { $0.isHealthy($0.all) }
             wait(5000)
         }
@@ -44,11 +47,13 @@ extension FaultSchedule.Stage {
         }
         wait(60_000)
         let names = data.names(in: RangeSet(cluster.archivesFrom..<data.end), limit: .max)
-        if let name = names.first(where: { cluster.walArchive?.files[$0] != true }) {
+        if let name = names.first(where: { cluster.walArchive?.has($0) != true }) {
             cluster.complain("the archive lacks \(name)")
         }
         for node in cluster.all {
-            let left = (node.machine?.status.archive.warnings ?? []) + node.wal.kept.sorted()
+            // The copies of a file that is passed over stay for an hour.
+            let passed = cluster.all.flatMap { $0.machine?.world.archiveLedger.passedFiles ?? [] }
+            let left = (node.machine?.status.archive.warnings ?? []) + node.wal.kept.subtracting(passed).sorted()
             if let first = left.first { cluster.complain("\(node.name) is left with: \(first)") }
             if node.wal.files.count(where: { cluster.walSurvey(node).range(of: $0.key) != nil }) > 30 {
                 cluster.complain("\(node.name) retains WAL that is archived")
@@ -65,6 +70,9 @@ extension FaultSchedule {
         },
         FaultSchedule(name: "archive: hosts are lost with a backlog", placings: 24) {
             $0.changeLeaders(losesHosts: true)
+        },
+        FaultSchedule(name: "archive: one of two destinations is unreachable", placings: 8) {
+            $0.changeLeaders(losesHosts: true, hasMirror: true)
         },
         FaultSchedule(name: "archive: the last command outlasts the lease", placings: 1) { stage in
             stage.cluster.beginArchiving(ModelArchive(takes: .seconds(50)))

@@ -55,8 +55,13 @@ extension JobRunner {
             }
             try await remove(unfinished: diverged.draft)
             try await blocking { () throws(PostgresError) in try diverged.prepare() }
+            // Data that is not kept completely stays, and PostgreSQL would recycle a linked file in place.
+            guard !isLinked || wal.files.count <= WALCopies.most else {
+                logger.warning("\(lost). The WAL is not kept, because it has more than \(WALCopies.most) files")
+                return false
+            }
             let end = await copyWAL(
-                Array(wal.files.prefix(ArchiveRules.mostCopies)), to: diverged.draft + "/pg_wal", isLinked: isLinked)
+                Array(wal.files.prefix(WALCopies.most)), to: diverged.draft + "/pg_wal", isLinked: isLinked)
             guard end.isSuccess else {
                 logger.warning("\(lost). The WAL is not kept: copying it \(end.explanation)")
                 try await remove(unfinished: diverged.draft)
@@ -67,10 +72,10 @@ extension JobRunner {
                 fork: wal.fork, end: wal.end, transactions: transactions, size: wal.size)
             let kept = try await blocking { () throws(PostgresError) in try diverged.add(data) }
             logger.warning("\(lost). The new leader does not have them: see `matriarch diverged show \(kept.name)`")
-            if wal.files.count > ArchiveRules.mostCopies {
-                logger.warning("only the first \(ArchiveRules.mostCopies) of \(wal.files.count) WAL files are kept")
+            if wal.files.count > WALCopies.most {
+                logger.warning("only the first \(WALCopies.most) of \(wal.files.count) WAL files are kept")
             }
-            return wal.files.count <= ArchiveRules.mostCopies
+            return wal.files.count <= WALCopies.most
         } catch {
             logger.warning("cannot keep the WAL that the leader does not have: \(error)")
             return false

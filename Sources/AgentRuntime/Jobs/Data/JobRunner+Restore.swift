@@ -58,7 +58,10 @@ extension JobRunner {
         let own = max(control.timeline, control.minimumRecoveryTimeline)
         guard history.switchpoint(of: own) != nil else { return }
         try await TimelineNumbers.leaveOut(dataDirectory: directory, from: own, to: history.timeline)
-        try await blocking { () throws(PostgresError) in try history.write(dataDirectory: directory) }
+        try await blocking { () throws(PostgresError) in
+            try history.writeAncestors(dataDirectory: directory)
+            try history.write(dataDirectory: directory)
+        }
         guard await isAbandonedByRestore(directory, leader: history) else { return }
         let fork = try await blocking { () throws(PostgresError) in
             try DivergedWAL.discardUnreplayed(dataDirectory: directory, leader: history)

@@ -129,7 +129,9 @@ extension World {
         member.usesLastSettings = server.startSettings.usesLast
         member.outdatedPrograms = outdatedPrograms
         member.archive = describedArchive
-        (member.runsBackupJobs, member.backup) = (!backupJobs.isEmpty, backupDuty.own)
+        member.runsBackupJobs = !backupJobs.isEmpty
+        member.makesArchiveBackups = makesArchiveBackups
+        member.backup = backupDuty.own
         // The short stalls of an overloaded host must not add writes to the store.
         if let stall = health.status.stall, stall.isExceeded || stall.lasted >= .seconds(5) {
             member.stall = stall.isDisabling ? .disabling : .lasting

@@ -188,6 +188,7 @@ package enum LeaderRecord: Hashable, Sendable {
         (status.logicalClients, status.slotWarnings) = world.logicalStatus(now.view, now.sample)
         status.failoverSlots = world.readySlots.filter(now.sample.failoverSlots.map(\.name).contains)
         status.archive = world.publishedArchive
+        status.backupTimeline = world.skips.backupTimeline ?? now.view.status?.backupTimeline
         let backups = BackupRules.next(world, now.view)
         status.backups = backups.runs
         status.roster = world.describedRoster(now.view)
@@ -200,6 +201,7 @@ package enum LeaderRecord: Hashable, Sendable {
             || status.slotWarnings != now.view.status?.slotWarnings ?? []
             || status.failoverSlots != now.view.status?.failoverSlots ?? []
             || status.archive?.json != now.view.status?.archive?.json
+            || status.backupTimeline != now.view.status?.backupTimeline
             || status.backups != now.view.status?.backups ?? []
             || !world.pendingRemovals.isEmpty
         let logical = world.settings.slots.permanentLogical.map(\.name)

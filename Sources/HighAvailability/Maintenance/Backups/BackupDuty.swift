@@ -4,6 +4,7 @@ import ClusterModel
 ///
 /// The chosen member publishes the run in its key, and runs the command only while recent views show the run both there and
 /// in the leader's record. The leader gives up a run only when that key has lacked it for longer. So no two commands overlap.
+/// A backup in `wal_archive` needs no such confirmation, because the archive itself refuses a second one.
 package struct BackupDuty: Hashable, Sendable {
     /// The run that this member publishes.
     private(set) var own: BackupRun?
@@ -59,21 +60,21 @@ package struct BackupDuty: Hashable, Sendable {
         watched = run
         let lacksStandby = world.term != nil && !jobs.isEmpty && world.view?.backupStandbys.isEmpty == true
         withoutStandbySince = lacksStandby ? withoutStandbySince ?? world.now : nil
-        let isUnattended = !jobs.isEmpty && world.view?.leaderMember?.runsBackupJobs == false
+        let isUnattended = jobs.contains { !$0.isBuiltIn } && world.view?.leaderMember?.runsBackupJobs == false
         unattendedSince = isUnattended ? unattendedSince ?? world.now : nil
     }
 
     mutating func order(_ world: World) -> Order? {
         let given = watched?.member == world.me ? watched : nil
-        let job = jobs.first { $0.name == given?.job }
-        let isGiven = given?.isSame(as: own) == true
-        // The configuration with a new job may arrive later than its run.
-        if phase == .idle, !isGiven { (own, confirmedAt) = (job == nil ? nil : given, .distantPast) }
+        if phase == .idle { accept(given, world) }
         guard let own, own.isRunning else { return nil }
+        let job = jobs.first { $0.name == own.job }
+        let isGiven = own.isSame(as: given)
         if isGiven, let view = world.view, view.report(of: own)?.isRunning == true { confirmedAt = view.requestedAt }
-        let isConfirmed = confirmedAt + Self.stopsAfter > world.now
-        if phase == .running, job == nil || !isGiven || !isConfirmed || world.stopping.isAsked {
-            let why = isConfirmed ? "the job was removed" : "this member has lost contact with the store"
+        let isConfirmed = job?.isBuiltIn == true || confirmedAt + Self.stopsAfter > world.now
+        let isWithdrawn = job == nil || !isGiven && job?.isBuiltIn == false
+        if phase == .running, isWithdrawn || !isConfirmed || world.stopping.isAsked {
+            let why = job == nil || isConfirmed ? "the job was removed" : "this member has lost contact with the store"
             phase = .stopping(why: world.stopping.isAsked ? "the agent is shutting down" : why)
             return .stop
         }
@@ -87,8 +88,30 @@ package struct BackupDuty: Hashable, Sendable {
         return .start(job, own)
     }
 
+    /// Takes up the run that the leader has given, or one that this member schedules in its place.
+    private mutating func accept(_ given: BackupRun?, _ world: World) {
+        if given?.isSame(as: own) == true { return }
+        confirmedAt = .distantPast
+        // The configuration with a new job may arrive later than its run.
+        if let given, jobs.contains(where: { $0.name == given.job }) { return own = given }
+        guard world.term == nil, world.view?.leaderMember?.makesArchiveBackups == nil,
+            let job = jobs.first(where: \.isBuiltIn)
+        else { return own = nil }
+        // Its failures decide which member stands in.
+        let last = own?.job == job.name ? own : nil
+        own = last
+        if last?.isRunning != true, world.schedules(job), world.dueBackupJobs.contains(job),
+            BackupRules.isReady(job, after: last, world)
+        {
+            own = BackupRun(job, on: world.me, at: world.wall, after: last)
+        }
+    }
+
     /// The time at which a running command is stopped, unless a newer view confirms it.
-    var deadline: Instant? { phase == .running ? confirmedAt + Self.stopsAfter : nil }
+    var deadline: Instant? {
+        guard phase == .running, jobs.contains(where: { $0.name == own?.job && !$0.isBuiltIn }) else { return nil }
+        return confirmedAt + Self.stopsAfter
+    }
 
     mutating func end(failure: String?, at wall: WallTime) {
         var failure = failure
@@ -103,6 +126,7 @@ extension HAMachine {
         var duty = world.backupDuty
         guard !world.backupJobs.isEmpty || world.view?.runningBackup != nil || duty != BackupDuty() else { return nil }
         duty.observe(world)
+        world.backupDuty = duty
         let order = duty.order(world)
         world.backupDuty = duty
         switch order {

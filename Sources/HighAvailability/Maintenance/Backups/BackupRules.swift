@@ -34,20 +34,38 @@ enum BackupRules {
             (view.lastRun(job)?.begunAt.seconds ?? 0, job.isRehearsal ? 1 : 0)
         }
         let ready = world.dueBackupJobs.filter { job in
-            if job.prefersStandby, world.backupDuty.awaitsStandby(at: world.now) { return false }
-            let changedAt = world.backupDuty.changedAt
-            if let end = view.lastRun(job)?.endedAt, end < changedAt, changedAt <= world.wall { return true }
-            return view.lastRun(job).flatMap(retryTime).map { world.wall >= $0 || $0 - world.wall > longestPause }
-                ?? true
+            isReady(job, after: view.lastRun(job), world) && member(for: job, world, view) != nil
         }
-        guard let job = ready.min(by: { order($0) < order($1) }) else { return step }
-        let last = view.lastRun(job)
+        guard let job = ready.min(by: { order($0) < order($1) }), let member = member(for: job, world, view) else {
+            return step
+        }
         step.runs.removeAll { $0.job == job.name }
-        // The standbys take turns after failures.
-        let able = job.prefersStandby ? view.backupStandbys : []
-        let member = able.isEmpty ? world.me : able[(last?.failures ?? 0) % able.count].name
-        step.runs.append(BackupRun(job, on: member, at: world.wall, after: last))
+        step.runs.append(BackupRun(job, on: member, at: world.wall, after: view.lastRun(job)))
         return step
+    }
+
+    /// Whether a job that is due can begin now.
+    static func isReady(_ job: BackupJob, after last: BackupRun?, _ world: World) -> Bool {
+        if job.isBuiltIn {
+            if world.archive.report.look == 0 || world.archive.report.isBackupRunning { return false }
+        } else if job.prefersStandby, world.backupDuty.awaitsStandby(at: world.now) {
+            return false
+        }
+        let changedAt = world.backupDuty.changedAt
+        if let end = last?.endedAt, end < changedAt, changedAt <= world.wall { return true }
+        return last.flatMap(retryTime).map { world.wall >= $0 || $0 - world.wall > longestPause } ?? true
+    }
+
+    /// Who runs a job; nil if no member can. The members take turns after failures.
+    private static func member(for job: BackupJob, _ world: World, _ view: ClusterView) -> String? {
+        var able = job.prefersStandby ? view.backupStandbys.map(\.name) : []
+        if job.isBuiltIn {
+            let all = view.archiveBackupMembers.map(\.name)
+            able = job.prefersStandby || !all.contains(world.me) ? all : [world.me]
+        } else if able.isEmpty {
+            able = [world.me]
+        }
+        return able.isEmpty ? nil : able[(view.lastRun(job)?.failures ?? 0) % able.count]
     }
 
     private static let longestPause: Duration = .seconds(1800)
@@ -58,41 +76,80 @@ enum BackupRules {
         return end + min(longestPause, .seconds(30 << min(run.failures, 6)))
     }
 
-    /// What an operator should know, by the name of the job. The leader reports it, unless it does not know backup jobs.
+    /// What an operator should know, by the name of the job. The member that schedules a job reports it.
     static func warnings(_ world: World) -> [(job: String, text: String)] {
         guard let view = world.view else { return [] }
-        if let since = world.backupDuty.unattendedSince, world.now - since > BackupDuty.lostAfter {
-            return [("", "no backup command is run, because the leader runs Patroni or an older release of Matriarch")]
+        var found = world.dueBackupJobs.filter(world.schedules).compactMap { job in
+            warning(job, world, view).map { (job: job.name, text: $0) }
         }
-        guard world.term != nil else { return [] }
+        if let since = world.backupDuty.unattendedSince, world.now - since > BackupDuty.lostAfter {
+            found.append(
+                ("", "no backup command is run, because the leader runs Patroni or an older release of Matriarch"))
+        }
+        return found
+    }
+
+    private static func warning(_ job: BackupJob, _ world: World, _ view: ClusterView) -> String? {
         func words(_ time: WallTime) -> String { time.iso8601(fractionDigits: 0, separator: " ", zone: " UTC") }
-        let running = view.runningBackup.map {
+        let report = world.archive.report
+        if job.isBuiltIn, !report.isKnown, report.look > 0, view.archiveBackupMembers.isEmpty {
+            return "no backups are made at backup.schedule, because backup.command is not set and the leader's "
+                + "configuration file has no section wal_archive"
+        }
+        let last = world.lastRun(job)
+        var running = (last?.isRunning == true ? last : view.runningBackup).map {
             "\($0.title) has been running on \($0.member) since \(words($0.begunAt))"
         }
-        return world.dueBackupJobs.compactMap { job in
-            guard let run = view.lastRun(job) else { return nil }
-            if let failure = run.failure {
-                let count = run.failures > 1 ? " \(run.failures) times, last" : ""
-                let next = running ?? retryTime(run).map { "it is tried again at \(words($0))" } ?? ""
-                return (job.name, "\(run.title) failed\(count) \(failure); \(next)")
-            }
-            guard let missed = job.schedule.dueBeforeLast(at: world.wall), run.begunAt < missed, let running else {
-                return nil
-            }
-            return (job.name, "\(run.title) is overdue, because \(running)")
+        if job.isBuiltIn, running == nil, report.isBackupRunning {
+            running = "another backup is still being made: see matriarch backup list"
         }
+        if let last, let failure = last.failure {
+            let count = last.failures > 1 ? " \(last.failures) times, last" : ""
+            let next = running ?? retryTime(last).map { "it is tried again at \(words($0))" } ?? ""
+            return "\(last.title) failed\(count) \(failure); \(next)"
+        }
+        let lacksMember = job.isBuiltIn && view.archiveBackupMembers.isEmpty
+        guard let begunAt = last?.begunAt ?? (job.isBuiltIn ? report.lastBackupAt : nil),
+            let missed = job.schedule.dueBeforeLast(at: world.wall), begunAt < missed,
+            let cause = running ?? (lacksMember ? "no running member can read the WAL archive" : nil)
+        else { return nil }
+        return "the \(job.isRehearsal ? "rehearsal" : "backup") \(job.name) is overdue, because \(cause)"
     }
 }
 
 extension World {
-    var backupJobs: [BackupJob] { settings.backups?.jobs ?? [] }
+    var backupJobs: [BackupJob] { settings.backups?.allJobs ?? [] }
+
+    /// What this member's key says.
+    var makesArchiveBackups: Bool? {
+        settings.backups?.schedule == nil ? nil : archive.report.isKnown && archive.report.failure == nil
+    }
+
+    /// Whether this member decides when a job runs. That is the leader's task. One that runs Patroni or an older release does not
+    /// know the job of `wal_archive`, so the member with the fewest failures stands in.
+    func schedules(_ job: BackupJob) -> Bool {
+        if term != nil { return true }
+        guard job.isBuiltIn, let view, let leader = view.leaderMember, leader.makesArchiveBackups == nil else {
+            return false
+        }
+        return view.archiveBackupMembers.min { $0.backup?.failures ?? 0 < $1.backup?.failures ?? 0 }?.name == me
+    }
+
+    /// A member that stands in for the leader has the record in its own key.
+    func lastRun(_ job: BackupJob) -> BackupRun? {
+        if term == nil, schedules(job), let own = backupDuty.own, own.job == job.name { return own }
+        return view?.lastRun(job)
+    }
 
     /// The jobs that have not succeeded since they were last due. A success in the future is an error of some clock.
     var dueBackupJobs: [BackupJob] {
         backupJobs.filter { job in
             guard let due = backupDuty.dueTimes[job.schedule] else { return false }
-            guard let run = view?.lastRun(job), run.failures == 0, let success = run.succeededAt else { return true }
-            return success < due || success - wall > .seconds(3600)
+            let run = lastRun(job)
+            let successes = [
+                run?.failures == 0 ? run?.succeededAt : nil, job.isBuiltIn ? archive.report.lastBackupAt : nil,
+            ]
+            return !successes.compactMap(\.self).contains { $0 >= due && $0 - wall <= .seconds(3600) }
         }
     }
 }
@@ -113,6 +170,9 @@ extension ClusterView {
     var backupStandbys: [Member] {
         backupSources.filter { $0.runsBackupJobs && $0.role == .replica && !$0.tags.isNoFailover }
     }
+
+    /// The members that can make a backup in `wal_archive`, the best first.
+    var archiveBackupMembers: [Member] { backupSources.filter { $0.makesArchiveBackups == true } }
 
     /// The members from which a backup can be made, the best first.
     var backupSources: [Member] {

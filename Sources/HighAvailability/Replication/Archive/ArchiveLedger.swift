@@ -1,50 +1,34 @@
 package import ClusterModel
 
-/// What this member knows to be archived, and what it has tried for the rest.
+/// What this member knows to be archived. It decides which WAL may be deleted.
 ///
-/// There are three proofs: a member's own archiver has finished a file, its agent has, or `restore_command` has returned the same
-/// bytes. A status file alone is none, except for the segments that a primary has written itself.
+/// The proof is the success of `archive_command` on some member. A status file alone is none, except for the segments that a
+/// primary has written itself. Nor is a read-back, because the command may have several destinations.
 package struct ArchiveLedger: Hashable, Sendable {
-    /// The attempts to archive one file.
-    struct Attempts: Hashable, Sendable {
-        var since: Instant
-        var nextAt = Instant.distantPast
-        /// Whether `restore_command` has just found nothing.
-        var isAbsent = false
-        var failure: String?
-        var failedAt: Instant?
-        /// The archive has other bytes under its name.
-        var isDifferent = false
-        /// It has failed before and after the success of another file.
-        var isUnconfirmed = false
-
-        var isRefused: Bool { isDifferent || isUnconfirmed }
-    }
-
-    static let retryInterval: Duration = .seconds(10)
-
     package private(set) var survey: WALSurvey?
     /// The cluster's progress, with all proofs that this member has heard of; nil if no leader keeps track of it.
     package private(set) var progress: ArchiveProgress?
     /// This member's own proofs.
     private(set) var own: ArchiveProgress?
-    /// The proofs for files that the store does not keep track of.
-    private(set) var settled: Set<String> = []
-    /// The files that were last in this primary's queue.
-    private var queued: Set<String> = []
-    /// The segments that somebody has removed from the archiver's queue.
-    private var removed = RangeSet<LSN>()
-    private(set) var attempts: [String: Attempts] = [:]
-    /// When a file was last archived.
-    private var succeededAt = Instant.distantPast
-    /// When the agent last archived a file from the queue, behind one that fails.
-    private(set) var probedAt: Instant?
+    private(set) var attempts = ArchiveAttempts()
+    /// The segments without a proof that the archive has, and this member does not. They are not missing.
+    private(set) var found = RangeSet<LSN>()
     /// Since when this member has led as a primary; nil if it does not.
     private(set) var leadsSince: Instant?
     /// Whether this leader has begun with its predecessor's WAL.
     private(set) var hasInherited = false
-    private var wasStandby = false
     private(set) var work: RunningWork?
+    /// The proofs for files that the store does not keep track of.
+    private var settled: Set<String> = []
+    /// The files that were last in the archiver's queue, and that the agent has not touched since.
+    private var queued: Set<String> = []
+    /// Whether the archiver was running at the last survey.
+    private var hadArchiver = false
+    /// The segments that somebody has removed from the archiver's queue.
+    private var removed = RangeSet<LSN>()
+    /// The files of a predecessor that has left no record of its progress.
+    private var untracked: Set<String> = []
+    private var wasStandby = false
 
     struct RunningWork: Hashable, Sendable {
         var id: EffectID
@@ -60,60 +44,104 @@ package struct ArchiveLedger: Hashable, Sendable {
 
     func isRefused(_ name: String) -> Bool { attempts[name]?.isRefused == true }
 
-    /// Whether the archiver may go on without a file. While no later one succeeds, a full disk may tear each that it tries.
-    func mayPass(_ name: String) -> Bool {
-        attempts[name].map { $0.isUnconfirmed || $0.isDifferent && $0.since < succeededAt } == true
+    /// The files that the archive has and the command refuses, of which this member keeps copies for a time.
+    package var passedFiles: Set<String> { Set(attempts.files.filter { $0.value.passedAt != nil }.keys) }
+
+    /// The files whose status the running work changes, so that it means nothing.
+    var busy: Set<String> {
+        switch work?.step {
+        case .offer(let names, let past)?: Set(names + past)
+        case .mark(let names, _)?: Set(names)
+        default: []
+        }
     }
 
-    /// Takes up a new survey, and what the store says.
+    /// The history files that a primary has yet to archive. PostgreSQL archives only its own, and a recovery stops searching at
+    /// the first number without a file.
+    var histories: [String] {
+        guard let survey, survey.isPrimary else { return [] }
+        let own = TimelineAncestry.fileName(survey.history.timeline)
+        // Where no leader keeps track, as with `archive_mode = always`, there is only the status.
+        return survey.files.filter { name, status in
+            name.hasSuffix(".history") && name <= own && status != .ready && !isArchived(name)
+                && (progress != nil || status == .unmarked)
+        }.keys.sorted()
+    }
+
+    // MARK: - Surveys
+
+    /// Takes up a new survey, and what the store says. The later steps use the results of the earlier ones.
     mutating func note(_ new: WALSurvey, _ world: World) {
         let before = survey
         survey = new
-        own = own?.on(new) ?? ArchiveProgress(systemIdentifier: new.systemIdentifier, timeline: new.history.timeline)
-        own?.kept = new.ranges(of: new.kept)
-        own?.isActive = new.isPrimary && world.isServerUp
-        wasStandby = wasStandby || !new.isPrimary && !world.isStandbyCluster
-        settled = settled.filter { new.files[$0] != nil || new.kept.contains($0) }
-        if new.files.contains(where: { $0.value == .done && before?.files[$0.key] == .ready && !isRefused($0.key) }) {
-            succeededAt = world.now
-        }
-        removed.formUnion(new.ranges(of: new.orphans))
+        describeOwnData(new, world)
+        noteRemovals(from: before, to: new)
+        noteArchiver(new, world)
+        giveUpRefusedFiles(new)
+        takeProgress(new, world)
+        takeOwnProofs(new)
+        mergeProofs(new, world)
+        if leadsSince != nil { advance(new, world.archive.report) }
+        forgetFinishedFiles(new)
+    }
+
+    private mutating func describeOwnData(_ data: WALSurvey, _ world: World) {
+        own = own?.on(data) ?? ArchiveProgress(systemIdentifier: data.systemIdentifier, timeline: data.history.timeline)
+        own?.kept = data.ranges(of: data.kept)
+        own?.isActive = data.isPrimary && world.isServerUp
+        if !data.isPrimary, !world.isStandbyCluster { wasStandby = true }
+    }
+
+    /// A file that somebody deletes from the queue must not count as finished.
+    private mutating func noteRemovals(from before: WALSurvey?, to data: WALSurvey) {
+        guard data.isPrimary else { return removed = RangeSet() }
+        removed.formUnion(data.ranges(of: data.orphans))
         // The archiver drops an orphan's status when it comes to it, perhaps between two surveys.
-        if let before, before.failing != nil, new.failing != nil {
-            removed.formUnion(new.ranges(of: before.names(.ready).filter { new.files[$0] == nil }))
-        }
-        if let name = new.failing, new.files[name] == .ready {
-            // The agent never runs the command for this file itself: each could make the other fail.
-            let sinceProbe = (world.now + (.zero - new.failedAgo)) - (probedAt ?? world.now)
-            var tried = attempts[name] ?? Attempts(since: world.now)
-            tried.isUnconfirmed = tried.isUnconfirmed || (.milliseconds(500)...Self.retryInterval).contains(sinceProbe)
-            attempts[name] = tried
-        }
-        // The archive may well have the real history, or another member's end of the segment.
-        for name in attempts.keys where isRefused(name) && (new.placeholders.contains(name) || new.isAbandoned(name)) {
-            settle(name)
-        }
-        let leads = new.isPrimary && world.isRunningPrimary && world.term != nil && world.sample?.archiveMode == .on
-        // Only a leader knows more than the store.
-        let remembered = leadsSince == nil ? nil : progress?.on(new)
-        progress = (leads ? remembered : nil) ?? world.view?.status?.archive?.on(new)
-        leadsSince = leads ? leadsSince ?? world.now : nil
-        hasInherited = hasInherited && leads
-        if leads, progress == nil { progress = beginning(new) }
-        if new.isPrimary { takeProofs(new) } else { (queued, removed) = ([], RangeSet()) }
-        let others = world.otherMembers.compactMap { $0.archive?.on(new) }
-        for word in others + [own].compactMap(\.self) {
-            progress?.archived.formUnion(word.archived)
-            progress?.histories.formUnion(word.histories)
-        }
-        if leads { advance(new, world.archive.report) }
-        attempts = attempts.filter { name, _ in
-            !isArchived(name) && (new.range(of: name) != nil || new.files[name] != nil || new.kept.contains(name))
+        if before?.failing != nil, data.failing != nil {
+            removed.formUnion(data.ranges(of: queued.filter { data.files[$0] == nil }))
         }
     }
 
+    /// What the archiver has finished since the last survey, and where it fails.
+    private mutating func noteArchiver(_ data: WALSurvey, _ world: World) {
+        let hasArchiver = world.isServerUp && world.hasArchiver(data)
+        if hadArchiver, hasArchiver {
+            for name in queued where data.files[name] == .done { noteSuccess(name) }
+        }
+        hadArchiver = hasArchiver
+        if let name = data.blocking, !busy.contains(name) { attempts.noteBlocking(name, at: world.now) }
+    }
+
+    /// Stops trying the files that the archive has, or does not need.
+    private mutating func giveUpRefusedFiles(_ data: WALSurvey) {
+        let lacksRoom = data.kept.count >= WALCopies.most
+        for (name, tried) in attempts.files where tried.isRefused {
+            let isPassed = tried.passedAt != nil
+            // The archive has the real history, or another member's end of the segment.
+            let isNeedless =
+                data.placeholders.contains(name) && (tried.isDifferent || isPassed) || data.isAbandoned(name)
+            if isNeedless || isPassed && (tried.isGivenUp || lacksRoom) { settle(name) }
+        }
+    }
+
+    /// Only a leader knows more than the store.
+    private mutating func takeProgress(_ data: WALSurvey, _ world: World) {
+        let published = world.view?.status?.archive?.on(data)
+        guard data.isPrimary, world.isRunningPrimary, world.term != nil, world.sample?.archiveMode == .on else {
+            progress = published
+            leadsSince = nil
+            hasInherited = false
+            found = RangeSet()
+            return
+        }
+        let remembered = leadsSince == nil ? nil : progress?.on(data)
+        progress = remembered ?? published
+        leadsSince = leadsSince ?? world.now
+        if progress == nil { beginProgress(data) }
+    }
+
     /// Where the first leader that keeps track begins. Its predecessor may have left WAL, which only a read-back can show.
-    private func beginning(_ data: WALSurvey) -> ArchiveProgress {
+    private mutating func beginProgress(_ data: WALSurvey) {
         let open = data.ranges(of: wasStandby && data.canReadBack ? Array(data.files.keys) : data.names(.ready))
         var first = ArchiveProgress(systemIdentifier: data.systemIdentifier, timeline: data.history.timeline)
         first.position = min(open.ranges.first?.lowerBound ?? data.end, data.segmentStart(data.end))
@@ -121,22 +149,35 @@ package struct ArchiveLedger: Hashable, Sendable {
         for name in data.names(.done) where name.hasSuffix(".history") && !data.canReadBack {
             first.add(name, of: data)
         }
-        return first
+        progress = first
+        untracked = Set(data.names(.done) + data.names(.unmarked))
     }
 
     /// PostgreSQL removes a segment of its own timeline only after its archiver has finished it.
-    private mutating func takeProofs(_ data: WALSurvey) {
+    private mutating func takeOwnProofs(_ data: WALSurvey) {
+        let wasQueued = queued
+        queued = Set(data.names(.ready)).subtracting(busy)
+        guard data.isPrimary else { return queued = hadArchiver ? queued : [] }
         let start = data.segmentStart(data.history.steps.last?.switchpoint ?? .zero)
         let done = data.ranges(of: data.names(.done))
         let end = max(start, data.segmentStart(data.end), done.ranges.last?.upperBound ?? start)
-        var proofs = RangeSet(start..<end).union(data.ranges(of: queued))
-        queued = Set(data.names(.ready))
-        proofs.subtract(data.ranges(of: data.names(.ready) + data.names(.unmarked) + data.kept).union(removed))
+        var proofs = RangeSet(start..<end).union(data.ranges(of: wasQueued))
+        proofs.subtract(data.ranges(of: data.names(.ready) + data.names(.unmarked) + data.kept + busy).union(removed))
         // A copy that an operator has removed is no proof.
         if leadsSince != nil, let progress { proofs.subtract(progress.gaps) }
         own?.archived.formUnion(proofs)
         let history = TimelineAncestry.fileName(data.history.timeline)
-        if data.files[history] == .done, !data.kept.contains(history) { own?.add(history, of: data) }
+        if data.files[history] == .done, !data.kept.contains(history), !busy.contains(history) {
+            own?.add(history, of: data)
+        }
+    }
+
+    private mutating func mergeProofs(_ data: WALSurvey, _ world: World) {
+        let others = world.otherMembers.compactMap { $0.archive?.on(data) }
+        for word in others + [own].compactMap(\.self) {
+            progress?.archived.formUnion(word.archived)
+            progress?.histories.formUnion(word.histories)
+        }
     }
 
     /// Moves the position to the first segment that this leader has yet to archive.
@@ -150,53 +191,86 @@ package struct ArchiveLedger: Hashable, Sendable {
         progress = next
     }
 
-    /// The history files that a primary's agent has yet to archive. PostgreSQL archives only its own, and a
-    /// recovery stops searching at the first number without a file.
-    var histories: [String] {
-        guard let survey, survey.isPrimary else { return [] }
-        let own = TimelineAncestry.fileName(survey.history.timeline)
-        // Where no leader keeps track, as with `archive_mode = always`, there is only the status.
-        return survey.files.filter { name, status in
-            name.hasSuffix(".history") && name <= own && status != .ready && !isArchived(name)
-                && (survey.canReadBack || progress != nil || status == .unmarked)
-        }.keys.sorted()
+    private mutating func forgetFinishedFiles(_ data: WALSurvey) {
+        settled = settled.filter(data.has)
+        untracked = untracked.filter { data.has($0) && !isArchived($0) }
+        let open = Set(attempts.files.keys.filter { !isArchived($0) && (data.range(of: $0) != nil || data.has($0)) })
+        attempts.keep(where: open.contains)
     }
 
     // MARK: - Work
 
-    mutating func begin(_ id: EffectID, _ step: ArchiveWork) {
+    mutating func begin(_ id: EffectID, _ step: ArchiveWork, inherits: Bool) {
         work = RunningWork(id: id, step: step)
-        if case .mark(_, .ready) = step { hasInherited = true }
+        queued.subtract(busy)
+        if inherits { hasInherited = true }
     }
 
     mutating func end(_ id: EffectID, _ outcome: ArchiveWork.Outcome, at now: Instant) {
-        guard let work, work.id == id, let survey else { return }
+        guard let work, work.id == id else { return }
         self.work = nil
         switch (work.step, outcome) {
         case (.mark(let names, .ready), .done): queued.formUnion(names)
         case (.mark, _), (.keep, _), (.discard, _): break
-        case (.archive(let name), .done):
-            succeededAt = now
-            if survey.files[name] == .ready { probedAt = now }
-            settle(name)
-        case (.readBack(let name), .done): settle(name)
-        case (.readBack(let name), _), (.archive(let name), _):
-            var tried = attempts[name] ?? Attempts(since: now)
-            tried.nextAt = now + Self.retryInterval
-            (tried.isAbsent, tried.isDifferent) = (work.step == .readBack(name), outcome == .different)
-            if case .failed(let why) = outcome, !tried.isAbsent, survey.files[name] != .ready {
-                tried.isUnconfirmed = tried.isUnconfirmed || tried.failedAt.map { $0 < succeededAt } == true
-                (tried.failure, tried.failedAt) = (why, now)
-            }
-            tried.isAbsent = tried.isAbsent && !tried.isDifferent
-            attempts[name] = tried
+        case (.readBack(let name), _): noteReadBack(name, outcome, at: now)
+        case (.archive(let name), .failed(let why)): attempts.noteFailure(name, why, at: now)
+        case (.archive(let name), _): if outcome == .done { noteSuccess(name) }
+        case (.offer(let names, let past), _): noteOffer(names, past: past, outcome, at: now)
         }
+    }
+
+    private mutating func noteReadBack(_ name: String, _ outcome: ArchiveWork.Outcome, at now: Instant) {
+        switch outcome {
+        case .done: attempts.noteReadBack(name, .same, at: now)
+        case .different: attempts.noteReadBack(name, .different, at: now)
+        case .absent: attempts.noteReadBack(name, .absent, at: now)
+        case .failed, .tried: attempts.noteReadBack(name, nil, at: now)
+        }
+        guard let data = survey else { return }
+        if !data.has(name), let range = data.range(of: name) {
+            if outcome == .done { found.insert(contentsOf: range) }
+            if outcome == .absent { attempts.postpone(name, "no member has it", at: now) }
+        }
+        if outcome == .done, untracked.contains(name) { noteReached(name) }
+    }
+
+    /// An archiver takes the files in order. So a predecessor that has reached a segment has finished the earlier ones that the
+    /// archive has, and its history files. Without this, all of `pg_wal` would be archived again.
+    private mutating func noteReached(_ name: String) {
+        guard !name.hasSuffix(".history") else { return settle(name) }
+        for (earlier, tried) in attempts.files
+        where earlier < name && tried.finding == .same && untracked.contains(earlier) {
+            settle(earlier)
+        }
+    }
+
+    private mutating func noteOffer(_ names: [String], past: [String], _ outcome: ArchiveWork.Outcome, at now: Instant)
+    {
+        if let first = past.first { attempts.noteProbe(past: first, at: now) }
+        var rest = names
+        var why = "PostgreSQL's archiver has not taken it"
+        switch outcome {
+        case .tried(let archived, let failed):
+            for name in archived { noteSuccess(name) }
+            queued.formUnion(past.filter { !archived.contains($0) })
+            if let failed, names.contains(failed) {
+                return attempts.noteFailure(failed, "archive_command fails, as PostgreSQL's log shows", at: now)
+            }
+            rest.removeAll(where: archived.contains)
+        case .failed(let text): why = text
+        case .done, .different, .absent: break
+        }
+        for name in rest { attempts.postpone(name, why, at: now) }
+    }
+
+    private mutating func noteSuccess(_ name: String) {
+        attempts.noteSuccess(name)
+        settle(name)
     }
 
     private mutating func settle(_ name: String) {
         guard let survey else { return }
         own?.add(name, of: survey)
         if own?.has(name, of: survey) == nil { settled.insert(name) }
-        attempts[name] = nil
     }
 }

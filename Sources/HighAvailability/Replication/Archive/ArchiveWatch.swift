@@ -1,6 +1,6 @@
 public import ClusterModel
 
-/// The WAL archive: whether it is complete, and who makes the next backup.
+/// The WAL archive: whether it is complete.
 public struct ArchiveWatch: Hashable, Sendable {
     public private(set) var report = ArchiveReport()
     /// What an operator should know, each in a sentence.
@@ -9,22 +9,17 @@ public struct ArchiveWatch: Hashable, Sendable {
     public private(set) var missing = 0
     /// The files that the archive refuses, and of which this member keeps copies.
     public private(set) var unconfirmed: [String] = []
+    /// Where the last segment ends that this leader knows to be archived.
+    private(set) var end: LSN?
     /// A timeline that the archive had before the cluster had reached it.
     private(set) var stray: Timeline?
     /// The problems that were recorded.
     private var told: Set<Problem> = []
     private var lostSince: Instant?
-    /// When the members make backups; nil: never.
-    private var schedule: BackupSchedule?
-    /// Since when that is known to hold; nil: it was not looked at yet.
-    private var scheduledSince: WallTime?
+    /// The position of this standby when PostgreSQL invalidated its slot for the archive.
+    private var slotLostAt: LSN?
     /// A new leader's first WAL may come before the last of the old one, so a gap counts once it was seen twice.
     private var suspected: Suspicion?
-    /// Since when a backup is due that no member has made.
-    private var dueSince: Instant?
-    private var isMaking = false
-    private var retries = Backoff(first: .seconds(600), longest: .seconds(7200))
-    private var nextAt: Instant = .distantPast
 
     private struct Suspicion: Hashable, Sendable {
         var name: String
@@ -32,7 +27,7 @@ public struct ArchiveWatch: Hashable, Sendable {
     }
 
     private enum Problem: Hashable, Sendable {
-        case noPlace, off, slow, unreadable, gap, noBackup, unconfirmed, late, limit, stray
+        case off, slow, unreadable, gap, skip, unconfirmed, late, limit, stray
         case job(String)
     }
 
@@ -40,29 +35,11 @@ public struct ArchiveWatch: Hashable, Sendable {
     private static let patience: Duration = .seconds(40)
     /// Other members tell within seconds that they have archived a file, or keep it.
     private static let wordPatience: Duration = .seconds(8)
-    /// How much later each further member makes a backup that is due, if those before it do not.
-    static let turn: Duration = .seconds(600)
 
     package init() {}
 
-    /// Notes the schedule that is in force. One that is there when the agent starts is taken for an old one.
-    mutating func note(schedule new: BackupSchedule?, at wall: WallTime) {
-        if scheduledSince == nil {
-            scheduledSince = WallTime(seconds: 0)
-        } else if new != schedule {
-            scheduledSince = wall
-        }
-        schedule = new
-    }
-
-    /// When the last missed backup was due: none was made before the next one was due. Times before the schedule was set do
-    /// not count.
-    private func missed(at wall: WallTime) -> WallTime? {
-        guard report.isKnown, !report.isBackupRunning, let last = report.lastBackupAt, let schedule, let scheduledSince,
-            let before = schedule.dueBeforeLast(at: wall), last < before,
-            before >= scheduledSince
-        else { return nil }
-        return before
+    mutating func noteLostSlot(at position: LSN) {
+        slotLostAt = position
     }
 
     mutating func note(stray: Timeline?) {
@@ -82,6 +59,7 @@ public struct ArchiveWatch: Hashable, Sendable {
     /// Finds the problems, and returns the new ones in words. The leader tells those that all members see.
     mutating func review(_ world: World) -> [String] {
         missing = 0
+        end = world.archiveLedger.leadsSince == nil ? nil : world.archiveLedger.progress?.end
         let found =
             (world.term == nil ? [] : problems(world) + loss(world)) + ownProblems(world)
             + BackupRules.warnings(world).map { (Problem.job($0.job), $0.text) }
@@ -93,14 +71,6 @@ public struct ArchiveWatch: Hashable, Sendable {
 
     private func problems(_ world: World) -> [(Problem, String)] {
         var found: [(Problem, String)] = []
-        if schedule != nil, !report.isKnown, report.look > 0 {
-            found.append(
-                (
-                    .noPlace,
-                    "no backups are made at backup.schedule, because backup.command is not set and the leader's "
-                        + "configuration file has no section wal_archive"
-                ))
-        }
         if report.isKnown, let why = world.whyNothingIsArchived {
             found.append((.off, "no WAL is archived, because \(why)"))
         }
@@ -118,10 +88,7 @@ public struct ArchiveWatch: Hashable, Sendable {
                 + "on any promoted copy of the data, and move \(TimelineAncestry.fileName(stray)) and that timeline's WAL out of the archive"
             found.append((.stray, text))
         }
-        if let missed = missed(at: world.wall) {
-            let time = missed.iso8601(fractionDigits: 0, separator: " ", zone: " UTC")
-            found.append((.noBackup, "the backup that was due at \(time) was not made"))
-        }
+        if let text = world.skips.warning(world) { found.append((.skip, text)) }
         return found
     }
 
@@ -144,19 +111,17 @@ public struct ArchiveWatch: Hashable, Sendable {
     private mutating func ownProblems(_ world: World) -> [(Problem, String)] {
         var found: [(Problem, String)] = []
         let ledger = world.archiveLedger
-        let leaders = world.term == nil ? ledger.survey.flatMap { world.view?.leaderMember?.archive?.on($0) } : nil
-        let failing = ledger.attempts.filter { name, tried in
-            let isLeaders = ledger.survey?.range(of: name).map { leaders?.kept.contains($0.lowerBound) == true }
-            return world.now - tried.since >= Self.wordPatience && isLeaders != true
+        let failing = ledger.attempts.files.filter { name, tried in
+            world.now - tried.since >= Self.wordPatience && !world.isKeptByLeader(name)
                 && (ledger.survey?.kept.contains(name) == true || ledger.histories.contains(name)
                     || tried.isRefused && ledger.survey?.files[name] != nil)
         }.sorted { $0.key < $1.key }
-        unconfirmed = failing.filter(\.value.isRefused).map(\.key)
+        unconfirmed = failing.filter(\.value.isDoubtful).map(\.key)
         func more(_ names: [String]) -> String {
             let rest = names.count > 6 ? " and \(names.count - 6) more" : ""
             return names.count > 1 ? " The same holds for \(names[1...].prefix(5).joined(separator: ", "))\(rest)." : ""
         }
-        if let (name, tried) = failing.first(where: \.value.isRefused) {
+        if let (name, tried) = failing.first(where: \.value.isDoubtful) {
             let what =
                 tried.isDifferent
                 ? "the WAL archive has a different \(name), perhaps torn by a lost host or a full disk, so no recovery can pass it."
@@ -166,58 +131,49 @@ public struct ArchiveWatch: Hashable, Sendable {
             let remedy = " Move it out of the archive, and this member archives the copy that it keeps\(compare)"
             found.append((.unconfirmed, what + more(unconfirmed) + remedy))
         }
-        let late = failing.filter { !$0.value.isRefused && world.now - $0.value.since > Self.patience }
+        // On a primary, the next segment shows whether a file that the archive has can be passed over.
+        let late = failing.filter { _, tried in
+            !tried.isRefused && tried.failure != nil && world.now - tried.since > Self.patience
+                && (tried.finding != .same || !world.isRunningPrimary)
+        }
         if let (name, tried) = late.first, let failure = tried.failure {
+            let same =
+                ". restore_command returns the same bytes: if archive_command only refuses files that exist, remove the "
+                + "copy from unarchived in state_dir"
             let text =
                 "\(name) is not archived yet: \(failure).\(more(late.map(\.key))) This member keeps it, and tries again"
-            found.append((.late, text))
+            found.append((.late, text + (tried.finding == .same ? same : "")))
         }
-        if let (least, isLimited) = world.archiveRetention, isLimited, world.isRunningStandby {
-            let position = max(
-                least, world.sample?.slots.first { $0.name == ArchiveProgress.slot }?.restartLSN ?? least)
-            let text =
-                "this standby no longer retains all WAL that is not archived, only that from \(position) on, because of its free "
-                + "disk space or max_slot_wal_keep_size. Repair the archiving before the leader is lost"
-            found.append((.limit, text))
-        }
+        if let text = lostRetention(world) { found.append((.limit, text)) }
         return found
     }
 
-    /// When this member makes a backup; nil if none is due.
-    ///
-    /// - Parameter place: how many members come before this one.
-    mutating func turn(_ plan: BackupPlan, place: Int, _ moment: Moment) -> Instant? {
-        if report.failure != nil { return nil }
-        guard report.isKnown, !report.isBackupRunning, !isMaking,
-            let due = plan.schedule?.lastDue(at: moment.wall), report.lastBackupAt.map({ $0 < due }) ?? true
-        else {
-            dueSince = nil
+    private mutating func lostRetention(_ world: World) -> String? {
+        guard world.isRunningStandby, let retention = world.archiveRetention else { return nil }
+        let remedy = "Repair the archiving before the leader is lost"
+        if retention.isLimited {
+            let slot = world.sample?.slots.first { $0.name == ArchiveProgress.slot }
+            let position = max(retention.position, slot?.restartLSN ?? .zero)
+            return
+                "this standby no longer retains all WAL that is not archived, only that from \(position) on, because of "
+                + "its free disk space or max_slot_wal_keep_size. \(remedy)"
+        }
+        guard let lostAt = slotLostAt, let data = world.archiveLedger.survey,
+            let progress = world.archiveLedger.progress
+        else { return nil }
+        guard progress.position < data.segmentStart(lostAt) else {
+            slotLostAt = nil
             return nil
         }
-        let since = dueSince ?? moment.now
-        dueSince = since
-        return max(nextAt, since + Self.turn * place)
-    }
-
-    mutating func begin() {
-        isMaking = true
-    }
-
-    mutating func end(succeeded: Bool, at now: Instant, random: UInt64) {
-        isMaking = false
-        if succeeded { retries.reset() }
-        // The report may be older than the backup.
-        nextAt = now + (succeeded ? .seconds(120) : retries.pause(random))
+        return "this standby no longer retains all WAL that is not archived, because PostgreSQL has invalidated the "
+            + "replication slot \(ArchiveProgress.slot), as its log explains. \(remedy)"
     }
 }
 
 extension HAMachine {
     mutating func archiveSeen(_ report: ArchiveReport) {
-        let isNewLook = report.look != world.archive.report.look
-        world.archive.note(schedule: world.settings.backups?.schedule, at: world.wall)
         world.archive.note(report)
         reviewArchive()
-        if isNewLook { makeDueBackup() }
     }
 
     mutating func reviewArchive() {
@@ -225,27 +181,6 @@ extension HAMachine {
         let news = watch.review(world)
         world.archive = watch
         for text in news { record("archive.incomplete", .warning, text) }
-    }
-
-    /// Asked after each look into the archive.
-    private mutating func makeDueBackup() {
-        guard let plan = world.settings.backups, !world.stopping.isLeaving, world.isServerUp, world.sample != nil,
-            let place = world.view?.backupSources.firstIndex(where: { $0.name == world.me }),
-            let at = world.archive.turn(plan, place: place, world.moment),
-            world.now >= at
-        else { return }
-        world.archive.begin()
-        record("backup.begun", .action, "making the backup that is due")
-        emit(.makeBackup(plan))
-    }
-
-    mutating func backupEnded(_ failure: String?) {
-        world.archive.end(succeeded: failure == nil, at: world.now, random: world.random)
-        if let failure {
-            record("backup.failed", .warning, "the backup failed: \(failure)")
-        } else {
-            record("backup.made", .action, "the backup is complete")
-        }
     }
 }
 

@@ -4,11 +4,17 @@ package import ClusterModel
 extension HAMachine {
     /// Each survey may begin one step. The next survey follows its end.
     mutating func walSurveyed(_ survey: WALSurvey) {
-        var ledger = world.archiveLedger
+        let before = world.archiveLedger
+        var ledger = before
         ledger.note(survey, world)
         world.archiveLedger = ledger
+        reportPassedFiles(since: before)
+        var skips = world.skips
+        skips.note(survey, world)
+        world.skips = skips
         // Other members' keys tell what they have archived or keep.
-        if !world.inheritedWAL.isEmpty || !world.lostWAL.isEmpty || ledger.attempts.values.contains(where: \.isRefused)
+        if !world.inheritedWAL.isEmpty || !world.lostWAL.isEmpty || skips.awaitsMembers
+            || ledger.attempts.files.values.contains(where: { $0.isDoubtful || $0.isSuspect && !survey.isPrimary })
         {
             world.store.reads.want()
         }
@@ -16,21 +22,48 @@ extension HAMachine {
         guard ledger.work == nil, world.isServerUp, world.job == nil, world.view != nil, !world.stopping.isAsked,
             world.sample?.isInRecovery != survey.isPrimary, let step = ArchiveRules.next(world)
         else { return }
-        if case .mark(let names, .ready) = step, !ledger.hasInherited, let first = names.first {
+        let inherited = firstInherited(in: step, survey)
+        if let inherited, !ledger.hasInherited {
             record(
                 "archive.inherited", .action, "archiving WAL that the former primary has not archived",
-                [Fact("from", first)])
+                [Fact("from", inherited)])
         }
         let id = newID()
-        world.archiveLedger.begin(id, step)
+        world.archiveLedger.begin(id, step, inherits: inherited != nil)
         emit(.archive(id, step))
     }
 
-    mutating func archiveWorkEnded(_ id: EffectID, _ outcome: ArchiveWork.Outcome) {
-        if case .archive(let name)? = world.archiveLedger.work?.step, outcome == .done {
-            record("archive.late", .action, "archived \(name), which PostgreSQL's archiver had left")
+    private func firstInherited(in step: ArchiveWork, _ survey: WALSurvey) -> String? {
+        switch step {
+        case .offer(let names, _), .mark(let names, .ready):
+            names.first { !world.inheritedWAL.isDisjoint(survey.ranges(of: [$0])) }
+        default: nil
         }
+    }
+
+    mutating func archiveWorkEnded(_ id: EffectID, _ outcome: ArchiveWork.Outcome) {
+        let before = world.archiveLedger
+        guard let work = before.work, work.id == id else { return }
+        var late: [String] = []
+        switch (work.step, outcome) {
+        case (.archive(let name), .done): late = [name]
+        case (.offer(let names, _), .tried(let archived, _)):
+            late = names.filter { archived.contains($0) && before.survey?.kept.contains($0) == true }
+        case (.readBack(let name), _): world.skips.noteReadBack(name, outcome, at: world.now)
+        default: break
+        }
+        for name in late { record("archive.late", .action, "archived \(name), which PostgreSQL's archiver had left") }
         world.archiveLedger.end(id, outcome, at: world.now)
+        reportPassedFiles(since: before)
+    }
+
+    private mutating func reportPassedFiles(since before: ArchiveLedger) {
+        for name in world.archiveLedger.passedFiles.subtracting(before.passedFiles).sorted() {
+            record(
+                "archive.passed", .warning,
+                "passing over \(name): archive_command fails for it although other files succeed, and restore_command "
+                    + "returns the same bytes. This member keeps a copy for an hour, and tries it twice more")
+        }
     }
 
     mutating func strayTimelineSought(_ timeline: Timeline, isFound: Bool) {

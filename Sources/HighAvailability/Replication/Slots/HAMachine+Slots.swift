@@ -26,7 +26,10 @@ extension HAMachine {
         if ReplicationSlot.ofAgent.map(SlotChange.create).contains(where: plan.changes.contains) {
             emit(.persistSlotNames(world.memberSlots.lastSeen.keys.sorted()))
         }
-        report(plan.changes)
+        report(plan.changes, lost: sample.slots.filter(\.isLost).map(\.name))
+        if sample.slots.contains(where: { $0.name == ArchiveProgress.slot && $0.isLost }) {
+            world.archive.noteLostSlot(at: sample.position)
+        }
         let id = newID()
         world.memberSlots.work.begin(id)
         emit(.changeSlots(id, plan.changes))
@@ -63,13 +66,17 @@ extension HAMachine {
     }
 
     /// Records what people may look for. Slots move forward all the time, so that is not recorded.
-    private mutating func report(_ changes: [SlotChange]) {
+    private mutating func report(_ changes: [SlotChange], lost: [String]) {
         let created = changes.compactMap { if case .create(let name) = $0 { name } else { nil } }
         let dropped = changes.compactMap { if case .drop(let name) = $0 { name } else { nil } }
-        if !dropped.isEmpty {
+        let reasons = [
+            ("PostgreSQL has invalidated", dropped.filter(lost.contains)),
+            ("are not needed any more", dropped.filter { !lost.contains($0) }),
+        ]
+        for (reason, names) in reasons where !names.isEmpty {
             record(
-                "slots.drop", .action, "dropping replication slots that are not needed any more",
-                [Fact("slots", dropped.joined(separator: ", "))])
+                "slots.drop", .action, "dropping replication slots that \(reason)",
+                [Fact("slots", names.joined(separator: ", "))])
         }
         if !created.isEmpty {
             record(

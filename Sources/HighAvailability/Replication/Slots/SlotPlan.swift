@@ -120,6 +120,10 @@ struct SlotPlan: Hashable, Sendable {
                 idle.append(slot)
             }
         }
+        let maintained = permanent.filter { _ in !situation.isPrimary }.union(wanted.keys).union(
+            ReplicationSlot.ofAgent)
+        advances += Self.renewals(
+            of: situation.slots.filter { maintained.contains($0.name) && !drops.contains($0.name) }, besides: advances)
         creations += wanted.keys.filter { !existing.contains($0) }
         creations += permanent.filter { !existing.contains($0) }
         // No client will ever look for them there.
@@ -138,6 +142,15 @@ struct SlotPlan: Hashable, Sendable {
             changes.append(.create(ReplicationSlot.forRewind))
         }
         self.changes = Array(changes.prefix(Self.mostChanges))
+    }
+
+    /// No client uses the slots that the agent moves, so `idle_replication_slot_timeout` would invalidate one that has to stay.
+    private static func renewals(of slots: [ReplicationSlot], besides advances: [SlotChange]) -> [SlotChange] {
+        let moved = advances.compactMap { if case .advance(let name, _) = $0 { name } else { nil } }
+        return slots.filter { $0.isAging && $0.isPhysical && !$0.isActive && !moved.contains($0.name) }.compactMap {
+            slot in
+            slot.restartLSN.map { .advance(slot.name, to: $0) }
+        }
     }
 }
 

@@ -1,0 +1,154 @@
+import ClusterModel
+import HighAvailability
+import PostgresControl
+import SystemServices
+
+/// Has PostgreSQL's archiver try files that are not in its queue, so that `archive_command` is called as it expects.
+extension JobRunner {
+    /// The archiver gives up a file after so many failures.
+    private static let archiverTries: Int64 = 3
+
+    /// What has to be undone after an offer.
+    private struct Loan {
+        /// The files that were added to the queue, and those of them that `pg_wal` did not have.
+        var added: [String] = []
+        var brought: [String] = []
+        /// The files that were taken out of the queue, and the copies that were made for that.
+        var withdrawn: [String] = []
+        var copied: [String] = []
+    }
+
+    /// What the archiver has done with an offer.
+    private struct Round {
+        var archived: [String] = []
+        var failed: String?
+    }
+
+    func offer(_ names: [String], past: [String]) async throws(PostgresError) -> ArchiveWork.Outcome {
+        let archiving = try await PostgresOperations(layout: layout, logger: logger).archiving(within: .seconds(10))
+        guard archiving != .paused, archiving != .off else { return .failed("there is no archive_command") }
+        guard let data = await surveyWAL(on: inputs.standbyTimeline), let monitor else {
+            return .failed("PostgreSQL is not running")
+        }
+        var loan = Loan()
+        var round = Round()
+        var trouble: PostgresError?
+        do throws(PostgresError) {
+            try await lend(names, past: past, data, monitor, &loan, &round)
+        } catch {
+            trouble = error
+        }
+        round.archived += try await takeBack(loan, data, archived: round.archived)
+        if let trouble, round.archived.isEmpty { throw trouble }
+        return .tried(archived: round.archived, failed: round.failed)
+    }
+
+    private func lend(
+        _ names: [String], past: [String], _ data: WALSurvey, _ monitor: PostgresMonitor, _ loan: inout Loan,
+        _ round: inout Round
+    ) async throws(PostgresError) {
+        let queue = ArchiverQueue(dataDirectory: layout.dataDirectory)
+        // A checkpoint removes a file that is out of the queue.
+        let (copied, failure) = await copy(past.filter { !data.kept.contains($0) })
+        loan.copied = copied
+        if let failure { throw PostgresError(.file, failure) }
+        if !past.isEmpty { await letArchiverRest() }
+        let before = try await monitor.archiverState(within: .seconds(5))
+        for name in past {
+            // The archiver has finished it meanwhile, so nothing holds up the queue.
+            guard try await blocking({ () throws(PostgresError) in try queue.withdraw(name) }) else { return }
+            loan.withdrawn.append(name)
+        }
+        for name in names {
+            // Copies must not fill the disk of a primary.
+            if !loan.brought.isEmpty, data.free / data.segmentSize < 16 + loan.brought.count { break }
+            let isBrought = try await blocking { () throws(PostgresError) in
+                try queue.add(name, from: try path(of: name), data)
+            }
+            loan.added.append(name)
+            if isBrought { loan.brought.append(name) }
+        }
+        try await watch(loan, since: before, monitor, &round)
+    }
+
+    /// Waits until the archiver has finished the added files, or any file if there are none, or until it gives one up.
+    private func watch(_ loan: Loan, since before: ArchiverState, _ monitor: PostgresMonitor, _ round: inout Round)
+        async throws(PostgresError)
+    {
+        let queue = ArchiverQueue(dataDirectory: layout.dataDirectory)
+        guard let archiver = await blocking(queue.wake) else {
+            throw PostgresError(.refused, "PostgreSQL's archiver is not running")
+        }
+        var waiting = loan.added
+        // A checkpoint may remove a finished file with its status at once, but also one at the moment that it is added.
+        var safelyQueued: Set<String> = []
+        var lastSuccess = before
+        var answeredAt = SystemClock.now()
+        let until = answeredAt + .seconds(3600)
+        while SystemClock.now() < min(until, answeredAt + ArchiveRules.commandLimit),
+            (try? await Task.sleep(for: .milliseconds(50))) != nil
+        {
+            let isRunning = await blocking { archiver.isRunning }
+            for name in waiting {
+                let (isWaiting, isFinished, exists) = await blocking {
+                    (queue.isWaiting(name), queue.isFinished(name), queue.has(name))
+                }
+                if isWaiting {
+                    if exists { safelyQueued.insert(name) }
+                    continue
+                }
+                waiting.removeAll { $0 == name }
+                if isFinished || safelyQueued.contains(name) { round.archived.append(name) }
+            }
+            if !loan.added.isEmpty, waiting.isEmpty { return }
+            guard isRunning else { throw PostgresError(.program, "PostgreSQL's archiver has exited") }
+            // During a shutdown, the archiver goes on after the last session has ended.
+            guard let state = try? await monitor.archiverState(within: .seconds(2)) else {
+                try? await Task.sleep(for: .milliseconds(250))
+                continue
+            }
+            answeredAt = SystemClock.now()
+            if state.successes != lastSuccess.successes {
+                lastSuccess = state
+                if loan.added.isEmpty { return round.archived = state.lastArchived.map { [$0] } ?? [] }
+            }
+            if state.failures - lastSuccess.failures >= Self.archiverTries, let failed = state.lastFailed,
+                !loan.withdrawn.contains(failed)
+            {
+                return round.failed = failed
+            }
+        }
+        throw PostgresError(.timedOut, "PostgreSQL's archiver has not come to it")
+    }
+
+    /// Restores the queue. Returns the files that the archiver has finished at the last moment.
+    private func takeBack(_ loan: Loan, _ data: WALSurvey, archived: [String]) async throws(PostgresError) -> [String] {
+        let queue = ArchiverQueue(dataDirectory: layout.dataDirectory)
+        let returning = loan.withdrawn.filter { !archived.contains($0) }
+        let finished = try await blocking { () throws(PostgresError) in
+            var finished: [String] = []
+            for name in loan.added where !archived.contains(name) {
+                if try !queue.withdraw(name), queue.isFinished(name) { finished.append(name) }
+            }
+            for name in loan.brought where !name.hasSuffix(".history") { try queue.remove(name) }
+            for name in returning { _ = try queue.add(name, from: try path(of: name), data) }
+            _ = queue.wake()
+            return finished
+        }
+        guard !loan.copied.isEmpty else { return finished }
+        // A checkpoint that has just seen the status `done` removes the file in a moment.
+        await Task { try? await Task.sleep(for: .milliseconds(200)) }.value
+        let lost = await blocking { returning.filter { !queue.has($0) } }
+        try await discard(loan.copied.filter { !lost.contains($0) })
+        return finished
+    }
+
+    /// Waits a little for the archiver to give up its file. pgBackRest's asynchronous mode waits in vain for a minute if a file
+    /// leaves the queue between two attempts.
+    func letArchiverRest() async {
+        let until = SystemClock.now() + .seconds(10)
+        while SystemClock.now() < until, (try? await monitor?.archiverState(within: .seconds(2)))?.isBusy == true,
+            (try? await Task.sleep(for: .milliseconds(50))) != nil
+        {}
+    }
+}

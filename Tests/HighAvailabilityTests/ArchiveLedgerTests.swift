@@ -1,0 +1,226 @@
+import ClusterModel
+import Simulation
+import Testing
+
+@testable import HighAvailability
+
+/// A leader that is shown surveys of its WAL, and the outcomes of its work.
+private struct Leader {
+    private(set) var machine: HAMachine
+    var data: WALSurvey
+
+    static func name(_ timeline: UInt32, _ segment: UInt64) -> String {
+        WALSegment(LSN(segment << 24), Timeline(timeline), size: 16 << 20).name
+    }
+
+    /// It was promoted from timeline 1 in the segment 10, and has the segments from 5 on.
+    ///
+    /// - Parameter published: up to which segment its predecessor has published proofs; nil if it has published nothing.
+    init(timeline: UInt32 = 2, published: UInt64? = 10, mode: ArchiveMode = .on, canReadBack: Bool = true) throws {
+        let cluster = SimulatedCluster(1) { _, _ in }
+        defer { cluster.end() }
+        cluster.startAll()
+        cluster.run(until: { $0["pg1"].machine?.world.isRunningPrimary == true }, within: .seconds(60))
+        cluster.run(for: .seconds(5))
+        machine = try #require(cluster["pg1"].machine)
+        var sample = try #require(machine.world.sample)
+        sample.archiveMode = mode
+        sample.takenAt = machine.world.now
+        machine.handle(sample)
+        let fork = TimelineAncestry.Step(timeline: Timeline(1), switchpoint: LSN(10 << 24 + 100))
+        data = WALSurvey(
+            systemIdentifier: "7", history: TimelineAncestry(timeline: Timeline(timeline), steps: [fork]),
+            segmentSize: 16 << 20)
+        data.canReadBack = canReadBack
+        data.end = fork.switchpoint
+        for segment in UInt64(5)...9 { data.files[Self.name(1, segment)] = .done }
+        var view = try #require(machine.world.view)
+        view.status?.archive = published.map { segment in
+            var progress = ArchiveProgress(systemIdentifier: "7", timeline: Timeline(1))
+            progress.position = LSN(segment << 24)
+            progress.archived = RangeSet(.zero..<progress.position)
+            return progress
+        }
+        machine.world.store.show(view)
+        machine.walSurveyed(data)
+        data.isPrimary = true
+        data.files[TimelineAncestry.fileName(Timeline(timeline))] = .done
+    }
+
+    /// Returns the work that the survey begins.
+    @discardableResult
+    mutating func survey(after seconds: Int = 1) -> ArchiveWork? {
+        let world = machine.world
+        machine.world.advance(to: Moment(now: world.now + .seconds(seconds), wall: world.wall + .seconds(seconds)))
+        machine.walSurveyed(data)
+        return machine.world.archiveLedger.work?.step
+    }
+
+    /// The next survey must begin this work, which then ends so.
+    mutating func expect(
+        _ work: ArchiveWork, _ outcome: ArchiveWork.Outcome, after seconds: Int = 1,
+        sourceLocation: SourceLocation = #_sourceLocation
+    ) throws {
+        let begun = survey(after: seconds)
+        try #require(begun == work, sourceLocation: sourceLocation)
+        machine.archiveWorkEnded(try #require(machine.world.archiveLedger.work?.id), outcome)
+        if case .keep(let names) = work { data.kept.formUnion(names) }
+        if case .mark(let names, let status) = work { for name in names { data.files[name] = status } }
+    }
+
+    /// The archiver finishes a new segment.
+    mutating func archive(_ segment: UInt64) {
+        let name = Self.name(data.history.timeline.number, segment)
+        data.files[name] = .ready
+        #expect(survey() == nil)
+        data.files[name] = .done
+    }
+
+    func isArchived(_ name: String) -> Bool { machine.world.archiveLedger.isArchived(name) }
+    var warnings: [String] { machine.world.archive.warnings }
+}
+
+/// When a file counts as archived. The schedules `archive: …` have the whole cluster.
+struct ArchiveLedgerTests {
+    private let inherited = Leader.name(1, 9)
+    private let first = Leader.name(2, 10)
+    private let second = Leader.name(2, 11)
+    private let placeholder = "00000002.history"
+
+    @Test func `an inherited segment that reads back equal still goes to the archiver`() throws {
+        var leader = try Leader(published: 9)
+        try leader.expect(.readBack(inherited), .done)
+        #expect(!leader.isArchived(inherited))
+        try leader.expect(.offer([inherited], past: []), .tried(archived: [inherited], failed: nil))
+        #expect(leader.isArchived(inherited))
+    }
+
+    @Test func `a file that reads back equal stays in the queue for as long as later files fail too`() throws {
+        var leader = try Leader()
+        leader.data.files.merge([first: .ready, second: .ready]) { _, new in new }
+        leader.data.failing = first
+        for _ in 0..<5 {
+            try leader.expect(.readBack(first), .done, after: 60)
+            try leader.expect(.offer([], past: [first]), .tried(archived: [], failed: second))
+        }
+        #expect(leader.survey() == nil)
+        #expect(!leader.isArchived(first) && leader.machine.world.archiveLedger.passedFiles.isEmpty)
+    }
+
+    @Test func `a file is passed over after another one's success, and its copy stays for an hour`() throws {
+        var leader = try Leader()
+        leader.data.files.merge([first: .ready, second: .ready]) { _, new in new }
+        leader.data.failing = first
+        try leader.expect(.readBack(first), .done)
+        try leader.expect(.offer([], past: [first]), .tried(archived: [second], failed: nil))
+        leader.data.files[second] = .done
+        try leader.expect(.keep([first]), .done)
+        try leader.expect(.mark([first], .done), .done)
+        #expect(leader.machine.world.archiveLedger.passedFiles == [first])
+        #expect(leader.survey(after: 600) == nil, "a failure without a success before it would show nothing")
+        leader.archive(12)
+        try leader.expect(.offer([first], past: []), .tried(archived: [], failed: first))
+        leader.archive(13)
+        #expect(leader.survey(after: 600) == nil)
+        #expect(!leader.isArchived(first) && leader.warnings == [])
+        try leader.expect(.readBack(first), .done, after: 3000)
+        try leader.expect(.offer([first], past: []), .tried(archived: [], failed: first))
+        try leader.expect(.discard([first]), .done)
+    }
+
+    @Test func `a file that the agent has taken back is not archived`() throws {
+        var leader = try Leader(published: 9, canReadBack: false)
+        try #require(leader.survey() == .offer([inherited], past: []))
+        leader.data.files[inherited] = .ready
+        leader.survey()
+        leader.data.files[inherited] = .done
+        try leader.expect(.offer([inherited], past: []), .tried(archived: [], failed: inherited))
+        #expect(leader.survey() == nil && !leader.isArchived(inherited))
+    }
+
+    @Test func `a file that has failed waits until the archiver has nothing else to do`() throws {
+        var leader = try Leader(published: 9, canReadBack: false)
+        try leader.expect(.offer([inherited], past: []), .tried(archived: [], failed: inherited))
+        leader.data.files[first] = .ready
+        #expect(leader.survey(after: 60) == nil)
+        leader.data.files[first] = .done
+        #expect(leader.survey() == .offer([inherited], past: []))
+    }
+
+    @Test func `a restore_command that does not work delays a segment, but not for ever`() throws {
+        var leader = try Leader(published: 9)
+        for _ in 0..<3 {
+            try leader.expect(.readBack(inherited), .failed("unreachable"), after: 10)
+            #expect(leader.survey() == nil)
+        }
+        try leader.expect(.readBack(inherited), .failed("unreachable"), after: 10)
+        #expect(leader.survey() == .offer([inherited], past: []))
+    }
+
+    @Test func `after a leader without a record, only the last segment that it has reached is archived again`() throws {
+        var leader = try Leader(published: nil)
+        for segment in UInt64(5)...8 { try leader.expect(.readBack(Leader.name(1, segment)), .done) }
+        try leader.expect(.readBack(inherited), .absent)
+        #expect((5...9).map { leader.isArchived(Leader.name(1, $0)) } == [true, true, true, false, false])
+        try leader.expect(.offer([inherited], past: []), .tried(archived: [inherited], failed: nil))
+        #expect(leader.survey() == .offer([Leader.name(1, 8)], past: []))
+    }
+
+    private func afterSkip(mode: ArchiveMode = .on, canReadBack: Bool = true) throws -> Leader {
+        var leader = try Leader(timeline: 3, published: mode == .on ? 10 : nil, mode: mode, canReadBack: canReadBack)
+        leader.data.files[placeholder] = .unmarked
+        leader.data.placeholders = [placeholder]
+        return leader
+    }
+
+    @Test func `a placeholder is archived only if its name is certainly free`() throws {
+        var leader = try afterSkip()
+        for _ in 0..<8 {
+            try leader.expect(.readBack(placeholder), .failed("unreachable"), after: 10)
+            #expect(leader.survey() == nil)
+        }
+        #expect(leader.warnings.count == 1 && leader.warnings[0].hasPrefix("timeline 2 was skipped"))
+        try leader.expect(.readBack(placeholder), .absent, after: 10)
+        try leader.expect(.offer([placeholder], past: []), .tried(archived: [placeholder], failed: nil))
+        #expect(leader.survey() == nil && leader.warnings == [])
+    }
+
+    @Test func `a real history file in the archive makes a placeholder needless`() throws {
+        var leader = try afterSkip()
+        try leader.expect(.readBack(placeholder), .different)
+        #expect(leader.survey(after: 60) == nil && leader.warnings == [])
+    }
+
+    @Test func `without a restore_command, a skipped timeline is reported until there is a newer backup`() throws {
+        var leader = try afterSkip(canReadBack: false)
+        leader.data.backups = [LSN(7 << 24)]
+        #expect(leader.survey() == nil && leader.survey(after: 10) == nil)
+        #expect(leader.warnings.count == 1 && leader.warnings[0].hasSuffix("recovery_target_timeline = 3"))
+        leader.data.backups = [LSN(11 << 24)]
+        leader.survey()
+        #expect(leader.warnings == [] && leader.machine.world.skips.backupTimeline == Timeline(3))
+    }
+
+    @Test(arguments: [true, false])
+    func `without archiving, a skipped timeline is reported only if there is an archive`(canReadBack: Bool) throws {
+        var leader = try afterSkip(mode: .off, canReadBack: canReadBack)
+        if canReadBack { try leader.expect(.readBack(placeholder), .absent) } else { leader.survey() }
+        leader.survey(after: 10)
+        #expect(leader.warnings.count == (canReadBack ? 1 : 0))
+        leader.data.hasUnlabelledBackup = true
+        leader.survey()
+        leader.data.hasUnlabelledBackup = false
+        leader.survey(after: 15)
+        #expect(leader.warnings == [])
+    }
+
+    @Test(arguments: [(UInt64(1 << 40), 10, 0), (320 << 20, 10, 0), (256 << 20, 8, 4), (0, 0, 4)])
+    func `a full disk keeps what fits, and moves what nothing needs`(_ free: UInt64, _ room: Int, _ moved: Int) {
+        var data = WALSurvey(
+            systemIdentifier: "7", history: TimelineAncestry(timeline: Timeline(1)), segmentSize: 16 << 20)
+        data.freeForCopies = free
+        let names = (1...10).map { Leader.name(1, $0) }
+        #expect(min(10, WALCopies.room(beforeStart: data)) == room)
+        #expect(WALCopies.toMove(names, data, needed: LSN(5 << 24 + 1)) == Array(names.prefix(moved)))
+    }
+}
