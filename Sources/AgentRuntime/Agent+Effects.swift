@@ -292,6 +292,7 @@ extension Agent {
         runner.explained = { yield(.exitExplained($0)) }
         runner.shutdownWaits = { yield(.shutdownWaits(id, $0)) }
         runner.isSuccessorReceiving = { await self.machine.duties.isSuccessorReceiving }
+        runner.finishArchiving = { await self.finishArchiving(startsArchiver: $0) }
         runner.hasAskedHooks = hasAskedHooks
         runner.monitor = monitor
         hasAskedHooks = false
@@ -306,7 +307,6 @@ extension Agent {
                 yield(.jobEnded(id, .failed("the data directory has changed since PostgreSQL stopped")))
                 return self.forget(id)
             }
-            await self.finishArchiving(before: job)
             if case .clone = job { await self.cleaning?.value }
             if job.isDataCopy { await self.recordsAreWritten() }
             var watching: Task<Void, Never>?

@@ -119,6 +119,7 @@ struct ArchiveLedgerTests {
         #expect(leader.machine.world.archiveLedger.passedFiles == [first])
         #expect(leader.survey(after: 600) == nil, "a failure without a success before it would show nothing")
         leader.archive(12)
+        try leader.expect(.readBack(first), .done)
         try leader.expect(.offer([first], past: []), .tried(archived: [], failed: first))
         leader.archive(13)
         #expect(leader.survey(after: 600) == nil)
@@ -138,13 +139,29 @@ struct ArchiveLedgerTests {
         #expect(leader.survey() == nil && !leader.isArchived(inherited))
     }
 
-    @Test func `a file that has failed waits until the archiver has nothing else to do`() throws {
+    @Test func `a file that has failed delays newer WAL only now and then`() throws {
         var leader = try Leader(published: 9, canReadBack: false)
         try leader.expect(.offer([inherited], past: []), .tried(archived: [], failed: inherited))
         leader.data.files[first] = .ready
-        #expect(leader.survey(after: 60) == nil)
-        leader.data.files[first] = .done
-        #expect(leader.survey() == .offer([inherited], past: []))
+        #expect(leader.survey(after: 12) == nil)
+        #expect(leader.survey(after: 3) == .offer([inherited], past: []))
+    }
+
+    @Test func `behind a file that fails, the archiver tries the newest, and another only when the wait has doubled`()
+        throws
+    {
+        var leader = try Leader(canReadBack: false)
+        let names = (10...15).map { Leader.name(2, $0) }
+        for name in names.prefix(4) { leader.data.files[name] = .ready }
+        leader.data.failing = first
+        leader.data.kept = Set((0..<200).map { "\(Leader.name(1, $0)).partial" })
+        try leader.expect(.offer([], past: Array(names.prefix(3))), .tried(archived: [], failed: names[3]))
+        for name in names { leader.data.files[name] = .ready }
+        try leader.expect(.offer([], past: Array(names.prefix(3))), .tried(archived: [], failed: names[3]), after: 10)
+        try leader.expect(
+            .offer([], past: Array(names.prefix(5))), .tried(archived: [names[5]], failed: nil), after: 20)
+        leader.data.files[names[5]] = .done
+        #expect(leader.survey() == .keep([first]), "the limit of the copies would stop all archiving")
     }
 
     @Test func `a restore_command that does not work delays a segment, but not for ever`() throws {

@@ -173,7 +173,6 @@ import Testing
             try waitUntil("the archiver has tried a later file, and is back at the first", within: 60) {
                 let failures = "select failed_count >= 9 and last_failed_wal = '\(backlog[0])' from pg_stat_archiver"
                 return try cluster.query(leader, failures) == "t"
-                    && access("\(leader.stateDirectory)/unarchived/\(backlog[0])", F_OK) != 0
             }
             unlink("\(leader.dataDirectory)/pg_wal/\(backlog[0])")
             try waitUntil("the standby has made a copy", within: 60) {
@@ -197,8 +196,9 @@ import Testing
                 try cluster.query(leader, "show archive_command") == command
             }
             let backlog = try site.segments(3, on: leader)
-            // The archiver tries the second one only after the agent has read back the first.
-            try site.waitForWhole(Array(backlog.prefix(2)))
+            try waitUntil("the agent has read back the first, and the archiver has tried a later one", within: 60) {
+                backlog.dropFirst().contains { site.size($0) > 0 }
+            }
             unlink("\(site.archive)/away")
             try site.waitForWhole((backlog + (try site.segments(1, on: leader))).map { "second." + $0 })
         }

@@ -10,10 +10,13 @@ struct WALSurveys {
     var changes = 0
     var isRunning = false
     var work: Task<Void, Never>?
-    /// Whether that step runs `archive_command`, or has changed the archiver's queue.
-    var isArchiving = false
+    var step: ArchiveWork?
+    /// Whether files may be hidden from the archiver that no running step returns to it.
+    var mayHaveWithheld = true
     /// The files that are written in `pg_wal`, while the machine wants to hear of base backups.
     var backups: DirectoryEvents?
+    /// Whether one has ended that the machine has not been told of.
+    var hasSeenBackup = false
     /// The file that was next for PostgreSQL's archiver.
     var oldest: String?
     var wasFailing = false
@@ -36,8 +39,12 @@ extension Agent {
         surveys.isRunning = true
         defer { surveys.isRunning = false }
         let (changes, runner) = (surveys.changes, self.runner)
+        if surveys.mayHaveWithheld, surveys.work == nil {
+            surveys.mayHaveWithheld = false
+            await runner.returnWithheldWAL()
+        }
         guard var survey = await runner.surveyWAL(on: runner.inputs.standbyTimeline) else { return }
-        survey.hasUnlabelledBackup = await hasSeenBackup(on: survey.history.timeline)
+        if await hasSeenBackup(on: survey.history.timeline) { surveys.hasSeenBackup = true }
         let oldest = survey.names(.ready).first
         let operations = PostgresOperations(layout: runner.layout, logger: logger)
         if surveys.wasFailing || oldest != nil && oldest == surveys.oldest,
@@ -46,7 +53,10 @@ extension Agent {
             (survey.failing, survey.failedAgo) = failure
         }
         (surveys.oldest, surveys.wasFailing) = (oldest, survey.failing != nil)
-        if surveys.changes == changes { yield(.walSurveyed(survey)) }
+        guard surveys.changes == changes else { return }
+        survey.hasUnlabelledBackup = surveys.hasSeenBackup
+        surveys.hasSeenBackup = false
+        yield(.walSurveyed(survey))
     }
 
     /// With `archive_mode = off`, PostgreSQL removes the history file of a base backup right after writing it.
@@ -63,15 +73,13 @@ extension Agent {
     func perform(_ id: EffectID, _ work: ArchiveWork) {
         var runner = self.runner
         runner.monitor = monitor
-        switch work {
-        case .archive, .offer, .mark: surveys.isArchiving = true
-        case .keep, .discard, .readBack: break
-        }
+        surveys.step = work
         surveys.work = Task { [runner] in
             let outcome = await runner.perform(work)
             surveys.changes += 1
             surveys.work = nil
-            surveys.isArchiving = false
+            surveys.step = nil
+            if case (.offer, .failed) = (work, outcome) { surveys.mayHaveWithheld = true }
             yield(.archiveWorkEnded(id, outcome))
             // The archiver tries its next file meanwhile.
             if case .mark = work { try? await Task.sleep(for: .milliseconds(100)) }
@@ -84,15 +92,18 @@ extension Agent {
         }
     }
 
-    /// Before a job starts an archiver or replaces the data. A command that is killed may leave a torn file in the archive, which
-    /// the agent then reports, but two at once may leave wrong bytes.
-    func finishArchiving(before job: Job) async {
-        switch job {
-        case .promote, .start, .restart, .demote, .rewind, .clone, .installRestore: break
+    /// Before a job starts PostgreSQL or changes its data, the archiver's queue must be as it was.
+    ///
+    /// - Parameter startsArchiver: whether the agent's own `archive_command` must have ended too. One that is killed may leave a
+    ///   torn file in the archive, which the agent then reports, but two at once may leave wrong bytes.
+    func finishArchiving(startsArchiver: Bool) async {
+        switch surveys.step {
+        case .offer?, .mark?: break
+        case .archive? where startsArchiver: break
         default: return
         }
-        guard surveys.isArchiving, let work = surveys.work else { return }
-        if await withDeadline(.seconds(10), { await work.value }) != nil || !surveys.isArchiving { return }
+        guard let work = surveys.work, await withDeadline(.seconds(10), { await work.value }) == nil, !Task.isCancelled
+        else { return }
         logger.warning("not waiting any longer for archive_command: this member tries that file again later")
         work.cancel()
         _ = await withDeadline(.seconds(5)) { await work.value }

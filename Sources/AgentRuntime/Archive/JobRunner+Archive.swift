@@ -1,7 +1,9 @@
+import AgentConfiguration
 import ChildProcesses
 import ClusterModel
 import Glibc
 import HighAvailability
+import LeaseGuard
 import Logging
 import PluginInterfaces
 import PostgresControl
@@ -113,9 +115,7 @@ extension JobRunner {
         // Several of these may run at once.
         let copy = path ?? "\(state.path)/history.probe.\(UInt32.random(in: 0 ... .max))"
         await blocking { _ = unlink(copy) }
-        // WAL-G would otherwise leave the following segments beside the file.
-        let line = "export WALG_DOWNLOAD_CONCURRENCY=1\n" + ArchiveCommandLine.expand(command, path: copy, file: file)
-        let end = await shell(line, within: time) { _ in }
+        let end = await shell(ArchiveCommandLine.expand(command, path: copy, file: file), within: time) { _ in }
         let hasFile = await blocking {
             defer { if path == nil { unlink(copy) } }
             return Files.exists(copy)
@@ -131,18 +131,27 @@ extension JobRunner {
     }
 
     func run(archiving command: String, file: String, path: String, within time: Duration) async -> CommandEnd {
-        await shell(ArchiveCommandLine.expand(command, path: path, file: file), within: time) { [logger] in
+        // A command that outlived the agent would run beside the next one.
+        let leash = setup.settings.guardProcess.executable ?? GuardClient.defaultExecutable
+        return await shell(ArchiveCommandLine.expand(command, path: path, file: file), within: time, leash: leash) {
+            [logger] in
             logger.info("archive_command: \($0)")
         }
     }
 
-    private func shell(_ line: String, within time: Duration, onLine: @escaping @Sendable (String) -> Void) async
+    /// The agent wants one file, and no work in the background. WAL-G would leave the following segments in `state_dir`. pgBackRest
+    /// would take a lock that stalls PostgreSQL's archiver, and would refuse a file that is not in the archiver's queue.
+    private static let oneFileOnly = ["WALG_DOWNLOAD_CONCURRENCY": "1", "PGBACKREST_ARCHIVE_ASYNC": "n"]
+
+    private func shell(
+        _ line: String, within time: Duration, leash: String? = nil, onLine: @escaping @Sendable (String) -> Void
+    ) async
         -> CommandEnd
     {
         await ChildProcess.run(
             PluginCommand(
                 "/bin/sh", ["-c", "cd \(ArchiveCommandLine.quoted(layout.dataDirectory)) || exit 126\n\(line)"],
-                deadline: time),
-            environment: inForce.childEnvironment, onLine: { _, line in onLine(line) }, logger: logger)
+                environment: Self.oneFileOnly, deadline: time),
+            environment: inForce.childEnvironment, leash: leash, onLine: { _, line in onLine(line) }, logger: logger)
     }
 }

@@ -1,5 +1,6 @@
 import ClusterModel
 import HighAvailability
+import Logging
 import PostgresControl
 import SystemServices
 
@@ -13,9 +14,7 @@ extension JobRunner {
         /// The files that were added to the queue, and those of them that `pg_wal` did not have.
         var added: [String] = []
         var brought: [String] = []
-        /// The files that were taken out of the queue, and the copies that were made for that.
-        var withdrawn: [String] = []
-        var copied: [String] = []
+        var withheld: Set<String> = []
     }
 
     /// What the archiver has done with an offer.
@@ -48,17 +47,15 @@ extension JobRunner {
         _ round: inout Round
     ) async throws(PostgresError) {
         let queue = ArchiverQueue(dataDirectory: layout.dataDirectory)
-        // A checkpoint removes a file that is out of the queue.
-        let (copied, failure) = await copy(past.filter { !data.kept.contains($0) })
-        loan.copied = copied
-        if let failure { throw PostgresError(.file, failure) }
         if !past.isEmpty { await letArchiverRest() }
         let before = try await monitor.archiverState(within: .seconds(5))
-        for name in past {
-            // The archiver has finished it meanwhile, so nothing holds up the queue.
-            guard try await blocking({ () throws(PostgresError) in try queue.withdraw(name) }) else { return }
-            loan.withdrawn.append(name)
+        loan.withheld = try await blocking { () throws(PostgresError) in
+            var withheld: Set<String> = []
+            for name in past where try queue.withhold(name) { withheld.insert(name) }
+            return withheld
         }
+        // The archiver has finished one meanwhile, so nothing holds up the queue.
+        guard loan.withheld.count == past.count else { return }
         for name in names {
             // Copies must not fill the disk of a primary.
             if !loan.brought.isEmpty, data.free / data.segmentSize < 16 + loan.brought.count { break }
@@ -83,6 +80,7 @@ extension JobRunner {
         // A checkpoint may remove a finished file with its status at once, but also one at the moment that it is added.
         var safelyQueued: Set<String> = []
         var lastSuccess = before
+        var idleRounds = 0
         var answeredAt = SystemClock.now()
         let until = answeredAt + .seconds(3600)
         while SystemClock.now() < min(until, answeredAt + ArchiveRules.commandLimit),
@@ -113,10 +111,14 @@ extension JobRunner {
                 if loan.added.isEmpty { return round.archived = state.lastArchived.map { [$0] } ?? [] }
             }
             if state.failures - lastSuccess.failures >= Self.archiverTries, let failed = state.lastFailed,
-                !loan.withdrawn.contains(failed)
+                await !blocking({ loan.withheld.contains(failed) && !queue.isWaiting(failed) })
             {
-                return round.failed = failed
+                // A checkpoint may have queued a withheld file again.
+                return round.failed = loan.withheld.contains(failed) ? nil : failed
             }
+            // It sleeps although it was woken, so it has nothing to try.
+            idleRounds = state.isBusy == false ? idleRounds + 1 : 0
+            if idleRounds > 40 { break }
         }
         throw PostgresError(.timedOut, "PostgreSQL's archiver has not come to it")
     }
@@ -124,23 +126,28 @@ extension JobRunner {
     /// Restores the queue. Returns the files that the archiver has finished at the last moment.
     private func takeBack(_ loan: Loan, _ data: WALSurvey, archived: [String]) async throws(PostgresError) -> [String] {
         let queue = ArchiverQueue(dataDirectory: layout.dataDirectory)
-        let returning = loan.withdrawn.filter { !archived.contains($0) }
-        let finished = try await blocking { () throws(PostgresError) in
+        return try await blocking { () throws(PostgresError) in
+            defer { _ = queue.wake() }
+            try queue.returnWithheld()
             var finished: [String] = []
             for name in loan.added where !archived.contains(name) {
-                if try !queue.withdraw(name), queue.isFinished(name) { finished.append(name) }
+                if try !queue.takeBack(name, wasDone: data.files[name] != .unmarked), queue.isFinished(name) {
+                    finished.append(name)
+                }
             }
             for name in loan.brought where !name.hasSuffix(".history") { try queue.remove(name) }
-            for name in returning { _ = try queue.add(name, from: try path(of: name), data) }
-            _ = queue.wake()
             return finished
         }
-        guard !loan.copied.isEmpty else { return finished }
-        // A checkpoint that has just seen the status `done` removes the file in a moment.
-        await Task { try? await Task.sleep(for: .milliseconds(200)) }.value
-        let lost = await blocking { returning.filter { !queue.has($0) } }
-        try await discard(loan.copied.filter { !lost.contains($0) })
-        return finished
+    }
+
+    /// Repairs the queue after an agent that was killed during an offer.
+    func returnWithheldWAL() async {
+        let queue = ArchiverQueue(dataDirectory: layout.dataDirectory)
+        do throws(PostgresError) {
+            try await blocking { () throws(PostgresError) in try queue.returnWithheld() }
+        } catch {
+            logger.warning("\(error)")
+        }
     }
 
     /// Waits a little for the archiver to give up its file. pgBackRest's asynchronous mode waits in vain for a minute if a file

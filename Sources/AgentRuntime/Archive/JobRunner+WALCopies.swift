@@ -14,6 +14,7 @@ extension JobRunner {
     ///
     /// - Parameter leader: see ``WALCopies/toKeep(_:leader:published:)``.
     func keepUnarchivedWAL(upTo leader: TimelineAncestry? = nil) async {
+        await returnWithheldWAL()
         guard let survey = await surveyWAL() else { return }
         surveyed(survey)
         let wanted = WALCopies.toKeep(survey, leader: leader, published: inputs.archiveProgress)

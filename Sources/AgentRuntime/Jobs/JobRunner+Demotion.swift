@@ -44,6 +44,7 @@ extension JobRunner {
 
     /// Archives what the archiver of a primary that has shut down has left, and the segment with the shutdown checkpoint.
     private func archiveRest(by command: String) async {
+        await finishArchiving(true)
         let directory = layout.dataDirectory
         let files: [String]
         do throws(PostgresError) {

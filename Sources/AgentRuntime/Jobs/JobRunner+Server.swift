@@ -16,6 +16,7 @@ extension JobRunner {
         let isStandby: Bool
         switch role {
         case .primary(let fence):
+            await finishArchiving(true)
             tell(try await files.prepareStart(as: .primary, synchronousStandbyNames: standbyNames))
             server = postmaster(.primary, fence)
             isStandby = false
@@ -164,6 +165,7 @@ extension JobRunner {
             stopped = try await stop(.fast)
         }
         guard stopped == .done else { return stopped }
+        await finishArchiving(false)
         return try await start(role)
     }
 
@@ -171,6 +173,7 @@ extension JobRunner {
         _ fence: Fence, _ from: Timeline, _ target: Timeline
     ) async throws(PostgresError) -> JobEnd {
         guard let client = link.client else { return .failed("the guard is not connected") }
+        await finishArchiving(true)
         try await TimelineNumbers.leaveOut(dataDirectory: layout.dataDirectory, from: from, to: target)
         if !inputs.doomedSlots.isEmpty {
             do throws(PostgresError) {

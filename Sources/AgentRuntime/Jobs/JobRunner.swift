@@ -32,6 +32,8 @@ struct JobRunner: Sendable {
     var isSuccessorReceiving: @Sendable () async -> Bool = { false }
     /// How long a primary waits for its standbys and its archiver after its shutdown checkpoint.
     var lingering = Duration.seconds(1)
+    /// Waits for the agent's work on the archiver's queue, and if an archiver is about to start, for its own `archive_command`.
+    var finishArchiving: @Sendable (_ startsArchiver: Bool) async -> Void = { _ in }
     var surveyed: @Sendable (WALSurvey) -> Void = { _ in }
     var foundStray: @Sendable (Timeline) -> Void = { _ in }
     var explained: @Sendable (ExitCause) -> Void = { _ in }
@@ -76,7 +78,10 @@ struct JobRunner: Sendable {
 
     func carryOut(_ job: Job) async -> JobEnd {
         do throws(PostgresError) {
-            if job.worksWithoutServer, !job.stopsItself { try await requireNoServer() }
+            if job.worksWithoutServer, !job.stopsItself {
+                await finishArchiving(false)
+                try await requireNoServer()
+            }
             if job.worksWithoutServer, !job.installsRestore {
                 try await blocking { [layout] () throws(PostgresError) in
                     try RestorePlace(dataDirectory: layout.dataDirectory).requireNoInstallation()

@@ -20,7 +20,7 @@ public struct BackupPlan: Hashable, Sendable {
     /// ``jobs``, after the job that carries out ``schedule``.
     public var allJobs: [BackupJob] {
         guard let schedule else { return jobs }
-        var command = "matriarch backup create -c {config}"
+        var command = "matriarch backup create -c {config} --member={name}"
         if let keep { command += " --keep=\(keep)" }
         if let keepFor { command += " --keep-for=\(keepFor.components.seconds)s" }
         var name = "wal_archive"

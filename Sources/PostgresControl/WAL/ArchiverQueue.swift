@@ -30,6 +30,8 @@ package struct ArchiverQueue: Sendable {
         if replaces, source != path(file) { try Files.copyTree(source, to: path(file)) }
         guard has(file) else { throw PostgresError(.file, "\(source) does not exist any more") }
         try UnarchivedWAL.mark(file, as: .ready, dataDirectory: dataDirectory)
+        // Monitoring takes this time for the beginning of its wait.
+        utimes(status(file) + ".ready", nil)
         return isNew
     }
 
@@ -43,10 +45,35 @@ package struct ArchiverQueue: Sendable {
         return segment.end <= data.end || data.files[file].map { $0 != .unmarked } == true
     }
 
-    /// Takes a file out of the queue. Returns false if it was not there any more.
-    package func withdraw(_ file: String) throws(PostgresError) -> Bool {
-        if rename(status(file) + ".ready", status(file) + ".done") == 0 { return true }
-        guard errno == ENOENT else { throw Files.failure("rename", status(file) + ".ready") }
+    /// Takes back a file that was added, and gives it its former status. Returns false if it was not in the queue any more.
+    package func takeBack(_ file: String, wasDone: Bool) throws(PostgresError) -> Bool {
+        try wasDone ? change(file, from: ".ready", to: ".done") : Files.remove(status(file) + ".ready")
+    }
+
+    /// Hides a file from the archiver for a moment. Returns false if it was not in the queue any more.
+    ///
+    /// PostgreSQL keeps a file without a status, and `pg_backup_stop` goes on waiting for it. In time, a checkpoint queues it again.
+    package func withhold(_ file: String) throws(PostgresError) -> Bool {
+        try change(file, from: ".ready", to: Self.withheld)
+    }
+
+    /// Returns all hidden files to the queue, also those of an agent that was killed.
+    package func returnWithheld() throws(PostgresError) {
+        for name in try Files.list(status("")) ?? [] where name.hasSuffix(Self.withheld) {
+            let file = String(name.dropLast(Self.withheld.count))
+            if has(file), !isFinished(file) {
+                _ = try change(file, from: Self.withheld, to: ".ready")
+            } else {
+                try Files.remove(status(name))
+            }
+        }
+    }
+
+    private static let withheld = ".withheld"
+
+    private func change(_ file: String, from old: String, to new: String) throws(PostgresError) -> Bool {
+        if rename(status(file) + old, status(file) + new) == 0 { return true }
+        guard errno == ENOENT else { throw Files.failure("rename", status(file) + old) }
         return false
     }
 

@@ -154,6 +154,7 @@ public enum UnarchivedWAL {
 
     /// After a rewind or a copy, the queue is the source's. That member archives it.
     package static func clearQueue(dataDirectory: String) throws(PostgresError) {
+        try ArchiverQueue(dataDirectory: dataDirectory).returnWithheld()
         for file in try files(dataDirectory: dataDirectory, includesLast: false) {
             try markArchived(file, dataDirectory: dataDirectory)
         }

@@ -166,14 +166,15 @@ extension SimulatedCluster {
         _ node: SimulatedMember, _ names: [String], past: [String], _ end: @escaping (ArchiveWork.Outcome) -> Void
     ) {
         let (instance, run) = (node.instance, node.postgres.run?.started)
-        let withdrawn = past.filter { node.wal.files[$0] == .ready }
-        let copied = Set(withdrawn).subtracting(node.wal.kept)
-        node.wal.kept.formUnion(copied)
-        for name in withdrawn { node.wal.files[name] = .done }
+        let withheld = past.filter { node.wal.files[$0] == .ready }
+        for name in withheld { node.wal.files[name] = .unmarked }
+        func returnWithheld() {
+            for name in withheld where node.wal.files[name] == .unmarked { node.wal.files[name] = .ready }
+        }
         for name in names { node.wal.files[name] = .ready }
         node.wal.attempts = []
         func watch() {
-            guard node.instance == instance else { return }
+            guard node.instance == instance else { return returnWithheld() }
             let archived = node.wal.attempts.filter(\.hasSucceeded).map(\.file)
             let failed = node.wal.attempts.first { !$0.hasSucceeded && !past.contains($0.file) }?.file
             let isComplete = names.isEmpty ? !archived.isEmpty : names.allSatisfy(archived.contains)
@@ -181,8 +182,7 @@ extension SimulatedCluster {
                 return after(.milliseconds(20), watch)
             }
             for name in names where node.wal.files[name] == .ready { node.wal.files[name] = .done }
-            for name in withdrawn where !archived.contains(name) { node.wal.files[name] = .ready }
-            node.wal.kept.subtract(copied)
+            returnWithheld()
             end(.tried(archived: archived, failed: failed))
         }
         watch()

@@ -46,14 +46,21 @@ enum BackupRules {
 
     /// Whether a job that is due can begin now.
     static func isReady(_ job: BackupJob, after last: BackupRun?, _ world: World) -> Bool {
-        if job.isBuiltIn {
-            if world.archive.report.look == 0 || world.archive.report.isBackupRunning { return false }
-        } else if job.prefersStandby, world.backupDuty.awaitsStandby(at: world.now) {
-            return false
-        }
+        let report = world.archive.report
+        if job.isBuiltIn, report.isBackupRunning || report.look == 0 && report.failure == nil { return false }
+        if job.prefersStandby, awaitsStandby(for: job, world) { return false }
         let changedAt = world.backupDuty.changedAt
         if let end = last?.endedAt, end < changedAt, changedAt <= world.wall { return true }
         return last.flatMap(retryTime).map { world.wall >= $0 || $0 - world.wall > longestPause } ?? true
+    }
+
+    private static func awaitsStandby(for job: BackupJob, _ world: World) -> Bool {
+        guard job.isBuiltIn else { return world.backupDuty.awaitsStandby(at: world.now) }
+        guard let view = world.view, view.members.count > 1, view.archiveBackupMembers.first?.name == view.leader?.name
+        else { return false }
+        // A standby first has to look into the archive.
+        let age = world.wall - world.backupDuty.changedAt
+        return world.backupDuty.awaitsStandby(at: world.now) || (.zero ..< .seconds(45)).contains(age)
     }
 
     /// Who runs a job; nil if no member can. The members take turns after failures.

@@ -5,9 +5,12 @@ struct ArchiveAttempts: Hashable, Sendable {
     private(set) var files: [String: FileAttempts] = [:]
     /// How many files this member has archived. It orders successes and failures.
     private(set) var successes = 0
-    /// How often the archiver was made to try a file behind one that fails, since the last success.
-    private(set) var probes = 0
     private(set) var nextProbeAt = Instant.distantPast
+    /// The file behind a failing one for which the archiver has failed too, and when it was first tried.
+    private var probed: String?
+    private var probedAt = Instant.distantPast
+    /// When the archiver last failed for a file that it was offered.
+    private var refusedAt: Instant?
     private var nextReadAt = Instant.distantPast
     /// Since when `restore_command` has fetched nothing, not even a file that was archived.
     private var unreadableSince: Instant?
@@ -24,6 +27,17 @@ struct ArchiveAttempts: Hashable, Sendable {
     /// Whether files are archived without a read-back.
     func isBlind(at now: Instant) -> Bool { unreadableSince.map { now - $0 >= Self.readPatience } == true }
 
+    /// Whether newer WAL can wait for a file that is likely to fail. A failure takes the archiver two seconds.
+    func mayDelayQueue(at now: Instant) -> Bool { refusedAt.map { now - $0 >= .seconds(15) } ?? true }
+
+    /// The file that the archiver should try while `name` fails: the newest, which the archive cannot have yet. A full disk tears
+    /// each file that is tried, so it stays the same one until the wait has doubled.
+    func probe(behind name: String, among others: [String], at now: Instant) -> String? {
+        guard let probed, others.contains(probed) else { return others.last }
+        let waited = probedAt - (files[name]?.since ?? now)
+        return now - probedAt < max(.seconds(30), waited) ? probed : others.last
+    }
+
     mutating func keep(where isOpen: (String) -> Bool) {
         files = files.filter { isOpen($0.key) }
     }
@@ -31,7 +45,7 @@ struct ArchiveAttempts: Hashable, Sendable {
     mutating func noteSuccess(_ name: String) {
         files[name] = nil
         successes += 1
-        probes = 0
+        probed = nil
         nextProbeAt = .distantPast
     }
 
@@ -54,6 +68,7 @@ struct ArchiveAttempts: Hashable, Sendable {
 
     mutating func noteFailure(_ name: String, _ why: String, at now: Instant) {
         unreadableSince = nil
+        refusedAt = now
         change(name, at: now) { [successes] in $0.noteFailure(why, successes: successes, at: now) }
     }
 
@@ -62,9 +77,12 @@ struct ArchiveAttempts: Hashable, Sendable {
     }
 
     /// The longer an outage of the archive lasts, the less often the queue is disturbed.
-    mutating func noteProbe(past name: String, at now: Instant) {
+    mutating func noteProbe(past name: String, failed: String?, at now: Instant) {
         let age = now - (files[name]?.since ?? now)
-        probes += 1
+        if let failed, failed != probed {
+            probed = failed
+            probedAt = now
+        }
         nextProbeAt = now + min(max(age / 2, FileAttempts.retryInterval), .seconds(60))
         files[name]?.checkAgain()
     }

@@ -118,8 +118,9 @@ package struct ArchiveLedger: Hashable, Sendable {
         for (name, tried) in attempts.files where tried.isRefused {
             let isPassed = tried.passedAt != nil
             // The archive has the real history, or another member's end of the segment.
+            let isTaken = tried.isDifferent || isPassed
             let isNeedless =
-                data.placeholders.contains(name) && (tried.isDifferent || isPassed) || data.isAbandoned(name)
+                data.placeholders.contains(name) && isTaken || data.isAbandoned(name) && (isTaken || !data.canReadBack)
             if isNeedless || isPassed && (tried.isGivenUp || lacksRoom) { settle(name) }
         }
     }
@@ -246,7 +247,10 @@ package struct ArchiveLedger: Hashable, Sendable {
 
     private mutating func noteOffer(_ names: [String], past: [String], _ outcome: ArchiveWork.Outcome, at now: Instant)
     {
-        if let first = past.first { attempts.noteProbe(past: first, at: now) }
+        if let first = past.first {
+            let failed: String? = if case .tried(_, let failed) = outcome { failed } else { nil }
+            attempts.noteProbe(past: first, failed: failed, at: now)
+        }
         var rest = names
         var why = "PostgreSQL's archiver has not taken it"
         switch outcome {

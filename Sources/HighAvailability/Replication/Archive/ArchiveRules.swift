@@ -38,10 +38,10 @@ package enum ArchiveRules {
         let refused = data.files.keys.filter(world.archiveLedger.isRefused)
         let endangered = Set(refused + leftToOthers(world, data)).subtracting(data.kept).sorted()
         let room = WALCopies.room(data, leaving: 2 * world.settings.minimumFreeSpace)
-        // One that holds up the queue is worth more space, because its copy frees the rest.
-        let blocking = endangered.filter { $0 == data.blocking }.prefix(WALCopies.room(data, leaving: 0))
-        let names = room > 0 ? endangered.prefix(room) : blocking
-        return names.isEmpty ? nil : .keep(Array(names))
+        // The copy of a file that holds up the queue frees all others, so only the disk limits it.
+        let blocking = endangered.filter { $0 == data.blocking && data.freeForCopies > 2 * data.segmentSize }
+        let names = blocking.isEmpty ? Array(endangered.prefix(room)) : blocking
+        return names.isEmpty ? nil : .keep(names)
     }
 
     /// The segments in `pg_wal` that the leader does not archive.
@@ -71,19 +71,16 @@ package enum ArchiveRules {
         if data.canReadBack, !tried.isChecked, attempts.mayRead(at: world.now), world.now >= tried.nextAt {
             return .readBack(name)
         }
-        return probe(tried, world, data)
+        return probe(behind: name, world, data)
     }
 
-    /// Only the success of another file shows that the archive works. A full disk tears each file that is tried, so they are the
-    /// same two, and one more each time that the wait has doubled.
-    private static func probe(_ tried: FileAttempts, _ world: World, _ data: WALSurvey) -> ArchiveWork? {
-        let ready = data.names(.ready)
-        let periods = UInt64(max(0, (world.now - tried.since).components.seconds / 120))
-        let depth = 1 + world.archiveLedger.attempts.probes % (2 + 64 - periods.leadingZeroBitCount)
-        let past = Array(ready.prefix(min(depth, max(1, ready.count - 1))))
-        guard past.count(where: { !data.kept.contains($0) }) <= WALCopies.room(data, leaving: 0) else { return nil }
-        if past.count < ready.count { return .offer([], past: past) }
-        return step(for: Array(due(world, data).prefix(1)), world, data) { .offer($0, past: past) }
+    /// Only the success of another file shows that the archive works.
+    private static func probe(behind name: String, _ world: World, _ data: WALSurvey) -> ArchiveWork? {
+        let others = data.names(.ready).filter { $0 != name }
+        guard let probe = world.archiveLedger.attempts.probe(behind: name, among: others, at: world.now) else {
+            return step(for: Array(due(world, data).prefix(1)), world, data) { .offer($0, past: [name]) }
+        }
+        return .offer([], past: [name] + others.prefix { $0 != probe })
     }
 
     private static func isPredecessorActive(_ world: World) -> Bool {
@@ -100,8 +97,8 @@ package enum ArchiveRules {
             return step(for: Array(names.prefix(1)), world, data) { .archive($0[0]) }
         }
         let likely = names.filter { world.archiveLedger.attempts[$0]?.isSuspect != true }
-        // A failure takes the archiver seconds, so it must have nothing else to do.
-        let chosen = likely.isEmpty && data.names(.ready).isEmpty ? names : likely
+        let mayFail = data.names(.ready).isEmpty || world.archiveLedger.attempts.mayDelayQueue(at: world.now)
+        let chosen = likely.isEmpty && mayFail ? names : likely
         return step(for: Array(chosen.prefix(batch)), world, data) { .offer($0, past: []) }
     }
 

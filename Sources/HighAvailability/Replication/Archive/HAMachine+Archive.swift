@@ -62,7 +62,7 @@ extension HAMachine {
             record(
                 "archive.passed", .warning,
                 "passing over \(name): archive_command fails for it although other files succeed, and restore_command "
-                    + "returns the same bytes. This member keeps a copy for an hour, and tries it twice more")
+                    + "returns the same bytes. This member keeps a copy, and tries it again during the next hour")
         }
     }
 

@@ -26,7 +26,17 @@ struct SkippedTimelines: Hashable, Sendable {
     /// Whether the leader has to survey its WAL for this, although it does not archive.
     func needsSurvey(_ world: World) -> Bool {
         guard world.term != nil, world.isRunningPrimary, let timeline = world.sample?.timeline else { return false }
-        return timeline.number > 2 && (timeline != surveyed || open != nil)
+        return timeline.number > 2 && (timeline != surveyed || open != nil && suggestsArchive(world))
+    }
+
+    private func suggestsArchive(_ world: World) -> Bool {
+        world.sample?.archiveMode != .off || world.archiveLedger.survey?.canReadBack == true
+            || !world.backupJobs.isEmpty
+            || hadReceiver || Self.hasReceiver(world)
+    }
+
+    private static func hasReceiver(_ world: World) -> Bool {
+        world.sample?.senders.contains { $0.applicationName.contains("receive") } == true
     }
 
     /// Whether the other members' keys should be read again.
@@ -39,9 +49,7 @@ struct SkippedTimelines: Hashable, Sendable {
             surveyed = data.history.timeline
             surveyedSince = world.wall
         }
-        if world.sample?.senders.contains(where: { $0.applicationName.contains("receive") }) == true {
-            hadReceiver = true
-        }
+        if Self.hasReceiver(world) { hadReceiver = true }
         noteBackups(data, world)
         let first = Self.numbers(skippedBy: data.history).first { number in
             let name = TimelineAncestry.fileName(number)
@@ -101,9 +109,7 @@ struct SkippedTimelines: Hashable, Sendable {
         let archives = world.sample?.archiveMode != .off
         // With both commands, the agent is about to archive a placeholder.
         let patience: Duration = archives && data.canReadBack ? .seconds(40) : .seconds(8)
-        guard archives || data.canReadBack || hadReceiver || !world.backupJobs.isEmpty,
-            world.now - openSince >= patience
-        else { return nil }
+        guard suggestsArchive(world), world.now - openSince >= patience else { return nil }
         let name = TimelineAncestry.fileName(open)
         return
             "timeline \(open) was skipped, and \(name) is not known to be in the WAL archive. Without that history file, a "
