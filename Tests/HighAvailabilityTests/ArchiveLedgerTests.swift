@@ -154,7 +154,7 @@ struct ArchiveLedgerTests {
         let names = (10...15).map { Leader.name(2, $0) }
         for name in names.prefix(4) { leader.data.files[name] = .ready }
         leader.data.failing = first
-        leader.data.kept = Set((0..<200).map { "\(Leader.name(1, $0)).partial" })
+        leader.data.kept = Set((UInt64(0)..<200).map { "\(Leader.name(1, $0)).partial" })
         try leader.expect(.offer([], past: Array(names.prefix(3))), .tried(archived: [], failed: names[3]))
         for name in names { leader.data.files[name] = .ready }
         try leader.expect(.offer([], past: Array(names.prefix(3))), .tried(archived: [], failed: names[3]), after: 10)
