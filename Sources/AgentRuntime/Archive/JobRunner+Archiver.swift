@@ -9,6 +9,10 @@ extension JobRunner {
     /// The archiver gives up a file after so many failures.
     private static let archiverTries: Int64 = 3
 
+    var archivesAsStandby: Bool {
+        layout.configuredParameters.contains { $0.name == "archive_mode" && $0.value == "always" }
+    }
+
     /// What has to be undone after an offer.
     private struct Loan {
         /// The files that were added to the queue, and those of them that `pg_wal` did not have.
@@ -51,11 +55,12 @@ extension JobRunner {
         let before = try await monitor.archiverState(within: .seconds(5))
         loan.withheld = try await blocking { () throws(PostgresError) in
             var withheld: Set<String> = []
-            for name in past where try queue.withhold(name) { withheld.insert(name) }
+            let ends = past.isEmpty ? [] : try queue.backupEnds()
+            for name in past + ends where try queue.withhold(name) { withheld.insert(name) }
             return withheld
         }
         // The archiver has finished one meanwhile, so nothing holds up the queue.
-        guard loan.withheld.count == past.count else { return }
+        guard loan.withheld.isSuperset(of: past) else { return }
         for name in names {
             // Copies must not fill the disk of a primary.
             if !loan.brought.isEmpty, data.free / data.segmentSize < 16 + loan.brought.count { break }

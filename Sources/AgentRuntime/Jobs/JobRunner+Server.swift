@@ -21,6 +21,7 @@ extension JobRunner {
             server = postmaster(.primary, fence)
             isStandby = false
         case .standby(let upstream):
+            await finishArchiving(archivesAsStandby)
             try await finishDemotion()
             await keepUnarchivedWAL()
             if let primary = inputs.restoredPrimary { try await discardAbandonedWAL(following: primary) }

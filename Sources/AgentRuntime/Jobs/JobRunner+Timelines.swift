@@ -51,7 +51,7 @@ extension JobRunner {
         }
         let files = try await RemoteServer(endpoint: endpoint(leader), layout: layout)
             .historyFiles(of: missing, within: .seconds(5))
-        let archives = layout.configuredParameters.contains { $0.name == "archive_mode" && $0.value == "always" }
+        let archives = archivesAsStandby
         try await blocking { () throws(PostgresError) in
             for (timeline, text) in files {
                 try Files.replace(path(timeline), with: Array(text.utf8), mode: 0o600)

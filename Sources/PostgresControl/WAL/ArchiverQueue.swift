@@ -57,6 +57,18 @@ package struct ArchiverQueue: Sendable {
         try change(file, from: ".ready", to: Self.withheld)
     }
 
+    /// The waiting segments in which a base backup ends. `pg_backup_stop` waits only for that one, and relies on the archiver's order
+    /// for the earlier ones.
+    package func backupEnds() throws(PostgresError) -> [String] {
+        var ends: [String] = []
+        for file in try Files.list(path("")) ?? [] where file.hasSuffix(".backup") {
+            // `0/3000138 (file 000000010000000000000003)`
+            guard let place = BackupLabel(try Files.readText(path(file)) ?? "")["STOP WAL LOCATION"] else { continue }
+            ends.append(String(place.dropLast().suffix(24)))
+        }
+        return ends.filter(isWaiting)
+    }
+
     /// Returns all hidden files to the queue, also those of an agent that was killed.
     package func returnWithheld() throws(PostgresError) {
         for name in try Files.list(status("")) ?? [] where name.hasSuffix(Self.withheld) {
