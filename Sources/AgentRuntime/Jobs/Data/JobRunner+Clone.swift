@@ -147,7 +147,7 @@ extension JobRunner {
         await keepUnarchivedWAL(upTo: history)
         // In these cases the old data is not there any more afterwards.
         if let history, removesOld || goesFirst != nil || method.keepsData {
-            let isKept = await keepDivergedWAL(past: history, isLinked: goesFirst != nil)
+            let isKept = await keepDivergedWAL(past: history, isLinked: goesFirst != nil, isForced: removesOld)
             if !isKept, !removesOld {
                 return DataFault(
                     text: "the old data is kept because the WAL that exists only on this member cannot be saved",

@@ -17,9 +17,10 @@ extension JobRunner {
     /// - Parameters:
     ///   - leader: the history of the server that this one is to follow.
     ///   - isLinked: keeps the files themselves, which need no more space. Only for data that is about to be removed.
+    ///   - isForced: whether that data is removed even if its WAL is not kept completely.
     /// - Returns: whether everything is kept that the leader does not have.
     @discardableResult
-    func keepDivergedWAL(past leader: TimelineAncestry, isLinked: Bool = false) async -> Bool {
+    func keepDivergedWAL(past leader: TimelineAncestry, isLinked: Bool = false, isForced: Bool = false) async -> Bool {
         let diverged = self.diverged
         let directory = layout.dataDirectory
         if await isAbandonedByRestore(directory, leader: leader) {
@@ -56,7 +57,7 @@ extension JobRunner {
             try await remove(unfinished: diverged.draft)
             try await blocking { () throws(PostgresError) in try diverged.prepare() }
             // Data that is not kept completely stays, and PostgreSQL would recycle a linked file in place.
-            guard !isLinked || wal.files.count <= WALCopies.most else {
+            guard !isLinked || isForced || wal.files.count <= WALCopies.most else {
                 logger.warning("\(lost). The WAL is not kept, because it has more than \(WALCopies.most) files")
                 return false
             }
