@@ -44,7 +44,7 @@ extension Agent {
         let (logger, errors, output) = (self.logger, TellingLine(), TellingLine())
         let end = await ChildProcess.run(
             command, environment: inForce.childEnvironment, grace: .seconds(20),
-            leash: local.guardProcess.executable ?? GuardClient.defaultExecutable,
+            leash: link.executable,
             onLine: { stream, line in
                 (stream == .standardError ? errors : output).add(line)
                 logger.info("backup: \(line)")

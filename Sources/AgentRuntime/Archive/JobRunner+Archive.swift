@@ -3,7 +3,6 @@ import ChildProcesses
 import ClusterModel
 import Glibc
 import HighAvailability
-import LeaseGuard
 import Logging
 import PluginInterfaces
 import PostgresControl
@@ -132,9 +131,8 @@ extension JobRunner {
 
     func run(archiving command: String, file: String, path: String, within time: Duration) async -> CommandEnd {
         // A command that outlived the agent would run beside the next one.
-        let leash = setup.settings.guardProcess.executable ?? GuardClient.defaultExecutable
-        return await shell(ArchiveCommandLine.expand(command, path: path, file: file), within: time, leash: leash) {
-            [logger] in
+        let line = ArchiveCommandLine.expand(command, path: path, file: file)
+        return await shell(line, within: time, leash: link.executable) { [logger] in
             logger.info("archive_command: \($0)")
         }
     }

@@ -19,6 +19,8 @@ extension JobRunner {
         var added: [String] = []
         var brought: [String] = []
         var withheld: Set<String> = []
+        /// The changes of the status files. A checkpoint may remove a finished file with its status at once.
+        let statuses = DirectoryEvents()
     }
 
     /// What the archiver has done with an offer.
@@ -61,15 +63,23 @@ extension JobRunner {
         }
         // The archiver has finished one meanwhile, so nothing holds up the queue.
         guard loan.withheld.isSuperset(of: past) else { return }
+        await blocking { [statuses = loan.statuses] in statuses.follow(queue.statusDirectory) }
+        // A file that cannot be added must not keep the others from the archive.
+        var refusal: PostgresError?
         for name in names {
             // Copies must not fill the disk of a primary.
             if !loan.brought.isEmpty, data.free / data.segmentSize < 16 + loan.brought.count { break }
-            let isBrought = try await blocking { () throws(PostgresError) in
-                try queue.add(name, from: try path(of: name), data)
+            do throws(PostgresError) {
+                let isBrought = try await blocking { () throws(PostgresError) in
+                    try queue.add(name, from: try path(of: name), data)
+                }
+                loan.added.append(name)
+                if isBrought { loan.brought.append(name) }
+            } catch {
+                refusal = refusal ?? error
             }
-            loan.added.append(name)
-            if isBrought { loan.brought.append(name) }
         }
+        if let refusal, loan.added.isEmpty { throw refusal }
         try await watch(loan, since: before, monitor, &round)
     }
 
@@ -82,8 +92,7 @@ extension JobRunner {
             throw PostgresError(.refused, "PostgreSQL's archiver is not running")
         }
         var waiting = loan.added
-        // A checkpoint may remove a finished file with its status at once, but also one at the moment that it is added.
-        var safelyQueued: Set<String> = []
+        var changedStatuses: Set<String> = []
         var lastSuccess = before
         var idleRounds = 0
         var answeredAt = SystemClock.now()
@@ -92,16 +101,11 @@ extension JobRunner {
             (try? await Task.sleep(for: .milliseconds(50))) != nil
         {
             let isRunning = await blocking { archiver.isRunning }
-            for name in waiting {
-                let (isWaiting, isFinished, exists) = await blocking {
-                    (queue.isWaiting(name), queue.isFinished(name), queue.has(name))
-                }
-                if isWaiting {
-                    if exists { safelyQueued.insert(name) }
-                    continue
-                }
+            for name in waiting where await !blocking({ queue.isWaiting(name) }) {
                 waiting.removeAll { $0 == name }
-                if isFinished || safelyQueued.contains(name) { round.archived.append(name) }
+                let (isFinished, changes) = await blocking { (queue.isFinished(name), loan.statuses.takeNames()) }
+                changedStatuses.formUnion(changes)
+                if isFinished || changedStatuses.contains(name + ".done") { round.archived.append(name) }
             }
             if !loan.added.isEmpty, waiting.isEmpty { return }
             guard isRunning else { throw PostgresError(.program, "PostgreSQL's archiver has exited") }
@@ -125,7 +129,7 @@ extension JobRunner {
             idleRounds = state.isBusy == false ? idleRounds + 1 : 0
             if idleRounds > 40 { break }
         }
-        throw PostgresError(.timedOut, "PostgreSQL's archiver has not come to it")
+        throw PostgresError(.timedOut, "PostgreSQL's archiver has not tried the file in time")
     }
 
     /// Restores the queue. Returns the files that the archiver has finished at the last moment.

@@ -172,7 +172,7 @@ struct JobRunner: Sendable {
         let layout = self.layout
         let logger = self.logger
         let environment = inForce.childEnvironment
-        let leash = setup.settings.guardProcess.executable ?? GuardClient.defaultExecutable
+        let leash = link.executable
         let reporter = reporter ?? ProgressReporter(logger: logger, progress)
         let mark = processes.mark
         var context = JobContext(

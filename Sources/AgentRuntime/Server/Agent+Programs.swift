@@ -18,7 +18,7 @@ extension Agent {
         let layout = inForce.layout
         let postmaster = machine.duties.isServerUp ? link.state.withLock { $0.told } : nil
         let guardProcess = link.client?.latestStatus.pid
-        let installedGuard = setup.settings.guardProcess.executable ?? GuardClient.defaultExecutable
+        let installedGuard = link.executable
         return { [self] in
             var comparisons = health.withLock { $0.programs }
             let outdated = OutdatedProgram.allCases.filter { program in

@@ -10,6 +10,8 @@ public enum ControlFile {
         public var catalogVersion: UInt32
         public var walBlockSize: UInt32
         public var walSegmentSize: UInt32
+        /// Where the recovery from the last checkpoint begins.
+        var redo: LSN
     }
 
     public typealias Content = (data: ControlData, geometry: Geometry)
@@ -119,7 +121,7 @@ public enum ControlFile {
         let geometry = Geometry(
             controlVersion: version, catalogVersion: fields.unsigned32(12),
             walBlockSize: fields.unsigned32(224 + moved.wal),
-            walSegmentSize: fields.unsigned32(228 + moved.wal))
+            walSegmentSize: fields.unsigned32(228 + moved.wal), redo: LSN(fields.unsigned64(40)))
         return (data, geometry)
     }
 
@@ -161,7 +163,8 @@ public enum ControlFile {
         func number(_ label: String) -> UInt32 { values[label].flatMap { UInt32($0) } ?? 0 }
         let geometry = Geometry(
             controlVersion: number("pg_control version number"), catalogVersion: number("Catalog version number"),
-            walBlockSize: block, walSegmentSize: segment)
+            walBlockSize: block, walSegmentSize: segment,
+            redo: values["Latest checkpoint's REDO location"].flatMap { LSN(text: $0) } ?? .zero)
         return (data, geometry)
     }
 

@@ -52,7 +52,7 @@ package enum ArchiveEnd {
             }
             if let published, published.systemIdentifier == control.systemIdentifier, published.end > gap.start {
                 return
-                    "\(problem), to which the leader has written WAL up to \(published.end): \(gap.name) is missing. \(remedy)"
+                    "\(problem): \(gap.name) is missing, and the leader's WAL extends to \(published.end). \(remedy)"
             }
         }
         do {

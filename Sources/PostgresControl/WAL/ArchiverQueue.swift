@@ -9,8 +9,10 @@ package struct ArchiverQueue: Sendable {
         self.dataDirectory = dataDirectory
     }
 
+    package var statusDirectory: String { dataDirectory + "/pg_wal/archive_status" }
+
     private func path(_ file: String) -> String { "\(dataDirectory)/pg_wal/\(file)" }
-    private func status(_ file: String) -> String { "\(dataDirectory)/pg_wal/archive_status/\(file)" }
+    private func status(_ file: String) -> String { "\(statusDirectory)/\(file)" }
 
     package func has(_ file: String) -> Bool { Files.exists(path(file)) }
     package func isWaiting(_ file: String) -> Bool { Files.exists(status(file) + ".ready") }

@@ -81,18 +81,23 @@ public enum UnarchivedWAL {
     /// From where the WAL of stopped data may be read: by its recovery, or through a slot, as for a rewind. Zero if that is not
     /// known.
     package static func neededFrom(dataDirectory: String) -> LSN {
-        // Both places are the same in PostgreSQL 13 to 19.
-        func position(in file: String, at offset: Int64) -> LSN? {
-            Files.read("\(dataDirectory)/\(file)", at: offset, count: 8).map { bytes in
-                LSN(bytes.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) })
-            }
-        }
-        guard !Files.exists(dataDirectory + "/backup_label"), let redo = position(in: "global/pg_control", at: 40),
+        guard !Files.exists(dataDirectory + "/backup_label"),
+            let redo = try? ControlFile.read(dataDirectory: dataDirectory)?.geometry.redo,
             let slots = try? Files.list(dataDirectory + "/pg_replslot")
         else { return .zero }
         return slots.filter { $0 != ArchiveProgress.slot }.reduce(redo) { needed, slot in
-            guard let start = position(in: "pg_replslot/\(slot)/state", at: 96) else { return .zero }
+            guard let start = restartPosition(of: slot, dataDirectory: dataDirectory) else { return .zero }
             return start == .zero ? needed : min(needed, start)
+        }
+    }
+
+    /// A slot's `restart_lsn`; nil if its file has another layout than in PostgreSQL 13 to 18. No program of PostgreSQL prints it.
+    private static func restartPosition(of slot: String, dataDirectory: String) -> LSN? {
+        Files.read("\(dataDirectory)/pg_replslot/\(slot)/state", at: 0, count: 104)?.withUnsafeBytes { bytes in
+            guard bytes.count == 104, (2...5).contains(bytes.loadUnaligned(fromByteOffset: 8, as: UInt32.self)),
+                bytes[16...].starts(with: slot.utf8)
+            else { return nil }
+            return LSN(bytes.loadUnaligned(fromByteOffset: 96, as: UInt64.self))
         }
     }
 
