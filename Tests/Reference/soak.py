@@ -6,10 +6,10 @@ import time
 
 import application
 import bounds
-import costs
 import ensemble
 import manual
 import reference
+import remedies
 from acts import Scene
 from bounds import CAUTION, RECOVERY
 from cluster import others
@@ -68,7 +68,7 @@ class Soak:
         limits = {path: seconds + scene.darkness for path, seconds in limits.items()}
         if beyond := {path: limits[path] for path in gaps if gaps[path] > limits[path]}:
             findings[LONG_GAPS] = f"the bound is {describe(beyond)} ('{act.bound.row}')"
-        paid = list(costs.judge(self.cluster.decisions(wall), act))
+        paid = list(remedies.judge(self.cluster.decisions(wall), act))
         if unjustified := [cost for cost, is_justified in paid if not is_justified]:
             findings[UNJUSTIFIED] = "not justified: " + "; ".join(unjustified)
         if (act.bound.is_silent and successor is not self.leader) or act.bound is bounds.ALL_HOSTS_LOST:
