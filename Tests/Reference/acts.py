@@ -9,8 +9,10 @@ import application
 import bounds
 import ensemble
 import manual
+import production_site
 import reference
 from cluster import document, others
+from database import sql
 from hosts import MEMBERS, Failure, on_each, wait
 from ledger import PATHS
 
@@ -47,6 +49,23 @@ def power_cut(scene):
     scene.host.cut_power()
     with afterwards(scene.host.switch_on):
         scene.last()
+
+
+def long_power_cut(scene):
+    """The host stays off until the new leader has written more than wal_keep_size, and has had a checkpoint."""
+    scene.host.cut_power()
+    with afterwards(scene.host.switch_on):
+        scene.last()
+        leader = wait_for_primary(others(scene.host))
+        [(segments,)] = sql(leader, """select pg_size_bytes(current_setting('wal_keep_size'))
+            / pg_size_bytes(current_setting('wal_segment_size'))""")
+        sql(leader, *["select pg_logical_emit_message(true, 'ballast', '')", "select pg_switch_wal()"] * (segments + 2),
+            "checkpoint")
+
+
+def wait_for_primary(hosts):
+    return wait("a member leads", lambda: next(
+        (host for host in hosts if document(host, "/patroni").get("role") == "primary"), None))
 
 
 def black_out(scene, leader, first):
@@ -124,8 +143,7 @@ def kill_postmaster(scene):
 def crash_repeatedly(scene):
     """An application retries a query that crashes its backend, on whichever member leads."""
     for _ in range(3):
-        leader = wait("a member leads", lambda: next(
-            (host for host in MEMBERS if document(host, "/patroni").get("role") == "primary"), None))
+        leader = wait_for_primary(MEMBERS)
         leader.as_postgres("kill -KILL $(psql -XAtc \"select pid from pg_stat_activity "
                            "where backend_type = 'client backend' and pid <> pg_backend_pid() "
                            "order by backend_start desc limit 1\")")
@@ -194,7 +212,10 @@ def pause_and_resume(scene):
 
 
 def create_backup(scene):
-    scene.host.as_postgres("matriarch backup create")
+    if scene.cluster.variant.has_profile:
+        production_site.back_up(wait_for_primary(MEMBERS))
+    else:
+        scene.host.as_postgres("matriarch backup create")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -206,10 +227,12 @@ class Act:
     bound: bounds.Bound
     # How many servers the agents may end for taking too long.
     kills: int = 0
+    needs_subscriber: bool = False
 
 
 ACTS = [
     Act("power-cut-leader", "leader", power_cut, bounds.HOST_LOST),
+    Act("power-cut-leader-long", "leader", long_power_cut, bounds.HOST_LOST),
     Act("power-cut-standby", "standby", power_cut, bounds.REPLICA_LOST),
     Act("power-cut-all", "leader", power_cut_of_all, bounds.ALL_HOSTS_LOST),
     Act("power-cut-all-switched", "any", power_cut_after_switchover, bounds.ALL_HOSTS_LOST),
@@ -236,9 +259,13 @@ ACTS = [
     Act("restart-zookeeper-leader", "store", restart_zookeeper, bounds.STORE_LEADER_LOST),
     Act("restart-zookeeper", "any", restart_zookeeper, bounds.STORE_LEADER_LOST),
     Act("switchover", "any", switchover, bounds.SWITCHOVER),
-    Act("switchover-frozen", "any", switchover_with_frozen_subscriber, bounds.HELD_SWITCHOVER),
-    Act("freeze-subscriber", "any", freeze_subscriber, bounds.ROUTINE),
+    Act("switchover-frozen", "any", switchover_with_frozen_subscriber, bounds.HELD_SWITCHOVER, needs_subscriber=True),
+    Act("freeze-subscriber", "any", freeze_subscriber, bounds.ROUTINE, needs_subscriber=True),
     Act("reload", "any", reload, bounds.ROUTINE),
     Act("pause", "any", pause_and_resume, bounds.ROUTINE),
     Act("backup", "any", create_backup, bounds.ROUTINE),
 ]
+
+
+def catalogue(has_profile):
+    return [act for act in ACTS if not (has_profile and act.needs_subscriber)]

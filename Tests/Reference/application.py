@@ -58,7 +58,7 @@ def wait_until_replay_is_held(leader):
          every=0.3)
 
 
-def subscribe(cluster, copy_data=False):
+def subscribe(cluster):
     """Subscribes to the table of the writers through a permanent slot."""
     cluster.add_slot(SLOT)
     source = (f"host={','.join(host.address for host in MEMBERS)} dbname=app user=postgres password={manual.PASSWORD} "
@@ -66,7 +66,7 @@ def subscribe(cluster, copy_data=False):
               "tcp_user_timeout=5000")
     sql(APPLICATION, "create table writes (writer text, number bigint)",
         f"create subscription {SLOT} connection '{source}' publication audit "
-        f"with (create_slot = false, copy_data = {copy_data})")
+        "with (create_slot = false, copy_data = false)")
 
 
 def keeps_slot(leader):
@@ -82,16 +82,6 @@ def is_subscriber_ahead(leader):
     """Whether it has rows that a failover lost. Before PostgreSQL 17, it cannot be made to wait for the standbys."""
     query = "select writer, number from writes"
     return bool(set(sql(APPLICATION, query)) - set(sql(leader, query)))
-
-
-def resubscribe(cluster, leader):
-    """What docs/tasks/logical-replication.md prescribes for a slot that was dropped."""
-    unsubscribe()
-    leader.as_postgres(f"matriarch edit-config --force -s slots.{SLOT}=null")
-    wait("no member has the slot", lambda: not any(cluster.has_slot(host, SLOT) for host in MEMBERS))
-    subscribe(cluster, copy_data=True)
-    wait("the subscriber has copied the table",
-         lambda: sql(APPLICATION, "select srsubstate from pg_subscription_rel") == [("r",)], 120, every=0.5)
 
 
 def is_slot_copied(cluster):

@@ -25,6 +25,8 @@ class Variant:
     store: str = "ensemble"
     # YAML that is merged into each member's file
     settings: str = "{}"
+    # Whether it has the production profile, and no subscriber
+    has_profile: bool = False
 
 
 def merge(old, new):

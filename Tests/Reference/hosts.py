@@ -173,7 +173,8 @@ def save_logs(occasion, since=0, hosts=ALL):
         subprocess.run(["rm", "-rf", copy], check=False)
         (directory / f"h{host.number}-journal.log").write_text(journal)
         home = host.disk if host.disk.is_mount() else disk / "var/lib/postgresql"
-        logs = [*home.glob("*/postgres.log*"), *disk.glob("var/log/postgresql/*.log")]
+        logs = [*home.glob("*/postgres.log*"), *home.glob("*/log/*.log"), *disk.glob("var/log/postgresql/*.log"),
+                *disk.glob("var/lib/profile/*.log")]
         for log in filter(pathlib.Path.is_file, logs):
             (directory / f"h{host.number}-{log.name}").write_bytes(log.read_bytes())
 

@@ -28,7 +28,7 @@ def main():
     if chosen.restore:
         run = restore.run
     for is_chosen, runner, catalogue in (
-        (chosen.soak, soak, acts.ACTS), (chosen.benchmark, benchmark, rows.ROWS),
+        (chosen.soak, soak, acts.catalogue(chosen.profile != "plain")), (chosen.benchmark, benchmark, rows.ROWS),
         (chosen.stalls, benchmark, stalls.ROWS), (chosen.costs, costs, costs.COSTS),
     ):
         if is_chosen:

@@ -42,6 +42,8 @@ def parse():
     ansible.add_argument("--resume", action="store_true", help="use the hosts that a run with --keep has left running")
     soak = parser.add_argument_group("with --soak")
     soak.add_argument("--seed", type=int, metavar="N", help="repeats the order of an earlier run")
+    soak.add_argument("--profile", choices=("production", "plain"),
+                      help="production (the default): see Tests/Profile; plain: the manual's cluster and a subscriber")
     benchmark = parser.add_argument_group("with --benchmark, --stalls or --costs")
     benchmark.add_argument("--rounds", type=positive, default=3, metavar="N", help="rounds of each cell (3)")
     benchmark.add_argument("--patroni-rounds", type=positive, default=1, metavar="N", help="those of Patroni (1)")
@@ -55,6 +57,8 @@ def parse():
     selective = ("soak", "benchmark", "stalls", "costs", "script", "ansible")
     if options.only and not any(getattr(options, name) for name in selective):
         parser.error(f"--only needs one of --{', --'.join(selective)}")
+    if options.profile and not options.soak:
+        parser.error("--profile needs --soak")
     if options.resume and not options.ansible:
         parser.error("--resume needs --ansible")
     return options

@@ -7,7 +7,8 @@
 #   sudo Tests/run.sh extras hosts --restore                    a restore in place and its undo
 #   sudo Tests/run.sh extras hosts --diagnose                   twelve ordinary faults, and what `list` says about each
 #   sudo Tests/run.sh extras hosts --patch-day                  a minor update of PostgreSQL, judged by a client
-#   sudo Tests/run.sh extras hosts --soak SECONDS [--seed N]    random faults, reboots and operators' acts
+#   sudo Tests/run.sh extras hosts --soak SECONDS [--seed N]    random faults, reboots and operators' acts, with the production
+#                                                               profile unless --profile plain is given
 #   sudo Tests/run.sh extras hosts --benchmark [--only ROW]...  seconds without a write, beside Patroni and the floor
 #   sudo Tests/run.sh extras hosts --stalls [--only ROW]...     the same when the primary cannot commit
 #   sudo Tests/run.sh extras hosts --costs [--only NAME]...     an idle cluster and `list --all`, on each store
@@ -28,7 +29,7 @@ export PYTHONDONTWRITEBYTECODE=1
 # The servers, what the clients and Tests/Extras need, and what the package depends on.
 LIBRARIES=(libyaml-0-2 libsodium23 libzookeeper-mt2 libpq5 libsqlite3-0 libzstd1 libgssapi-krb5-2)
 PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-psycopg2 "${LIBRARIES[@]}"
-    etcd-client prometheus krb5-kdc krb5-admin-server faketime openssl)
+    etcd-client prometheus krb5-kdc krb5-admin-server faketime openssl pgbackrest postgresql-15-cron)
 # The hosts for Ansible have only what it needs to log in, and the writer's driver. They install the rest themselves.
 EMPTY_HOST=(openssh-server python3 python3-apt python3-psycopg2)
 MIRROR=(postgresql zookeeper haproxy etcd-server etcd-client ansible-core openssh-client openssl "${LIBRARIES[@]}")
@@ -156,7 +157,7 @@ download_update() {
 
 # drive PROGRAM: runs it on the hosts' network. The hosts must not inherit the lock.
 drive() {
-    MATRIARCH_HOSTS=$place MATRIARCH_PACKAGE=$(realpath "$package") \
+    PYTHONPATH=$ROOT/Tests/Profile MATRIARCH_HOSTS=$place MATRIARCH_PACKAGE=$(realpath "$package") \
         "${hosts[@]}" net "$venv/bin/python3" -u "$HERE/$1" "${arguments[@]}" </dev/null 9>&- &
     driver=$!
     wait "$driver" || status=$?

@@ -1,22 +1,24 @@
-"""Random acts on the reference cluster, one at a time, with the writers, the reports and the subscriber at work."""
+"""Random acts on the reference cluster, one at a time, with the writers, the reports and the other clients at work."""
 
 import collections
 import random
+import re
 import time
 
 import application
 import bounds
 import ensemble
 import manual
+import production_site
 import reference
 import remedies
 from acts import Scene
 from bounds import CAUTION, RECOVERY
 from cluster import others
-from hosts import MEMBERS, Failure, on_each, save_logs
+from hosts import MEMBERS, Failure, save_logs, wait
 from ledger import describe
 
-BY_HAND = "steps by hand"
+BY_HAND = "acts after which the cluster needs an operator"
 FAILED_ACTS = "acts that ended with an error"
 LONG_GAPS = "gaps beyond their bounds"
 UNJUSTIFIED = "acts with a full copy or a kill that they do not justify"
@@ -31,7 +33,7 @@ def shuffled(acts, chance):
 class Soak:
     def __init__(self, options):
         self.traces = options.trace
-        self.cluster, self.ledger = reference.build()
+        self.cluster, self.ledger = reference.build(has_profile=options.profile != "plain")
         self.leader = application.settle(self.cluster, self.ledger)
         reference.make_ready(self.cluster, self.leader)
         self.began = self.watched_until = time.monotonic()
@@ -58,8 +60,8 @@ class Soak:
         try:
             successor = application.settle(self.cluster, self.ledger, RECOVERY, after=ended)
             recovery = f"after {time.monotonic() - ended:.0f} s"
-            if not application.keeps_slot(successor):
-                self.replace_slot(successor, findings)
+            if not self.cluster.variant.has_profile:
+                require_slot(successor)
             reference.make_ready(self.cluster, successor)
         except Failure as failure:
             successor, findings[BY_HAND] = None, str(failure)
@@ -88,21 +90,35 @@ class Soak:
             self.counts.update(findings.keys())
             directory = save_logs(f"{number}-{act.name}", since=wall - 5)
             (directory / "decisions.log").write_text("\n".join(self.cluster.decisions(wall)) + "\n")
-        self.leader = successor or self.repair()
+        self.leader = successor
 
-    def replace_slot(self, leader, findings):
-        if application.is_subscriber_ahead(leader):
-            print("note: the following act has left the subscriber ahead of the new leader, so it is resynchronized")
-        else:
-            findings[BY_HAND] = "the slot is gone, although the subscriber was not ahead"
-        application.resubscribe(self.cluster, leader)
+    def has_no_findings(self):
+        """Prints and returns whether `list` soon has nothing to say below its table."""
+        lines = []
 
-    def repair(self):
-        """What an operator would try first. If that does not help, the soak ends."""
-        on_each(MEMBERS, lambda host: host.reboot())
-        leader = application.settle(self.cluster, self.ledger, RECOVERY)
-        self.watched_until = time.monotonic()
-        return leader
+        def is_silent():
+            text = self.cluster.wait_until_whole().as_postgres("matriarch list")
+            # Each finding begins with a blank, and its remedy with two.
+            lines[:] = re.findall(r"^ \S.*(?:\n  .*)*", text, re.M)
+            if not self.cluster.variant.has_profile:
+                # Before PostgreSQL 17, every failover leaves this warning until an operator dismisses it.
+                lines[:] = [line for line in lines if "may be ahead of the primary" not in line]
+            return not lines
+
+        try:
+            wait("list has no finding", is_silent, RECOVERY, every=2)
+        except Failure as failure:
+            print(f"FAILED: {failure}", *lines, sep="\n")
+            return False
+        print("ok: list has no finding")
+        return True
+
+
+def require_slot(leader):
+    if not application.keeps_slot(leader):
+        raise Failure("the slot is gone, " + (
+            "because the subscriber was ahead, which PostgreSQL 15 cannot prevent"
+            if application.is_subscriber_ahead(leader) else "although the subscriber was not ahead"))
 
 
 def run(acts, options):
@@ -113,7 +129,15 @@ def run(acts, options):
         if number > len(acts) and time.monotonic() > soak.began + options.soak:
             break
         soak.perform(number, act, chance)
+        if not soak.leader:
+            print("The soak ends here, because it repairs nothing.")
+            break
     for row in bounds.rows_not_in_manual():
         print(f"note: docs/concepts/failures.md has no row '{row}'")
     verdicts = [reference.verdict(soak.counts[what], what) for what in (BY_HAND, FAILED_ACTS, LONG_GAPS, UNJUSTIFIED)]
+    # The reports hold up replay, which `list` rightly says.
+    application.stop_reports()
+    verdicts.append(soak.has_no_findings())
+    if soak.cluster.variant.has_profile:
+        verdicts.append(production_site.is_at_work())
     return reference.judge(soak.cluster, soak.ledger) and all(verdicts)
