@@ -176,6 +176,12 @@ NEEDS_TO_TEST=(
     'barman|command -v barman'
 )
 
+# The production profile (Tests/Profile). The package of pg_cron is that for Debian's own PostgreSQL.
+NEEDS_PROFILE=(
+    'pgbackrest|command -v pgbackrest'
+    'postgresql-15-cron|[[ -e $("$(postgres_bin)/pg_config" --pkglibdir)/pg_cron.so ]]'
+)
+
 # Networks that are cut (root only), and wall clocks that are set.
 NEEDS_TO_CUT=('iptables|PATH=$PATH:/usr/sbin command -v iptables-restore' 'faketime|command -v faketime')
 

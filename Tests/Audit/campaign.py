@@ -18,6 +18,7 @@ import time
 import machine
 from cluster import Cluster, Plan
 from machine import Failure
+from production_cluster import ProductionCluster
 from restores import Restores
 from upgrades import Upgrade
 
@@ -53,10 +54,15 @@ def parse():
         help="unusual: 64 MB segments, no data checksums, a linked pg_wal and a delayed standby; both: in turns")
     add("--archive", choices=("wal_archive", "plain"), default="wal_archive",
         help="plain: archive_command and restore_command with cp; no host is lost")
+    add("--profile", choices=("plain", "production"), default="plain",
+        help="production: the settings, the archiver and the clients of Tests/Profile")
     add("--new-archive", action="store_true", help="with a plain archive: change its directory in an upgrade")
     add("--losses", type=float, default=0.25, metavar="SHARE", help="of the rounds in which a host is lost (0.25)")
     add("--ttl", type=int, default=12, metavar="SECONDS", help="default: 12")
     options = parse_with_common_options(parser)
+    if options.profile == "production" and (
+            options.upgrade_to or options.variant != "default" or options.archive != "wal_archive"):
+        parser.error("--profile production cannot be combined with --upgrade-to, --variant or --archive")
     if options.upgrade_to:
         options.rounds_per_cluster = 1
     options.rounds = options.rounds or (1 if options.upgrade_to else 10)
@@ -68,7 +74,8 @@ def run_cluster(options, numbers, counts):
     turn = (numbers[0] - 1) // options.rounds_per_cluster
     variant = ("default", "unusual")[turn % 2] if options.variant == "both" else options.variant
     plan = Plan(options.bin, options.pg_bin, variant == "unusual", options.archive == "plain", options.ttl)
-    cluster = Cluster(plan, machine.Account(options.account), options.dir)
+    kind = ProductionCluster if options.profile == "production" else Cluster
+    cluster = kind(plan, machine.Account(options.account), options.dir)
     rounds, failure = (Upgrade if options.upgrade_to else Restores)(cluster, options), None
     try:
         while numbers and not failure:
@@ -96,7 +103,8 @@ def main():
     sys.stdout.reconfigure(line_buffering=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     version = machine.run([options.pg_bin / "pg_ctl", "--version"])[1].split()[2]
-    print(f"Seed {options.seed}, PostgreSQL {version}, archive: {options.archive}")
+    setting = "the production profile" if options.profile == "production" else f"archive: {options.archive}"
+    print(f"Seed {options.seed}, PostgreSQL {version}, {setting}")
     turns = collections.defaultdict(list)
     for number in range(options.first_round, options.first_round + options.rounds):
         turns[(number - 1) // options.rounds_per_cluster].append(number)

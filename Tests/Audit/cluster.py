@@ -188,6 +188,9 @@ class Cluster:
     def adjust(self, host, file):
         """Lets a subclass change a member's configuration."""
 
+    def has_wal_archive(self):
+        return "wal_archive" in json.loads(self.hosts[0].file.read_text())
+
     def environment(self, _host):
         """Further variables of a host's programs, as NAME=VALUE."""
         return []

@@ -60,7 +60,7 @@ def read(host):
     tables = host.sql("select tablename from pg_tables where schemaname = 'public' and tablename <> 'ledger'").split()
     facts = set(host.sql(
         """select 'tablespace ' || spcname || case when pg_tablespace_size(oid) >= 0 then '' else ' without files' end
-           from pg_tablespace where oid >= 16384""",
+           from pg_tablespace where oid >= 16384 and spcname <> 'profile'""",
         *(f"""select format('table {name} with %s rows and the sum %s', count(*), coalesce(sum(id::int8 * amount), 0))
               from {name}""" for name in tables)).splitlines())
     for name in host.sql("select datname from pg_database where datname !~ '^(postgres|template.)$'").split():
@@ -71,8 +71,8 @@ def read(host):
 
 
 def commit_prepared(host):
-    """Commits all prepared transactions without reading a table, and returns their names."""
-    names = host.sql("select gid from pg_prepared_xacts").split()
+    """Commits the workload's prepared transactions without reading a table, and returns their names."""
+    names = host.sql("select gid from pg_prepared_xacts where gid !~ '^profile '").split()
     if names:
         # A standby keeps the locks of a transaction that the target has cut short, until it learns from a checkpoint
         # that no older transaction is left.

@@ -55,9 +55,11 @@ class Restores:
             targets += [("after", "--after-xid", step.xid, [step.after])] * 2
             targets += [("before", "--before-xid", step.xid, [step.before])] * (8 if favorites else 1)
         where, option, value, states = chance.choice(targets)
+        # Only in its own archive can Matriarch find the beginning of a transaction.
+        is_inside = where == "inside" or (option == "--before-xid" and not self.cluster.has_wal_archive())
         act = Act(f"restore {option} {where} {step.kind}", chance.choice(self.cluster.candidates),
                   ["restore", option, str(value)], states, self.history[:self.history.index(step)],
-                  may_be_refused=where == "inside" and step.kind in DESTRUCTIVE)
+                  may_be_refused=is_inside and step.kind in DESTRUCTIVE)
         if chance.random() < 0.4:
             # A table that the step changes may be locked at the target.
             tables = [name for name in states[0].tables if name in states[-1].tables]

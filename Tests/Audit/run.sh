@@ -6,6 +6,7 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 ROOT=$(cd "$HERE/../.." && pwd)
 # shellcheck source=../setup.sh
 source "$ROOT/Tests/setup.sh"
+export PYTHONPATH=$ROOT/Tests/Profile
 
 script=$HERE/campaign.py
 if [[ ${1:-} == archive ]]; then script=$HERE/archiving.py; fi
@@ -30,6 +31,7 @@ set -- ${options[@]+"${options[@]}"}
 if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec python3 -B "$script" --help; fi
 ((EUID == 0)) || fail_setup 'the campaign needs root' 'Each member runs in namespaces of its own.'
 ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_TO_AUDIT[@]}"
+if [[ " $* " == *' --profile'[\ =]'production '* ]]; then ensure_installed "${NEEDS_PROFILE[@]}"; fi
 python=python3
 if [[ $script == */archiving.py ]]; then
     ensure_installed 'pgbackrest|command -v pgbackrest' 'barman|command -v barman' 'rsync|command -v rsync' \
