@@ -44,6 +44,7 @@
 #   --synchronous M  synchronous_mode of the clusters: true or quorum. Then no fault may lose an acknowledged write
 #   --subscriber N   change the leader N times under a logical subscriber (PostgreSQL 17 or later), instead of the faults;
 #                    with --change KIND, --slot KIND, --seed N and --unmanaged
+#   --profile NAME   plain (the default), or production: the clusters are as sites run them (Tests/Profile/README.md)
 #   --kerberos       ZooKeeper requires a Kerberos ticket
 #   --report DIR     where the report goes (.build/fault-report)
 #   --loopback       no network namespaces even where the machine allows them: the cuts are not run
@@ -127,12 +128,12 @@ while (($#)); do
         campaign+=("$1")
         if [[ $1 == --list ]]; then lists=1; fi
         ;;
-    --fault | --rounds | --store | --ttl | --synchronous | --report | --subscriber | --change | --slot | --seed)
+    --fault | --rounds | --store | --ttl | --synchronous | --report | --subscriber | --change | --slot | --seed | --profile)
         (($# > 1)) || fail_setup "$1 needs a value" 'See Tests/run.sh --help.'
         if [[ $1 == --report ]]; then report=$(realpath -m "$2"); else campaign+=("$1" "$2"); fi
         shift
         ;;
-    --fault=* | --rounds=* | --store=* | --ttl=* | --synchronous=*) campaign+=("$1") ;;
+    --fault=* | --rounds=* | --store=* | --ttl=* | --synchronous=* | --profile=*) campaign+=("$1") ;;
     --report=*) report=$(realpath -m "${1#*=}") ;;
     *) options+=("$1") ;;
     esac
@@ -154,6 +155,7 @@ if [[ $selection != pure && $selection != simulate ]]; then
     ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_TEST[@]}"
     ensure_account
 fi
+if [[ " ${campaign[*]-} " == *' --profile'[\ =]'production '* ]]; then ensure_installed "${NEEDS_PROFILE[@]}"; fi
 # Without root there are no networks to cut.
 if [[ $selection == faults || $selection == all ]] && ((EUID == 0)); then ensure_installed "${NEEDS_TO_CUT[@]}"; fi
 

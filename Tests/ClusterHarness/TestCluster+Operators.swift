@@ -111,6 +111,7 @@ extension TestCluster {
         }
         try edit(member, [("data_dir: \(member.volume)/\(old)\n", "data_dir: \(member.volume)/\(name)\n")])
         member.dataName = name
+        if plan.hasProfile { try copyProfile(to: member) }
     }
 }
 

@@ -57,6 +57,8 @@ package final class TestCluster {
     private var realm: KerberosRealm?
     /// By member: its own ways to the store's servers.
     var storeLinks: [String: [FaultProxy]] = [:]
+    /// The load and the reports of the production profile.
+    var profileClients: [LocalProcess] = []
     package internal(set) var password: String
     /// The secrets that must not appear anywhere, by their purpose.
     package private(set) var secrets: [String: String] = [:]
@@ -123,6 +125,7 @@ package final class TestCluster {
                     try disk.make(account: environment.account)
                 }
                 member.hasStateApart = plan.hasStateApart
+                if plan.hasProfile { try copyProfile(to: member) }
                 try writeConfiguration(member)
             }
         } catch {
@@ -213,6 +216,7 @@ package final class TestCluster {
     }
 
     private func writeConfiguration(_ member: Member) throws {
+        let plan: ClusterPlan = try self.plan.hasProfile ? planWithProfile(for: member) : self.plan
         let followers = plan.usesFollowersOnly ? storeServers.filter { $0.mode == "follower" } : []
         let servers = followers.isEmpty ? storeServers : followers
         let addresses =
@@ -361,6 +365,7 @@ package final class TestCluster {
 
     /// Ends all remaining processes and removes the directory.
     package func end() {
+        stopProfileClients()
         for disk in loopDisks.values { disk.release() }
         for pid in processes() { kill(pid, SIGKILL) }
         for server in storeServers + otherServers { server.stop() }
@@ -371,9 +376,11 @@ package final class TestCluster {
         Leftovers.clean(directory, disks: disks, keeps: environment.keeps)
     }
 
-    /// Processes that work in the cluster's directory: agents, guards, servers, scripts; the store's not.
+    /// Processes that work in the cluster's directory: agents, guards, servers, scripts; not the store's or a client's.
     package func processes() -> [pid_t] {
         let store = (storeServers + otherServers).compactMap(\.pid) + [realm?.pid].compactMap { $0 }
-        return localProcesses(in: directory).filter { !store.contains($0) }
+        let all = localProcesses(in: directory)
+        let clients: [pid_t] = profileClients.flatMap { [$0.pid] + descendants(of: $0.pid) }
+        return all.filter { !store.contains($0) && !clients.contains($0) }
     }
 }

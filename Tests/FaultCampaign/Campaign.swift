@@ -14,12 +14,18 @@ final class Campaign {
     /// `synchronous_mode`; nil: off.
     private let synchronousMode: String?
     private let hasKerberos: Bool
+    /// Whether the clusters have the production profile, where their faults allow it.
+    private let hasProfile: Bool
     private let report: Report
     private var cluster: TestCluster?
     /// The runs that this cluster has had with a stall limit.
     private var stallRuns = 0
 
-    init(store: StoreKind, ttl: Int, hasNetwork: Bool, synchronousMode: String?, hasKerberos: Bool, report: Report) {
+    init(
+        store: StoreKind, ttl: Int, hasNetwork: Bool, synchronousMode: String?, hasKerberos: Bool, hasProfile: Bool,
+        report: Report
+    ) {
+        self.hasProfile = hasProfile
         self.hasKerberos = hasKerberos
         self.synchronousMode = synchronousMode
         self.store = store
@@ -129,6 +135,8 @@ final class Campaign {
         plan.usesFollowersOnly = setting == .followers
         if let synchronousMode { plan.synchronousMode = synchronousMode }
         plan.hasKerberos = hasKerberos && store == .zooKeeper
+        // A small disk has no room for the profile's WAL, and the hanging archive has a command of its own.
+        plan.hasProfile = hasProfile && setting != .smallDisk && setting != .archive
         plan.hasNetwork = hasNetwork
         plan.hasStoreLinks = !hasNetwork && store.hasServers
         switch setting {
@@ -155,7 +163,7 @@ final class Campaign {
         }
         let cluster = try TestCluster(plan)
         do {
-            try cluster.startAll()
+            if plan.hasProfile { try cluster.startWithProfile() } else { try cluster.startAll() }
         } catch {
             let words = cluster.lastWords()
             cluster.end()
@@ -169,7 +177,7 @@ final class Campaign {
         guard let cluster else { return }
         self.cluster = nil
         do {
-            try cluster.audit()
+            if cluster.plan.hasProfile { try cluster.auditWithProfile() } else { try cluster.audit() }
         } catch {
             report.complain("the data of the \(store.rawValue) cluster: \(error)")
             tell("FAILED at the end: \(error)")

@@ -37,6 +37,9 @@ struct FaultCampaign: AsyncParsableCommand {
     @Flag(help: "ZooKeeper requires a Kerberos ticket.")
     var kerberos = false
 
+    @Option(help: "plain, or production for the settings, the archiver and the clients of Tests/Profile.")
+    var profile = "plain"
+
     @Option(help: "The report's directory.")
     var report = "fault-report"
 
@@ -52,6 +55,12 @@ struct FaultCampaign: AsyncParsableCommand {
             if store.count > 1 || store == ["embedded"] || loopback {
                 throw ValidationError("--subscriber requires network namespaces and one store that has servers")
             }
+        }
+        if !["plain", "production"].contains(profile) {
+            throw ValidationError("--profile must be plain or production")
+        }
+        if profile == "production", subscriber.changes != nil {
+            throw ValidationError("--subscriber cannot be combined with --profile production")
         }
         if let synchronous, !["true", "quorum"].contains(synchronous) {
             throw ValidationError("--synchronous must be true or quorum")
@@ -95,12 +104,13 @@ struct FaultCampaign: AsyncParsableCommand {
         let hasNetwork = missing[.networks] == nil
         let environment = describe(stores, networks: hasNetwork)
         let (ttl, rounds, reasons, mode) = (ttl, rounds, missing, synchronous)
+        let hasProfile = profile == "production"
         let (failed, line) = try await onThread {
             let report = try Report(directory: directory, environment: environment)
             for store in stores {
                 let campaign = Campaign(
                     store: store, ttl: ttl, hasNetwork: hasNetwork, synchronousMode: mode, hasKerberos: kerberos,
-                    report: report)
+                    hasProfile: hasProfile, report: report)
                 try campaign.run(faults, rounds: rounds, missing: reasons)
             }
             for summary in report.gaps { tell(summary.line) }
@@ -125,6 +135,7 @@ struct FaultCampaign: AsyncParsableCommand {
     private func describe(_ stores: [StoreKind], networks: Bool) -> [(String, String)] {
         [
             ("stores", stores.map(\.rawValue).joined(separator: ", ")), ("lease", "\(ttl) s"),
+            ("profile", profile),
             (
                 "network",
                 networks
