@@ -99,7 +99,7 @@ let package = Package(
         core("ConfigurationTree"),
         core("SystemServices", ["ClusterModel"]),
         // Apart from `SystemServices`, so that what needs no TLS or HTTP need not compile NIO and BoringSSL.
-        core("NetworkClients", ["ClusterModel", "SystemServices", httpClient, nioCore, nioHTTP, nioSSL]),
+        core("NetworkClients", ["ClusterModel", "SystemServices", httpClient, nioCore, nioHTTP, nioPosix, nioSSL]),
         core("PluginInterfaces", ["ClusterModel", "ConfigurationTree", "SystemServices", logging]),
         core(
             "AgentConfiguration",

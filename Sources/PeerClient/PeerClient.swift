@@ -194,16 +194,12 @@ public final class PeerClient: Sendable {
 
     static func explained(_ error: any Error, url: String, within: Duration) -> PeerError {
         if let error = error as? PeerError { return error }
-        if let error = error as? HTTPClientError {
-            if error == .deadlineExceeded || error == .readTimeout { return .timedOut(within) }
-            if error == .alreadyShutdown { return .shutDown }
-            return .unreachable("\(url): \(error.shortDescription)")
+        let failure = HTTPFailure(error)
+        switch failure.cause {
+        case .answerTimeout: return .timedOut(within)
+        case .shutDown: return .shutDown
+        case .connectTimeout, .tls, .other: return .unreachable("\(url): \(failure.reason)")
         }
-        if let error = error as? NIOConnectionError {
-            let reasons = error.connectionErrors.map { "\($0.error)" }
-            return .unreachable("\(url): \(reasons.isEmpty ? "the host is unknown" : reasons.joined(separator: "; "))")
-        }
-        return .unreachable("\(url): \(error)")
     }
 
     private static func tls(_ settings: PeerClientSettings) throws -> TLSConfiguration {

@@ -194,37 +194,14 @@
         private static func explain(
             _ error: any Error, _ call: ConsulCall, _ endpoint: ConsulEndpoint
         ) -> ConsulFailure {
-            func unreachable(_ stage: ConsulFailure.Stage, _ why: String) -> ConsulFailure {
-                ConsulFailure(stage, .unreachable, "cannot \(call.purpose) at \(endpoint): \(why)")
-            }
-            switch error {
-            case let error as HTTPClientError:
-                switch error {
-                case .connectTimeout: return unreachable(.notSent, "it does not accept connections")
-                case .getConnectionFromPoolTimeout: return unreachable(.notSent, "the connection attempt timed out")
-                case .alreadyShutdown: return ConsulFailure(.notSent, .closed, "the store was closed")
-                case .tlsHandshakeTimeout: return unreachable(.notSent, "it did not answer the TLS handshake")
-                case .deadlineExceeded, .readTimeout, .cancelled: return timedOut(call, endpoint)
-                case .remoteConnectionClosed: return unreachable(.unknown, "it closed the connection")
-                default: return unreachable(.unknown, error.shortDescription)
-                }
-            case let error as NIOConnectionError:
-                let reasons = error.connectionErrors.map { failure in
-                    (failure.error as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(failure.error)"
-                }
-                return unreachable(
-                    .notSent, reasons.isEmpty ? "the host is unknown" : reasons.joined(separator: "; "))
-            case is NIOSSLError, is NIOSSLExtraError:
-                // The handshake failed on this side, so nothing was sent.
-                return unreachable(.notSent, "TLS: \(error)")
-            case is BoringSSLError:
-                // With TLS 1.3, a server may reject our certificate after we have sent the request.
-                return unreachable(.unknown, "TLS: \(error)")
-            case let error as IOError:
-                // Only a connection that was never established is certain; others may have transferred something.
-                let why = String(cString: strerror(error.errnoCode))
-                return unreachable(error.errnoCode == ECONNREFUSED ? .notSent : .unknown, why)
-            default: return unreachable(.unknown, "\(error)")
+            let failure = HTTPFailure(error)
+            switch failure.cause {
+            case .shutDown: return ConsulFailure(.notSent, .closed, "the store was closed")
+            case .answerTimeout: return timedOut(call, endpoint)
+            case .connectTimeout, .tls, .other:
+                return ConsulFailure(
+                    failure.mayHaveBeenSent ? .unknown : .notSent, .unreachable,
+                    "cannot \(call.purpose) at \(endpoint): \(failure.reason)")
             }
         }
 

@@ -172,47 +172,15 @@
 
         static func explained(_ error: any Error, _ endpoint: Endpoint) -> GatewayFailure {
             if let error = error as? GatewayFailure { return error }
-            if let error = error as? HTTPClientError {
-                switch error {
-                case .connectTimeout, .tlsHandshakeTimeout, .getConnectionFromPoolTimeout:
-                    return GatewayFailure(
-                        stage: .notSent, message: "\(endpoint) did not accept a connection in time", isTimeout: true)
-                case .deadlineExceeded, .readTimeout:
-                    return GatewayFailure(
-                        stage: .unknown, message: "\(endpoint) did not answer in time", isTimeout: true)
-                case .alreadyShutdown:
-                    return GatewayFailure(stage: .notSent, message: "the store was closed")
-                case .invalidURL, .emptyHost:
-                    return GatewayFailure(stage: .notSent, message: "\(endpoint) is not a usable address")
-                default:
-                    return GatewayFailure(stage: .unknown, message: "\(endpoint): \(error.shortDescription)")
-                }
-            }
-            if let error = error as? NIOConnectionError {
-                let reasons = error.connectionErrors.map { "\($0.error)" }
-                let text = reasons.isEmpty ? "cannot resolve the host name" : reasons.joined(separator: "; ")
-                return GatewayFailure(stage: .notSent, message: "\(endpoint): \(text)")
-            }
-            if let error = error as? NIOSSLExtraError {
-                return GatewayFailure(
-                    stage: .notSent,
-                    message:
-                        "\(endpoint): \(error); check etcd3.cacert, and that the server's certificate is issued for this host"
-                )
-            }
-            if let error = error as? BoringSSLError {
-                // This can also happen after the handshake: with TLS 1.3, a server rejects our certificate later.
-                return GatewayFailure(
-                    stage: .unknown, message: "\(endpoint): \(error); check etcd3.cacert, cert and key")
-            }
-            if let error = error as? NIOSSLError, case .handshakeFailed(let reason) = error {
-                return GatewayFailure(
-                    stage: .notSent, message: "\(endpoint): \(reason); check etcd3.cacert, cert and key")
-            }
-            if let error = error as? IOError, error.errnoCode == ECONNREFUSED {
-                return GatewayFailure(stage: .notSent, message: "\(endpoint): \(error)")
-            }
-            return GatewayFailure(stage: .unknown, message: "\(endpoint): \(error)")
+            let failure = HTTPFailure(error)
+            if failure.cause == .shutDown { return GatewayFailure(stage: .notSent, message: "the store was closed") }
+            let remedy =
+                failure.cause == .tls
+                ? "; check etcd3.cacert, cert and key, and that the server's certificate is issued for this host" : ""
+            return GatewayFailure(
+                stage: failure.mayHaveBeenSent ? .unknown : .notSent,
+                message: "\(endpoint): \(failure.reason)\(remedy)",
+                isTimeout: failure.cause == .connectTimeout || failure.cause == .answerTimeout)
         }
     }
 #endif
