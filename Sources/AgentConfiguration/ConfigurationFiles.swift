@@ -1,5 +1,6 @@
 import ConfigurationTree
 import Glibc
+import SystemServices
 
 /// Reads configuration files from disk. Blocks.
 enum ConfigurationFiles {
@@ -74,17 +75,10 @@ enum ConfigurationFiles {
     }
 
     private static func list(_ path: String) -> Result<[String], ConfigurationComplaint> {
-        guard let directory = opendir(path) else {
+        guard let all = SystemFiles.names(in: path) else {
             return .failure(complaint(path, "cannot be listed: \(lastError())"))
         }
-        defer { closedir(directory) }
-        var names: [String] = []
-        while let entry = readdir(directory) {
-            let name = withUnsafeBytes(of: entry.pointee.d_name) { raw in
-                String(decoding: raw.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if !name.hasPrefix("."), name.hasSuffix(".yml") || name.hasSuffix(".yaml") { names.append(name) }
-        }
+        let names = all.filter { !$0.hasPrefix(".") && ($0.hasSuffix(".yml") || $0.hasSuffix(".yaml")) }
         return .success(names.sorted { Array($0.utf8).lexicographicallyPrecedes(Array($1.utf8)) })
     }
 

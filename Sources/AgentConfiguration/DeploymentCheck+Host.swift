@@ -97,18 +97,10 @@ private enum HostProbes {
     }
 
     static func dataDirectory(_ path: String) -> DeploymentCheck.DataDirectory {
-        guard let directory = opendir(path) else {
+        guard let names = SystemFiles.names(in: path) else {
             return errno == ENOENT ? .missing : .unreadable(lastError())
         }
-        defer { closedir(directory) }
-        var isEmpty = true
-        while let entry = readdir(directory) {
-            let name = withUnsafeBytes(of: entry.pointee.d_name) { raw in
-                String(decoding: raw.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if !name.hasPrefix("."), name != "lost+found" { isEmpty = false }
-        }
-        if isEmpty { return .empty }
+        if names.allSatisfy({ $0.hasPrefix(".") || $0 == "lost+found" }) { return .empty }
         guard access(path + "/global/pg_control", F_OK) == 0 else {
             // Without permission to enter the directory its content is unknown.
             return errno == EACCES ? .unreadable(lastError()) : .foreign

@@ -11,6 +11,7 @@ public enum SystemFiles {
         var buffer = [UInt8](repeating: 0, count: min(limit, 65_536))
         while bytes.count < limit {
             let count = Glibc.read(descriptor, &buffer, min(buffer.count, limit - bytes.count))
+            if count < 0, errno == EINTR { continue }
             if count <= 0 { break }
             bytes += buffer[..<count]
         }
@@ -28,18 +29,24 @@ public enum SystemFiles {
         return true
     }
 
-    /// The names in a directory, without `.` and `..` and in no order; nil if the directory cannot be opened.
+    /// The names in a directory, without `.` and `..` and in no order; nil if the directory cannot be read to its end.
     public static func names(in path: String) -> [String]? {
         guard let directory = opendir(path) else { return nil }
-        defer { closedir(directory) }
+        defer {
+            let reason = errno
+            closedir(directory)
+            errno = reason
+        }
         var names: [String] = []
-        while let entry = readdir(directory) {
+        while true {
+            // Only `errno` tells a failure, as of a network file system, from the end.
+            errno = 0
+            guard let entry = readdir(directory) else { return errno == 0 ? names : nil }
             let name = withUnsafePointer(to: &entry.pointee.d_name) {
                 $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
             }
             if name != ".", name != ".." { names.append(name) }
         }
-        return names
     }
 
     /// The numbers among the names in a directory of `/proc`: processes or threads. Nil if it cannot be opened.

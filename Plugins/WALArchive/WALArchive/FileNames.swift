@@ -1,26 +1,12 @@
 import Glibc
 import PluginInterfaces
+import SystemServices
 
 /// The names in a directory, in no order; nil if there is no such directory.
 func fileNames(in directory: String) throws(PluginFailure) -> [String]? {
-    guard let stream = opendir(directory) else {
-        if errno == ENOENT { return nil }
-        throw .file("read", directory)
-    }
-    defer { closedir(stream) }
-    var names: [String] = []
-    while true {
-        errno = 0
-        guard let entry = readdir(stream) else {
-            // A network file system may fail in between.
-            if errno != 0 { throw .file("read", directory) }
-            return names
-        }
-        let name = withUnsafePointer(to: &entry.pointee.d_name) {
-            $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-        }
-        if name != ".", name != ".." { names.append(name) }
-    }
+    if let names = SystemFiles.names(in: directory) { return names }
+    if errno == ENOENT { return nil }
+    throw .file("read", directory)
 }
 
 func removeFile(_ path: String) throws(PluginFailure) {

@@ -2,6 +2,7 @@ import Glibc
 import LeaseGuard
 import LocalCluster
 import PostgresControl
+import SystemServices
 
 /// The directory of a demo, which no other demo uses meanwhile, and its ports.
 final class DemoPlace: Sendable {
@@ -88,13 +89,10 @@ final class DemoPlace: Sendable {
     }
 
     private static func isEmpty(_ directory: String) throws -> Bool {
-        guard let open = opendir(directory) else {
+        guard let names = SystemFiles.names(in: directory) else {
             throw CommandFailure("cannot read \(directory): \(String(cString: strerror(errno)))")
         }
-        defer { closedir(open) }
-        var count = 0
-        while readdir(open) != nil { count += 1 }
-        return count <= 2
+        return names.isEmpty
     }
 
     private func requireFreePorts() throws {
