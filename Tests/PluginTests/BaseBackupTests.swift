@@ -138,6 +138,20 @@ struct BaseBackupTests {
         await playground.remove()
     }
 
+    @Test("A slot that exists already is used, and that costs no attempt")
+    func existingSlot() async throws {
+        let playground = try Playground()
+        let body = """
+            case "$*" in
+            *--create-slot*) echo 'could not send replication command "CREATE_REPLICATION_SLOT"' >&2; exit 1 ;;
+            *--slot=pg2*) touch '\(playground.path)/copied' ;;
+            esac
+            """
+        try await run(playground, body, ["create-slot", "slot=pg2"], tries: 1)
+        #expect(playground.exists("copied"))
+        await playground.remove()
+    }
+
     @Test("After the last attempt the error has the last lines without progress, and nothing is left behind")
     func failure() async throws {
         let playground = try Playground()

@@ -4,6 +4,7 @@ import ConfigurationTree
 import Glibc
 import Logging
 import PluginInterfaces
+import SystemServices
 
 /// Copies the data directory of a running member with pg_basebackup.
 struct BaseBackupReplica: ReplicaCreationMethod {
@@ -28,9 +29,10 @@ struct BaseBackupReplica: ReplicaCreationMethod {
             throw PluginFailure("pg_basebackup needs a member to copy from, and there is none")
         }
         for complaint in leftOut { context.logger.warning("ignoring an option: \(complaint)") }
-        let command = command(context, upstream)
-        let before = Self.entries(of: context.dataDirectory)
-        for number in 1...max(tries, 1) {
+        var command = command(context, upstream)
+        let before = try await Self.entries(of: context.dataDirectory)
+        var number = 1
+        while true {
             context.logger.info(
                 "running pg_basebackup from \(upstream.name) (\(upstream.host):\(upstream.port)), attempt \(number)")
             context.progress(JobProgress(step: "pg_basebackup from \(upstream.name)"))
@@ -39,18 +41,31 @@ struct BaseBackupReplica: ReplicaCreationMethod {
             if end.isSuccess { return }
             let failure = PluginFailure("pg_basebackup from \(upstream.name) \(end.explanation)\(tail.suffix)")
             await clean(context, keeping: before)
-            guard number < tries, Self.mayTryAgain(end) else { throw failure }
+            guard Self.mayTryAgain(end) else { throw failure }
+            // The leader creates a member's slot as soon as the member appears, and a failed attempt leaves its slot too.
+            if command.arguments.contains(Self.createSlot), tail.all.contains(where: Self.isAboutNewSlot) {
+                context.logger.info("pg_basebackup cannot create its replication slot: using the existing one")
+                command.arguments.removeAll { $0 == Self.createSlot }
+                continue
+            }
+            guard number < tries else { throw failure }
+            number += 1
             context.logger.warning("\(failure.description); next attempt in \(pause.seconds) s")
             context.progress(JobProgress(step: "pg_basebackup from \(upstream.name) failed, waiting to try again"))
             guard (try? await Task.sleep(for: pause)) != nil else { throw failure }
         }
     }
 
+    private static let createSlot = "--create-slot"
+
+    /// The command's name is the same in every language.
+    private static func isAboutNewSlot(_ line: String) -> Bool { line.contains("CREATE_REPLICATION_SLOT") }
+
     func command(_ context: JobContext, _ upstream: Upstream) -> PluginCommand {
-        var arguments = [
-            "--pgdata=\(context.dataDirectory)", "-X", "stream", "--dbname=\(upstream.connectionString)", "--progress",
-            "--verbose",
-        ]
+        var arguments = ["--pgdata=\(context.dataDirectory)", "-X", "stream", "--dbname=\(upstream.connectionString)"]
+        // pg_basebackup refuses to report its progress without an estimate.
+        if options["no-estimate-size"] == nil { arguments.append("--progress") }
+        arguments.append("--verbose")
         // With a spread checkpoint, the copy would start only after minutes.
         if options["checkpoint"] == nil { arguments.append("--checkpoint=fast") }
         // By its label, the leader tells this copy from a backup.
@@ -125,10 +140,9 @@ struct BaseBackupReplica: ReplicaCreationMethod {
     /// Removes what a failed attempt left, and only that. pg_basebackup does this itself unless it is killed.
     private func clean(_ context: JobContext, keeping before: Set<String>) async {
         let outside = context.outside
+        let now = (try? await Self.entries(of: context.dataDirectory)) ?? []
         let left =
-            Self.entries(of: context.dataDirectory).subtracting(before).sorted().map {
-                "\(context.dataDirectory)/\($0)"
-            }
+            now.subtracting(before).sorted().map { "\(context.dataDirectory)/\($0)" }
             + outside.tablespaces.values.sorted() + (outside.wal.map { [$0] } ?? [])
         guard !left.isEmpty else { return }
         // Not in this task, which may be cancelled: the next method needs an empty directory.
@@ -143,16 +157,11 @@ struct BaseBackupReplica: ReplicaCreationMethod {
         }
     }
 
-    private static func entries(of directory: String) -> Set<String> {
-        guard let stream = opendir(directory) else { return [] }
-        defer { closedir(stream) }
-        var names: Set<String> = []
-        while let entry = readdir(stream) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) { pointer in
-                pointer.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-            }
-            if name != ".", name != ".." { names.insert(name) }
+    private static func entries(of directory: String) async throws(PluginFailure) -> Set<String> {
+        let (names, code) = await blocking { (SystemFiles.names(in: directory), errno) }
+        guard names != nil || code == ENOENT else {
+            throw PluginFailure("cannot read \(directory): \(String(cString: strerror(code)))")
         }
-        return names
+        return Set(names ?? [])
     }
 }

@@ -17,7 +17,7 @@ public struct BaseBackupReplicaFactory: ReplicaFactory {
     /// Options that the agent sets itself, and options that do not create a plain data directory.
     static let forbidden: Set<String> = [
         "pgdata", "format", "wal-method", "xlog-method", "gzip", "version", "dbname", "host", "port", "username",
-        "password",
+        "password", "target", "incremental", "help",
     ]
 
     public init() {}

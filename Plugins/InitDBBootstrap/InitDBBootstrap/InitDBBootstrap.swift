@@ -52,7 +52,9 @@ struct InitDBBootstrap: BootstrapMethod {
     /// own after them.
     func command(_ context: JobContext) -> PluginCommand {
         let local = context.superuserPasswordFile == nil ? "peer" : "scram-sha-256"
-        var arguments = ["--auth-local=\(local)", "--auth-host=scram-sha-256"] + options.arguments
+        var arguments = ["--auth-local=\(local)", "--auth-host=scram-sha-256"]
+        // Nobody could answer the prompt, and initdb refuses it beside a password file.
+        arguments += options.options.filter { $0.name != "pwprompt" }.map(\.argument)
         arguments += ["--pgdata=\(context.dataDirectory)", "--username=\(context.superuser)"]
         if let file = context.superuserPasswordFile { arguments.append("--pwfile=\(file)") }
         return PluginCommand(context.binary("initdb"), arguments)
