@@ -1,10 +1,11 @@
 #if ZooKeeper
     import NIOCore
+    import Glibc
 
     extension Forwarder {
         /// An error message that says what to check.
         static func explain(_ error: any Error) -> String {
-            if let error = error as? IOError { return error.description }
+            if let error = error as? IOError { return String(cString: strerror(error.errnoCode)) }
             let text = String(describing: error)
             let advice: [(sign: String, meaning: String)] = [
                 (

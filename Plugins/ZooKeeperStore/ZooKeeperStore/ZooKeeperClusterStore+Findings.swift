@@ -18,7 +18,7 @@
                     StoreFinding(
                         .fine, "\(servers.count) ZooKeeper servers with TLS; their roles are not checked")
                 ] + [Self.election(nil)]
-                    + (route.trouble.map { [StoreFinding(.warning, $0, remedy: "check cacert, cert and key")] } ?? [])
+                    + (route.trouble.map { [Self.judge(trouble: $0)] } ?? [])
             }
             let share = min(limit, .seconds(2))
             let answers = await blocking {
@@ -34,6 +34,15 @@
                 probe.tick.flatMap { tick in probe.syncLimit.map { tick * $0 } }
             }.max()
             return Self.judge(answers, tick: settings.tick) + (isAlone ? [] : [Self.election(silence)])
+        }
+
+        /// Why there is no TLS connection to some servers.
+        static func judge(trouble: String) -> StoreFinding {
+            StoreFinding(
+                .warning, trouble,
+                remedy: trouble.contains("certificate")
+                    ? "check cacert, cert and key"
+                    : "check that the server is running, and that this host can reach its secureClientPort")
         }
 
         /// What the loss of ZooKeeper's leader costs, if its followers wait so long for it; nil if that is not known.
