@@ -176,6 +176,37 @@ import Testing
         }
     }
 
+    @Test("A rehearsal fails if the last archived segments are missing", .timeLimit(.minutes(30)))
+    func missingEnd() async throws {
+        let archive = try Self.makeArchive()
+        defer { removeTree(archive) }
+        var plan = ClusterPlan(.embedded)
+        plan.members = 1
+        Self.writeArchive(&plan, archive)
+        try await TestCluster.with(plan) { cluster in
+            let leader = try cluster.leader()
+            func backup(_ word: String) throws -> CommandResult {
+                try cluster.matriarchWithoutURL(["backup", word, "-c", leader.configuration])
+            }
+            _ = try Self.succeed(try backup("create"))
+            let last = try (0..<3).map { _ in
+                try cluster.query(leader, "select txid_current(); select pg_walfile_name(pg_switch_wal())")
+            }.suffix(2)
+            try waitUntil("\(last) are archived", within: 60) {
+                try cluster.query(leader, "select last_archived_wal >= '\(last.max() ?? "")' from pg_stat_archiver")
+                    == "t"
+            }
+            for name in last {
+                let removal = ["find", ".", "-type", "f", "-name", name + "*", "-delete"]
+                _ = try Self.succeed(try CommandResult.run(removal, directory: archive, within: 60))
+            }
+            try waitUntil("the rehearsal fails", within: 60, every: 1) {
+                let result = try backup("rehearse")
+                return result.status == 1 && result.output.contains("is missing, and the leader's WAL extends to")
+            }
+        }
+    }
+
     @Test("An encrypted archive has nothing of the data in plain text", .timeLimit(.minutes(30)))
     func encrypted() async throws {
         let archive = try Self.makeArchive()

@@ -14,7 +14,8 @@ struct BackupRehearseCommand: AsyncParsableCommand {
         discussion: """
             Restores a backup into a separate directory, replays the WAL from the archive up to the target or to its end, \
             reports how long that takes, and removes the directory. With --keep-running, the recovered server stays \
-            available for psql and pg_dump. The cluster is not affected. Run it as PostgreSQL's user, on a host with \
+            available for psql and pg_dump. The cluster is not affected, except that the primary first archives its \
+            current WAL if there is a target. Run it as PostgreSQL's user, on a host with \
             enough disk space.
 
             Examples:
@@ -87,6 +88,10 @@ struct BackupRehearseCommand: AsyncParsableCommand {
                 let control = try await host.liveControl()
                 let newest = try? await host.highestTimeline(from: control?.timeline ?? Timeline(1))
                 timeline = await BackupSite.clusterTimeline(host.file, control, below: newest)
+            }
+            if target != nil, recovery.timeline == nil, let leader = await report(host)?.leader, leader.role == .leader
+            {
+                try await CurrentWAL.archive(on: leader, layout: host.layout)
             }
             let plan = try await source.plan(target, timeline: timeline, backup: name)
             try Files.makeParents(of: work)
@@ -164,12 +169,22 @@ struct BackupRehearseCommand: AsyncParsableCommand {
                 + "\(RecoveryPlan.words(replaying)) to replay \(amount) WAL, up to \(point.position)")
     }
 
+    /// Nil if the cluster is not running.
+    private func report(_ host: RecoveryHost) async -> ClusterReport? {
+        try? await ClusterAccess.with(ConnectionOptions.parse(["-c", host.file])) { access in
+            try await access.api.withStatuses(access.report(), path: "/patroni?details=true")
+        }
+    }
+
     /// How far the leader has archived the WAL; nil if the cluster is not running, or does not tell.
     private func publishedEnd(_ host: RecoveryHost) async -> (systemIdentifier: String, end: LSN)? {
-        let report = try? await ClusterAccess.with(ConnectionOptions.parse(["-c", host.file])) { try await $0.report() }
-        guard let identifier = report?.systemIdentifier,
-            let end = report?.leader?.status?.details?.archiveEnd ?? report?.view?.status?.archive?.end
-        else { return nil }
+        guard let leader = await report(host)?.leader?.status, let identifier = leader.systemIdentifier,
+            let end = leader.details?.archiveEnd
+        else {
+            CommandEnvironment.current.writeLine(
+                "no leader reports how far it has archived, so WAL that is missing at the very end is not detected")
+            return nil
+        }
         return (identifier, end)
     }
 

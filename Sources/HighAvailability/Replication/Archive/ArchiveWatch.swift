@@ -20,6 +20,8 @@ public struct ArchiveWatch: Hashable, Sendable {
     private var slotLostAt: LSN?
     /// A new leader's first WAL may come before the last of the old one, so a gap counts once it was seen twice.
     private var suspected: Suspicion?
+    /// The missing files that this leader was about to archive, and the last listing at that time.
+    private var awaited: [String: Int] = [:]
 
     private struct Suspicion: Hashable, Sendable {
         var name: String
@@ -95,7 +97,10 @@ public struct ArchiveWatch: Hashable, Sendable {
     private mutating func loss(_ world: World) -> [(Problem, String)] {
         let (ledger, lost) = (world.archiveLedger, world.lostWAL)
         lostSince = lost.isEmpty ? nil : lostSince ?? world.now
-        var names = Set(gap.filter { !world.isOnItsWay(toArchive: $0) })
+        // The next listing may have begun before such a file arrived.
+        awaited = awaited.filter { ($0.value...($0.value + 1)).contains(report.look) }
+        for name in report.missing where world.isOnItsWay(toArchive: name) { awaited[name] = report.look }
+        var names = Set(gap.filter { awaited[$0] == nil })
         if let lostSince, world.now - lostSince >= Self.wordPatience {
             names.formUnion(ledger.survey?.names(in: lost, limit: 1024) ?? [])
         }
