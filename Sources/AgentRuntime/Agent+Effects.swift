@@ -1,6 +1,7 @@
 import AgentConfiguration
 import ClusterModel
 import Dispatch
+import Glibc
 import HighAvailability
 import LeaseGuard
 import Logging
@@ -20,7 +21,11 @@ extension Agent {
         case .applyConfiguration(let configuration, let isMixed): apply(configuration, isMixed: isMixed)
         case .stopServer(let mode):
             link.stop(mode)
-        case .killPostmaster: link.killPostmaster()
+        case .killPostmaster: link.signalPostmaster(SIGKILL)
+        case .quitPostmaster: link.signalPostmaster(SIGQUIT)
+        case .readData:
+            let (directory, state) = (inForce.layout.dataDirectory, self.state)
+            Task { yield(.dataRead(await blocking { DataFacts.look(directory, state) })) }
         case .signalBackends(let cancel, let terminate, let startup):
             signalBackends(cancel: cancel, terminate: terminate, waking: startup)
         case .resumeReplay: Task { await self.resumeReplay() }
@@ -116,7 +121,8 @@ extension Agent {
                 }
                 // Read on the monitor's thread: asking from the agent's would wake both again.
                 await self.note(
-                    result, of: monitor, usesOlderLogin: monitor.usesOlderLogin, faultyRules: monitor.faultyRules)
+                    result, of: monitor, usesOlderLogin: monitor.usesOlderLogin, faultyRules: monitor.faultyRules,
+                    configurationTime: monitor.configurationTime)
                 if case .failure = result { await self.reportUnanswered() }
             }
         case .checkLogin(let id):

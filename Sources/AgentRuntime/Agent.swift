@@ -76,6 +76,7 @@ public actor Agent {
     var standbyNames: String?
     var jobTasks: [EffectID: Task<Void, Never>] = [:]
     var surveys = WALSurveys()
+    var inventory = ServerInventory()
     var archiveLook = ArchiveInspection()
     var backupJob: Task<Void, Never>?
     nonisolated let health = Mutex(HealthChecks())
@@ -373,6 +374,7 @@ public actor Agent {
         machineThread.setTimer(reaction.wakeAt) { yield(.wake) }
         logStanding()
         status.configurationRemarks = remarks.all
+        status.parameters = inventory.parameters
         status.reloadFailure = remarks.first(of: .reload)
         status.certificateEnds = certificateEnds.mapValues(\.end)
         // The others wait for this vote.

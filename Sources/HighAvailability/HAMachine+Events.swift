@@ -78,6 +78,8 @@ extension HAMachine {
         case .backupJobEnded(let failure): backupJobEnded(failure)
         case .keptDataListed(let kept): keptDataListed(kept)
         case .programsCompared(let outdated): world.outdatedPrograms = outdated
+        case .databasesExamined(let facts): world.databases = facts
+        case .dataRead(let data): dataRead(data)
         case .sampleFailed: world.server.samples.failed(world.moment)
         case .sampleRefused: world.server.samples.failed(world.moment, isRefused: true)
         case .recoveryCalls(let call): world.server.recovery.note(call, at: world.now)

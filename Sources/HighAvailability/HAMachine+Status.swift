@@ -66,6 +66,8 @@ extension HAMachine {
         status.maximumLagOnFailover = world.settings.maximumLagOnFailover
         status.tags = world.publishedTags
         status.keptFromLeadingBy = world.obstacles.map(\.reason)
+        status.databases = world.databases
+        status.resumes = ResumeRules.wantsToResume(world)
         status.watchdogFailed = world.reportsWatchdogFailure
         status.systemIdentifier = world.systemIdentifier
         status.pendingRestart = world.sample?.pendingRestart
@@ -131,6 +133,8 @@ extension HAMachine {
         status.position = world.isSampleOld ? nil : sample?.position
         status.tags = world.publishedTags
         status.keptFromLeadingBy = world.obstacles.map(\.reason)
+        status.databases = world.databases
+        status.resumes = ResumeRules.wantsToResume(world)
         status.watchdogFailed = world.reportsWatchdogFailure
         status.isPaused = world.isPaused
         status.guardCoverage = world.guardCoverage

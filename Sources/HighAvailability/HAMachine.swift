@@ -64,6 +64,7 @@ public struct HAMachine: Sendable {
 
         // One job at a time. The rules below may start one, because they are not asked while one runs.
         Rule(ask: JobRules.running),
+        Rule(ask: JobRules.rereading),
 
         // A site that was replaced stops, whatever else its leader has begun.
         Rule(ask: PartnerRules.stop),

@@ -58,6 +58,8 @@ package struct World: Sendable {
     @Shared package internal(set) var stateDisk = StateDisk()
     @Shared package internal(set) var callbacks = CallbackRecord()
     package internal(set) var outdatedPrograms: [OutdatedProgram] = []
+    /// As the server last showed them.
+    package internal(set) var databases = DatabaseFacts()
 
     // What this member tells others, and hears from them.
     @Shared package internal(set) var peers = PeerTable()

@@ -186,7 +186,7 @@ struct RequestHandler: Sendable {
         switch endpoint {
         case "PATCH config", "PUT config", "POST switchover", "POST failover", "DELETE switchover", "POST restart",
             "DELETE restart", "POST reinitialize", "POST reload", "POST failsafe", "POST sigterm", "POST citus",
-            "POST upgrade-agent",
+            "POST upgrade-agent", "DELETE reinitialize",
             "PUT store", "POST store", "DELETE store", "POST turn-away", "DELETE slot-warning",
             "POST remove-member", "POST restore", "DELETE restore", "POST rolling-restart", "DELETE rolling-restart":
             if var refusal = await access().refusal(of: request, isFailsafe: isFailsafe, isMember: isMember) {
@@ -273,6 +273,7 @@ struct RequestHandler: Sendable {
         case "POST reinitialize":
             let body = try await body(of: request, isOptional: true)
             return await perform(OperatorBodies.reinitialize(body), within: patience.configuration)
+        case "DELETE reinitialize": return await perform(.cancelReinitialization, within: patience.configuration)
         case "PUT store", "POST store", "DELETE store":
             guard request.path == "/store/migration" else { return .errorPage(404) }
             return await migrate(request, try await body(of: request))

@@ -188,7 +188,7 @@ struct HandStories {
 
 extension SimulatedCluster {
     /// `pg_ctl stop`.
-    fileprivate func shutDownByHand(_ name: String) {
+    func shutDownByHand(_ name: String) {
         let node = self[name]
         node.postgres.beginCleanStop()
         replicate()

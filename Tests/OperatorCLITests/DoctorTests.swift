@@ -134,7 +134,9 @@ import Testing
         let areas = found.map(\.area)
         let order = DoctorFinding.Area.allCases
         #expect(areas.map { order.firstIndex(of: $0) ?? 0 } == areas.map { order.firstIndex(of: $0) ?? 0 }.sorted())
-        #expect(Set(areas) == Set(order).subtracting([.zones, .partner]), "these are judged only where they exist")
+        #expect(
+            Set(areas) == Set(order).subtracting([.cluster, .zones, .partner]), "these are judged only where they exist"
+        )
     }
 
     struct Row: Sendable, CustomTestStringConvertible {

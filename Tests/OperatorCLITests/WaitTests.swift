@@ -30,6 +30,15 @@ import Testing
         #expect(fake.changes == [])
     }
 
+    @Test(arguments: ["synchronous_mode_strict", "synchronous_zone_strict"])
+    func `a cluster whose commits wait is not healthy`(setting: String) async {
+        let fake = cluster { cluster in
+            cluster["members"] = cluster["members"]?.array.map { .array(Array($0.prefix(1))) }
+        }
+        fake.answer("GET /config", #"{"synchronous_mode":true,"\#(setting)":true}"#)
+        #expect(await complaint(fake)?.contains("no synchronous standby") == true)
+    }
+
     @Test func `specified members must join, and the others are ignored`() async {
         let fake = cluster()
         fake.silence(Self.pg2)

@@ -11,6 +11,8 @@ final class ConfigurationRemarks: Sendable {
         case dynamic
         /// PostgreSQL's parameters.
         case parameters
+        /// `ALTER SYSTEM` overrides some of them.
+        case overrides
         /// PostgreSQL did not start with the newest parameters.
         case start
         /// This member's own file has changes that need a restart of the agent.

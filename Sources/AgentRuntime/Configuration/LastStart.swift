@@ -89,7 +89,7 @@ extension Agent {
     /// Takes from a look at PostgreSQL what operators have to know of its configuration.
     func note(
         _ result: Result<PostgresSample, PostgresError>, of monitor: PostgresMonitor, usesOlderLogin: Bool,
-        faultyRules rules: [String]
+        faultyRules rules: [String], configurationTime: String?
     ) async {
         switch result {
         case .success(let sample):
@@ -108,6 +108,7 @@ extension Agent {
                         "pg_hba.conf: PostgreSQL keeps using the previous rules because of \(rules.joined(separator: ", ")); correct them "
                             + "and run `matriarch reload`"
                     ], of: .access)
+            takeInventory(after: sample, configurationTime: configurationTime)
             await noteStart(of: sample, monitor)
         case .failure(let error):
             note(sampleError: error)

@@ -328,9 +328,9 @@ final class GuardLink: Sendable {
         return .over
     }
 
-    /// The guard ends the processes that are left.
-    func killPostmaster() {
-        if let pid = client?.latestStatus.postmaster, pid > 1 { kill(pid, SIGKILL) }
+    /// After SIGKILL, the guard ends the processes that are left.
+    func signalPostmaster(_ number: Int32) {
+        if let pid = client?.latestStatus.postmaster, pid > 1 { kill(pid, number) }
     }
 
     /// Stops PostgreSQL outside of a job. If the guard hangs, signals PostgreSQL directly.

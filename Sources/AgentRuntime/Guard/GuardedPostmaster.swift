@@ -102,21 +102,3 @@ enum DataFacts {
         }
     }
 }
-
-/// PostgreSQL processes that outlived their postmaster.
-enum Leftovers {
-    /// The processes of this user that work in the data directory. Blocks: reads the process table.
-    static func find(_ dataDirectory: String) -> [Int32] {
-        var wanted = stat()
-        guard stat(dataDirectory, &wanted) == 0 else { return [] }
-        var found: [Int32] = []
-        for pid in SystemFiles.processIDs() ?? [] where pid > 1 && pid != getpid() {
-            var place = stat()
-            guard stat("/proc/\(pid)/cwd", &place) == 0, place.st_dev == wanted.st_dev, place.st_ino == wanted.st_ino
-            else { continue }
-            guard let program = SystemFiles.linkTarget("/proc/\(pid)/exe") else { continue }
-            if program.hasSuffix("/postgres") || program.hasSuffix("/postgres (deleted)") { found.append(pid) }
-        }
-        return found
-    }
-}

@@ -14,12 +14,24 @@ extension JobRunner {
         if let cause = await withDeadline(.seconds(5), { await causeOfExit(timeline) }) ?? nil { explained(cause) }
     }
 
+    /// Where the log ends now. If its disk does not respond, older lines will count too.
+    func markLog() async -> LogMark {
+        let (layout, logFile) = (self.layout, self.logFile)
+        return await blocking(within: .seconds(1)) { LogMark(layout, output: logFile) }
+            ?? LogMark(dataDirectory: layout.dataDirectory, output: logFile)
+    }
+
+    /// What a server has logged since the mark. The collector writes the last lines after the postmaster has exited.
+    func lastLines(of log: LogMark) async -> [Substring] {
+        if log.hasCollector { await link.settle() }
+        return await blocking(within: .seconds(5)) { log.lines() } ?? []
+    }
+
     private func causeOfExit(_ timeline: Timeline?) async -> ExitCause? {
         let (logFile, directory) = (self.logFile, layout.dataDirectory)
         let lastWords = await blocking {
-            [LogTail.collectorFile(dataDirectory: directory), logFile].lazy.compactMap { path in
-                path.flatMap { LogTail.lastWordsOfRecovery(in: LogTail.lines($0, from: 0)) }
-            }.first
+            [CollectorFile(dataDirectory: directory)?.lines(from: 0), LogTail.lines(logFile, from: 0)].lazy
+                .compactMap { $0.flatMap(LogTail.lastWordsOfRecovery) }.first
         }
         if let lastWords { return LogTail.exitCause(in: lastWords) }
         // PostgreSQL writes its log elsewhere, or in another language.

@@ -34,6 +34,9 @@ extension JobRunner {
             isStandby = true
         }
         await files.createRuntimeDirectories()
+        await returnLogs()
+        await dropLinkedDivergedWAL()
+        await removeStaleLockFiles()
         var newerHBA: [UInt8]?
         if lastStart.isUsed {
             server.layout.startOverrides = lastStart.overrides(layout, version: catalog?.majorVersion)
@@ -42,7 +45,7 @@ extension JobRunner {
         if isStandby, let target = try await fixedTimeline() {
             server.layout.startOverrides.append(ServerSetting("recovery_target_timeline", target))
         }
-        let logStart = LogTail.size(logFile)
+        let log = await markLog()
         let launched: Result<(RunningPostmaster, StartOutcome), PostgresError>
         do throws(PostgresError) {
             launched = .success(try await launch(server, isStandby: isStandby))
@@ -63,11 +66,29 @@ extension JobRunner {
             await rememberPlaces()
             return .done
         case .exited:
+            let errors = log.errors(in: await lastLines(of: log))
             if isStandby { await explainExit() }
             return .notStarted(
                 StartFailure(
-                    "PostgreSQL exited during startup\(LogTail.lastErrors(logFile, from: logStart))",
+                    "PostgreSQL exited during startup\(errors)",
                     hasLastSettings: !lastStart.isUsed && lastStart.settings(for: catalog?.majorVersion) != nil))
+        }
+    }
+
+    func removeStaleLockFiles() async {
+        let layout = self.layout
+        let suspects = await blocking { LockFiles.stale(layout) }
+        // A server that is starting has written its file after this time.
+        guard !suspects.isEmpty, (try? await Task.sleep(for: .milliseconds(500))) != nil else { return }
+        await blocking { [logger] in
+            for file in LockFiles.stale(layout) where suspects.contains(file) {
+                do throws(PostgresError) {
+                    try Files.remove(file)
+                    logger.warning("removed the lock file \(file), which no server holds")
+                } catch {
+                    logger.warning("\(error)")
+                }
+            }
         }
     }
 
@@ -110,6 +131,7 @@ extension JobRunner {
             let directory = layout.dataDirectory
             let senders = await announceShutdown()
             async let _: Void = watch(senders, of: process)
+            async let _: Void = watchWorkers(of: process)
             outcome = try await server.stopFast(
                 process, within: limit, lingering: lingering, archiving: ArchiveRules.commandLimit,
                 isAwaited: isSuccessorReceiving
@@ -188,7 +210,7 @@ extension JobRunner {
         }
         let server = postmaster(.promoting, fence)
         let process = server.running()
-        let logStart = LogTail.size(logFile)
+        async let mark = markLog()
         do throws(GuardError) {
             try await client.promote(dataDirectory: layout.dataDirectory, term: fence)
         } catch {
@@ -205,8 +227,10 @@ extension JobRunner {
             return .done
         }
         if process.isRunning { return .failed("PostgreSQL is still in recovery") }
+        let log = await mark
+        let errors = log.errors(in: await lastLines(of: log))
         await explainExit(promotingTo: target)
-        return .failed("PostgreSQL exited during the promotion\(LogTail.lastErrors(logFile, from: logStart))")
+        return .failed("PostgreSQL exited during the promotion\(errors)")
     }
 
     func follow(_ upstream: UpstreamTarget?) async throws(PostgresError) -> JobEnd {

@@ -43,6 +43,25 @@ extension JobRunner {
         }
     }
 
+    /// Reports the sessions and workers that do not exit. Runs until there are none, or until cancelled.
+    func watchWorkers(of process: RunningPostmaster) async {
+        let children = await blocking { ServerChildren(of: process.processID) }
+        let began = SystemClock.now()
+        var seen: [Int32: (worker: ServerChildren.Worker, activeAt: Instant)] = [:]
+        while (try? await Task.sleep(for: .seconds(1), tolerance: .milliseconds(100))) != nil, process.isRunning {
+            let workers = await blocking { children.workers() }
+            if workers.isEmpty { return }
+            let now = SystemClock.now()
+            let holdouts = workers.map { worker in
+                let activeAt =
+                    seen[worker.pid].flatMap { worker.hasRested(since: $0.worker) ? $0.activeAt : nil } ?? now
+                seen[worker.pid] = (worker, activeAt)
+                return ShutdownWait.Holdout(pid: worker.pid, title: worker.title.printable, idleFor: now - activeAt)
+            }
+            shutdownWaits(ShutdownWait(.sessions(holdouts), lasted: now - began, senders: []))
+        }
+    }
+
     /// Ends a server whose fast shutdown stands still, as on a disk that does not answer. Runs until the server has ended, or
     /// until cancelled.
     func endStandstill(of process: RunningPostmaster) async {

@@ -1,15 +1,7 @@
 import HighAvailability
-import PostgresControl
 
 /// What PostgreSQL's log says about the exit of a standby.
 extension LogTail {
-    /// The file to which the logging collector has last written; nil if there is none. Blocks.
-    static func collectorFile(dataDirectory: String) -> String? {
-        let lines = (try? Files.readText(dataDirectory + "/current_logfiles"))?.split(separator: "\n") ?? []
-        guard let path = lines.first(where: { $0.hasPrefix("stderr ") })?.dropFirst(7) else { return nil }
-        return path.hasPrefix("/") ? String(path) : "\(dataDirectory)/\(path)"
-    }
-
     /// The lines of the last server up to the end of its startup process. Nil if the log does not end with that.
     static func lastWordsOfRecovery(in lines: [Substring]) -> ArraySlice<Substring>? {
         func isEnd(_ line: Substring) -> Bool { line.contains("LOG:") && line.contains("startup process (PID ") }

@@ -7,9 +7,7 @@ enum LogTail {
         return stat(path, &facts) == 0 ? Int(facts.st_size) : 0
     }
 
-    /// The last lines after an offset that tell of errors, with a leading colon; empty if there are none.
-    static func lastErrors(_ path: String, from offset: Int) -> String { errors(in: lines(path, from: offset)) }
-
+    /// The last lines that tell of errors, with a leading colon; empty if there are none.
     static func errors(in lines: [Substring]) -> String {
         let errors = lines.filter(isError).map(message)
         return errors.isEmpty ? "" : ": " + errors.suffix(5).joined(separator: " | ")
@@ -17,14 +15,18 @@ enum LogTail {
 
     /// The lines after an offset, at most the last 64 kB.
     static func lines(_ path: String, from offset: Int) -> [Substring] {
-        guard let file = fopen(path, "re") else { return [] }
+        text(path, from: offset).split(separator: "\n")
+    }
+
+    static func text(_ path: String, from offset: Int) -> String {
+        guard let file = fopen(path, "re") else { return "" }
         defer { fclose(file) }
         let end = size(path)
         // Truncated since then: everything in it is newer.
         fseek(file, max(offset > end ? 0 : offset, end - 65_536), SEEK_SET)
         var buffer = [UInt8](repeating: 0, count: 65_536)
         let count = fread(&buffer, 1, buffer.count, file)
-        return String(decoding: buffer[0..<count], as: UTF8.self).split(separator: "\n")
+        return String(decoding: buffer[0..<count], as: UTF8.self)
     }
 
     /// The line without what `log_line_prefix` puts in front.
@@ -35,6 +37,7 @@ enum LogTail {
 
     /// PostgreSQL reports each mistake in its configuration files as LOG; only the end of the start is FATAL.
     static func isError(_ line: some StringProtocol) -> Bool {
+        if line.contains("Future log output") { return false }
         if ["FATAL:", "PANIC:", "ERROR:", "HINT:"].contains(where: { line.contains($0) }) { return true }
         return line.contains("LOG:") && !line.contains("skipping missing")
             && [" parameter \"", "configuration file \"", "syntax error", "could not ", "invalid "].contains {

@@ -46,7 +46,7 @@ struct ServerSearch: Sendable {
     /// The same if no process of PostgreSQL is left; nil otherwise.
     func lookIfEnded() async -> ServerFacts? {
         await blocking {
-            guard find() == nil, Leftovers.find(dataDirectory).isEmpty else { return nil }
+            guard find() == nil, ServerProcesses.find(in: dataDirectory).isEmpty else { return nil }
             return .down(DataFacts.look(dataDirectory, state), exit: nil)
         }
     }
@@ -90,7 +90,7 @@ struct ServerSearch: Sendable {
             if let server = try await adopt(client) { return .found(server) }
             // Even if the postmaster is dead, its child processes may still answer clients. One that is seen only once may be a
             // postmaster that has not written its file yet.
-            let left = await blocking { Set(Leftovers.find(dataDirectory)) }
+            let left = await blocking { Set(ServerProcesses.find(in: dataDirectory)) }
             let now = try await client.status()
             if let pid = now.postmaster { return .running(pid: pid, isAdopted: now.isAdopted) }
             if left.isEmpty, now.acceptsNoWrites { break }

@@ -259,6 +259,9 @@ public struct PeerStatus: Hashable, Sendable {
     public var silentTerm: Fence?
     /// Matriarch only: what of its host keeps the member from leading.
     public var keptFromLeadingBy: [String] = []
+    public var databases = DatabaseFacts()
+    /// It is a primary that was shut down cleanly, and takes a free leader key to start as the primary again.
+    public var resumes = false
     /// Matriarch only: a client of a logical slot would lose its position if the member led now.
     public var hasUnprovenSlots = false
     /// Matriarch only: the permanent and failover slots from which logical clients could continue on the member; nil if its release

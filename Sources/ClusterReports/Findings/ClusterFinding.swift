@@ -32,7 +32,7 @@ package struct ClusterFinding: Hashable, Sendable {
         case delayed, unpublished, stalled, timeline, lag
         case replayPaused = "replay_paused"
         case healthCheck = "health_check"
-        case agent, unfit, unfenced
+        case agent, unfit, unfenced, mismatch
         case diskFull = "disk_full"
         case storage, archive, configuration
         case noStandby = "no_standby"

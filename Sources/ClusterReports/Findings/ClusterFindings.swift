@@ -107,10 +107,9 @@ extension ClusterReport {
                     remedy: "run `matriarch doctor` on its host", brief: "the leader is unfenced"))
         }
         let standbys = members.filter { !$0.isLeader }
-        let lacksSynchrony =
-            ClusterMode(configuration: configuration).isSynchronous && leader.role == .leader
-            && !standbys.contains(where: \.isSynchronous)
-        let isBlocked = lacksSynchrony && configuration?["synchronous_mode_strict"]?.flag == true
+        let mode = ClusterMode(configuration: configuration)
+        let lacksSynchrony = mode.isSynchronous && leader.role == .leader && !standbys.contains(where: \.isSynchronous)
+        let isBlocked = lacksSynchrony && mode.isStrict
         // The members publish their positions at different times, so these cannot show a lag as small as
         // `maximum_lag_on_failover`.
         var withoutLag = view

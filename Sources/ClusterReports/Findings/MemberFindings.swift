@@ -37,6 +37,11 @@ extension ClusterReport {
                     brief: "\(name): \(reasons)"))
         }
         guard let status = member.status else { return found }
+        found += mismatches(of: member).map { mismatch in
+            ClusterFinding(
+                .mismatch, of: name, .warning, "On \(name), \(mismatch)",
+                remedy: Self.remedy(for: mismatch, isLeader: member.isLeader), brief: "\(name): \(mismatch)")
+        }
         found += status.storageWarnings.map { warning in
             let log = "see the errors of archive_command in PostgreSQL's log, and check that the archive is writable"
             return ClusterFinding(
@@ -52,10 +57,13 @@ extension ClusterReport {
     private func trouble(of member: Member) -> ClusterFinding? {
         let (name, activity) = (member.name, member.activity)
         let explain = "see `matriarch explain \(name.shellArgument)` and PostgreSQL's log on its host"
+        let wayBack =
+            activity?.mayCancelCopy == true
+            ? "remove the cause, or return to the old data with `matriarch reinit --cancel \(name.shellArgument)`" : nil
         func finding(_ code: ClusterFinding.Code, _ text: String, brief: String?) -> ClusterFinding {
             ClusterFinding(
                 code, of: name, member.isLeader && code != .notFollowing ? .critical : .warning,
-                text + (activity?.explanation ?? ""), remedy: activity?.remedy ?? explain, brief: brief)
+                text + (activity?.explanation ?? ""), remedy: wayBack ?? activity?.remedy ?? explain, brief: brief)
         }
         switch member.condition {
         case .unreachable: return isOutOfReach ? nil : unreachable(member)

@@ -19,6 +19,10 @@ extension RuleTable {
         The candidate has received no WAL for 1.5 s, and its WAL sender blocks the shutdown of PostgreSQL. The old primary stays the leader if it can.
         Check the candidate's disk and network, or specify another candidate.
 
+        shutdown.waiting shutdown.immediate
+        A session or a background worker does not exit in a fast shutdown. The message shows its title and process ID. If it only sleeps, the agent changes to an immediate shutdown after 10 s, or after 60 s if that would empty unlogged tables.
+        Find out what the process waits for. An extension's worker often waits for a synchronous standby.
+
         shutdown.sender
         PostgreSQL cannot shut down because a subscriber, `pg_receivewal` or another standby does not read or confirm WAL. The agent terminates that client's WAL sender. The message shows its user, application and process ID.
         Check that the client reconnects. If this happens at every switchover, find out why the client confirms WAL late.

@@ -154,6 +154,9 @@ extension RuleTable {
         postgres.unknown postgres.running postgres.stopped
         The agent reports whether PostgreSQL is running.
 
+        postgres.dataChanged
+        Somebody has changed the stopped data during a pause, for example in single-user mode. The agent judges the data as it is now.
+
         postgres.exited
         PostgreSQL has crashed or exited unexpectedly.
         Read PostgreSQL's log and the kernel's log.
@@ -180,6 +183,9 @@ extension RuleTable {
 
         reinitialize.stop
         The agent stops PostgreSQL to reinitialize this member.
+
+        reinitialize.cancelled
+        An operator has cancelled the reinitialization of this member. The agent starts PostgreSQL with the old data.
 
         reinitialize.leads
         This member has become the leader, so it is not reinitialized.

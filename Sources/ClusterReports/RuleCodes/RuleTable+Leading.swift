@@ -224,6 +224,9 @@ extension RuleTable {
         race.begin race.asking race.measuring race.startFirst
         The cluster has no leader, so an election has started. The members compare their WAL positions.
 
+        race.resume
+        This member was the primary, and was shut down cleanly. It takes the leader key and starts as the primary, on the same timeline and with its unlogged tables.
+
         race.acquire race.candidate race.handedOver race.copier
         This member takes the leader key, because it has won the election or is the requested candidate. The facts show why it is eligible.
 

@@ -136,6 +136,14 @@ extension RuleTable {
         switchover.begin switchover.asking switchover.measuring switchover.catchingUp
         A switchover has started. The leader checks which candidates are eligible and have caught up.
 
+        switchover.unlogged
+        The databases have unlogged tables. A standby does not receive their rows, so they are empty after the switchover.
+        To keep the rows in later switchovers, run `ALTER TABLE ... SET LOGGED`.
+
+        switchover.mismatch
+        The candidate's host has another version of a collation than the databases expect, or lacks an extension. The switchover proceeds.
+        Install what is missing, or rebuild the indexes on text on the new leader before clients write.
+
         switchover.handOver switchover.checkpoint switchover.hooks
         The leader runs its hooks and a checkpoint before the switchover. The primary still accepts writes.
 

@@ -52,6 +52,11 @@ public struct AgentStatus: Sendable {
     public var tags: Tags
     /// Why this member should not lead, each in a few words.
     public var keptFromLeadingBy: [String] = []
+    /// See ``PeerStatus``.
+    public var databases = DatabaseFacts()
+    public var resumes = false
+    /// The parameters of the running server.
+    public var parameters: [ServerParameter] = []
     /// Settings that are not in effect here, each with the reason.
     public var configurationRemarks: [String] = []
     /// The remark that the last reload of the configuration file has failed; nil if it has not.

@@ -7,6 +7,9 @@ public struct ClusterMode: Hashable, Sendable {
     public var isSynchronous: Bool
     /// Synchronous, by quorum.
     public var isQuorum: Bool
+    /// Commits wait while no standby is synchronous.
+    package var isStrict: Bool
+    package var isPaused: Bool
     /// `failsafe_mode` is on.
     public var isFailsafe: Bool
 
@@ -21,6 +24,10 @@ public struct ClusterMode: Hashable, Sendable {
         self.isQuorum = mode?.string?.lowercased() == "quorum"
         // With a wrong value, the leader may have the mode on. If it has not, `/sync` is empty and keeps nobody from leading.
         self.isSynchronous = mode.map { !$0.isNull && $0.flag != false } ?? false
+        self.isStrict =
+            isSynchronous && !isStandbyCluster
+            && ["synchronous_mode_strict", "synchronous_zone_strict"].contains { configuration?[$0]?.flag == true }
+        self.isPaused = configuration?["pause"]?.flag == true
         self.isFailsafe = configuration.map(ClusterMode.isFailsafe) ?? false
     }
 

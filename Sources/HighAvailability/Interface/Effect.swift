@@ -184,6 +184,10 @@ public enum Effect: Hashable, Sendable {
     /// Sends SIGKILL to the postmaster before it is stopped. After any other signal it would first write to its disk, and keep
     /// its port open while it waits for that.
     case killPostmaster
+    /// Turns the fast shutdown that is in progress into an immediate one. The term goes on.
+    case quitPostmaster
+    /// Reads the data directory of a stopped server again.
+    case readData
     /// Cancels the queries of some processes of PostgreSQL, and terminates others. `waking`: the process that waits for them,
     /// which would notice their end only after a pause.
     case signalBackends(cancel: [Int32], terminate: [Int32], waking: Int32?)

@@ -317,6 +317,9 @@ public enum Event: Hashable, Sendable {
     case keptDataListed([KeptData])
     /// The running programs that differ from the installed ones.
     case programsCompared(outdated: [OutdatedProgram])
+    case databasesExamined(DatabaseFacts)
+    /// What is in the data directory now; the answer to ``Effect/readData``.
+    case dataRead(DataDirectoryFacts)
     case peer(PeerStatus)
     /// A heartbeat of this member is late.
     case peerLate(String)

@@ -21,6 +21,8 @@ public enum OperatorRequest: Hashable, Sendable {
     /// Remove a missing member from the roster, and release its replication slots. Only the leader can.
     case removeMember(String)
     case reinitialize(force: Bool, fromLeader: Bool)
+    /// Withdraw a requested reinitialization, and go on with the old data.
+    case cancelReinitialization
     case patchConfiguration(JSONObject)
     case replaceConfiguration(JSONObject)
     /// Prepare this member for a migration to another store. The agent has read that store.
@@ -44,6 +46,7 @@ public enum OperatorRequest: Hashable, Sendable {
         case .dismissSlotWarning: "dismissal of a slot warning"
         case .removeMember: "removal of a member"
         case .reinitialize: "reinitialize"
+        case .cancelReinitialization: "cancel reinitialize"
         case .patchConfiguration, .replaceConfiguration: "configuration"
         case .prepareMigration: "preparation of a store migration"
         case .forgetMigration: "end of a prepared store migration"

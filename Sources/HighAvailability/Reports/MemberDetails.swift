@@ -19,6 +19,8 @@ package struct MemberDetails: Sendable {
     package let storeSilence: Duration?
     /// The same for each member that does not respond.
     package let silentMembers: [String: Duration]
+    /// Empty if PostgreSQL is not running, and in older releases.
+    package let parameters: [ServerParameter]
 
     init(_ json: JSONValue) {
         self.json = json
@@ -32,6 +34,7 @@ package struct MemberDetails: Sendable {
         isBackupRunning = json["archive"]?["backup_running"]?.bool == true
         backupRuns = BackupRun.all(in: json["archive"]?["jobs"])
         archiveEnd = json["archive"]?["end"]?.string.flatMap { LSN(text: $0) }
+        parameters = ServerParameter.all(in: json["parameters"])
         storeSilence = Duration(reported: json["store_silent_ms"])
         let silent = json["silent_ms"]?.object?.members ?? []
         silentMembers = silent.reduce(into: [:]) { $0[$1.key] = Duration(reported: $1.value) }
@@ -57,6 +60,7 @@ package struct MemberDetails: Sendable {
                         "wal_bytes": .integer(Int64(clamping: sample?.extraWALKept(by: slot) ?? 0)),
                     ]
                 }),
+            "parameters": ServerParameter.json(of: sample == nil ? [] : status.parameters),
             "archive": [
                 "known": .bool(archive.isKnown), "waiting": .integer(Int64(archive.waiting)),
                 "missing": .integer(Int64(status.archive.missing)), "backup_running": .bool(archive.isBackupRunning),
@@ -79,6 +83,8 @@ package struct MemberActivity: Sendable {
     /// Why the standby cannot use its upstream.
     package var upstreamTrouble: String?
     package var storeTrouble: String?
+    /// Whether a reinitialization has failed that an operator has requested, and the old data can still start.
+    package var mayCancelCopy = false
 
     /// The same as the machine has it, without ages.
     struct Source: Sendable {
@@ -96,6 +102,7 @@ package struct MemberActivity: Sendable {
         if retryAt > now { object["retry_ms"] = .integer((retryAt - now).milliseconds) }
         object["upstream_trouble"] = activity.upstreamTrouble.map(JSONValue.string)
         object["store_trouble"] = activity.storeTrouble.map(JSONValue.string)
+        if activity.mayCancelCopy { object["may_cancel_copy"] = true }
         return .object(object)
     }
 }
@@ -109,13 +116,14 @@ extension MemberActivity {
             rule: rule, text: line(json["text"]) ?? "",
             weight: json["weight"]?.string.flatMap(Decision.Weight.init) ?? .routine, failure: line(json["failure"]),
             retryIn: Duration(reported: json["retry_ms"]), upstreamTrouble: line(json["upstream_trouble"]),
-            storeTrouble: line(json["store_trouble"]))
+            storeTrouble: line(json["store_trouble"]), mayCancelCopy: json["may_cancel_copy"]?.bool == true)
     }
 }
 
 extension HAMachine {
     var activity: MemberActivity.Source {
         var activity = MemberActivity(failure: world.jobs.lastFailure, storeTrouble: world.store.trouble)
+        activity.mayCancelCopy = world.hasFailedRequestedCopy
         if let verdict = lastVerdict {
             (activity.rule, activity.text, activity.weight) = (verdict.rule.description, verdict.text, verdict.weight)
         }

@@ -197,6 +197,8 @@ extension MemberReport {
         if !status.keptFromLeadingBy.isEmpty {
             own["kept_from_leading_by"] = .array(status.keptFromLeadingBy.map(JSONValue.string))
         }
+        status.databases.put(into: &own)
+        if status.resumes { own["resumes"] = true }
         if let sample = live.recentSample { own["position"] = .integer(Int64(clamping: sample.position.bytes)) }
         if let wait = live.recentSample?.replayWait { own["replay_wait"] = wait.json }
         if !status.walClients.isEmpty { own["wal_clients"] = .array(status.walClients.map(\.json)) }
@@ -274,6 +276,8 @@ extension PeerStatus {
             status.hasUnprovenSlots = own["unproven_slots"]?.bool ?? false
             status.readySlots = ReplicationSlot.names(in: own["ready_slots"])
             status.keptFromLeadingBy = own["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []
+            status.databases = DatabaseFacts(report: own)
+            status.resumes = own["resumes"]?.bool ?? false
             status.refusedSwitchover = own["refused_switchover"]?.string
             status.handover = HandoverNotice(json: own["handover"])
             status.candidacy = CandidateReport(json: own["candidacy"])

@@ -109,6 +109,7 @@ public struct EditConfigCommand: AsyncParsableCommand {
             return
         }
         if !quiet { environment.write(difference.joined(separator: "\n") + "\n") }
+        await Self.warnOfOverrides(of: Self.patch(from: before, to: after), report, access)
         if dryRun { return environment.writeLine("Not applied, because of --dry-run") }
         if !force { try Prompt.confirm("Apply these changes?") }
         let answer = try await access.first(
@@ -118,6 +119,19 @@ public struct EditConfigCommand: AsyncParsableCommand {
         case 200: environment.writeLine("Configuration changed")
         case 409: throw CommandFailure("the configuration was changed in the meantime; check it and try again")
         default: throw CommandFailure(answer.refusal)
+        }
+    }
+
+    /// A parameter that `ALTER SYSTEM` has set does not change on that member.
+    private static func warnOfOverrides(of patch: JSONObject, _ report: ClusterReport, _ access: ClusterAccess) async {
+        guard let changed = patch["postgresql"]?["parameters"]?.object?.keys.map({ $0.lowercased() }) else { return }
+        for member in await access.api.withStatuses(report, path: "/patroni?details=true").members {
+            for parameter in member.status?.details?.parameters ?? []
+            where parameter.source == .alterSystem && changed.contains(parameter.name.lowercased()) {
+                CommandEnvironment.current.complain(
+                    "warning: \(member.name) keeps \(parameter.value ?? "its value") for \(parameter.name) until you run "
+                        + "`ALTER SYSTEM RESET \(parameter.name)` and `SELECT pg_reload_conf()` there")
+            }
         }
     }
 

@@ -29,13 +29,18 @@ public struct SettingsCommand: AsyncParsableCommand {
 
     public func run() async throws {
         let environment = CommandEnvironment.current
+        var values: SettingsInEffect?
+        if connection.isGiven, format != .markdown { values = try await SettingsInEffect(connection) }
+        // A parameter of PostgreSQL may be given without its section.
+        let name = self.name.map { name in
+            (try? Self.rows(named: name)) == nil && values?.hasParameter(name) == true
+                ? SettingsInEffect.parameterPrefix + name : name
+        }
         let rows = try name.map(Self.rows) ?? SettingsTable.reference
         if format == .markdown {
             environment.write(SettingsPage.text(rows))
             return
         }
-        var values: SettingsInEffect?
-        if connection.isGiven { values = try await SettingsInEffect(connection) }
         let entries = rows.flatMap { row in values?.entries(row, named: name) ?? [SettingsInEffect.Entry(row)] }
         if format.plain == .table, let name, SettingsTable.referenceRow(name) != nil {
             environment.write(entries.map { Self.details($0, width: environment.width()) }.joined(separator: "\n"))

@@ -29,6 +29,9 @@ struct SettingsInEffect {
     /// The times that are used instead of those that do not fit together.
     private var times: [String: Int] = [:]
 
+    /// The member whose file was read, or else the leader; nil if it does not respond.
+    private var server: MemberReport?
+
     private static let ofCluster = "the dynamic configuration"
 
     init(file: ConfigurationNode?, cluster: JSONObject?, allPeersOurs: Bool = true) {
@@ -53,17 +56,61 @@ struct SettingsInEffect {
             return try environment.readConfiguration(path)
         }
         var cluster: JSONObject?
-        var isMixed = false
+        var report: ClusterReport?
         do {
-            (cluster, isMixed) = try await ClusterAccess.with(connection) { access in
-                let report = try await access.fullReport()
-                let members = report.members.filter { $0.status != nil }
-                return (try await access.dynamicConfiguration(report), members.contains { $0.fence == nil })
+            (cluster, report) = try await ClusterAccess.with(connection) { access in
+                let report = try await access.api.withStatuses(access.report(), path: "/patroni?details=true")
+                return (try await access.dynamicConfiguration(report), report)
             }
         } catch let failure as CommandFailure where file != nil {
             environment.complain("warning: the cluster's settings are not shown: \(failure)")
         }
+        let isMixed = report?.members.contains { $0.status != nil && $0.fence == nil } == true
         self.init(file: file, cluster: cluster, allPeersOurs: !isMixed)
+        server = (file?["name"]?.text.flatMap { report?.member($0) } ?? report?.leader)?.status
+    }
+
+    static let parameterPrefix = "postgresql.parameters."
+
+    /// Whether the server has a parameter of this name that is not at its default.
+    func hasParameter(_ name: String) -> Bool { parameter(name) != nil }
+
+    private func parameter(_ name: some StringProtocol) -> ServerParameter? {
+        server?.details?.parameters.first { $0.name.lowercased() == name.lowercased() }
+    }
+
+    /// The configured parameters as the server has them, and those that it has from elsewhere.
+    private func corrected(_ configured: [Entry], _ row: SettingRow, wanted: String?) -> [Entry] {
+        guard let server, row.key.hasPrefix(Self.parameterPrefix) else { return configured }
+        let others = (server.details?.parameters ?? []).compactMap { parameter -> Entry? in
+            let name = Self.parameterPrefix + parameter.name
+            guard parameter.source == .alterSystem || name.lowercased() == wanted?.lowercased(),
+                SettingsTable.referenceRow(name) == row,
+                !configured.contains(where: { $0.name.lowercased() == name.lowercased() })
+            else { return nil }
+            return Entry(row, name: name)
+        }
+        return (configured + others).map { entry in
+            var entry = entry
+            let name = String(entry.name.dropFirst(Self.parameterPrefix.count))
+            let instead = entry.origin.isEmpty ? "" : ", instead of \(entry.value) from \(entry.origin)"
+            if let old = server.pendingRestartReason?[name]?["old_value"]?.string {
+                entry.value = old.printable
+                entry.origin = "until \(server.name) restarts\(instead)"
+            } else if let used = parameter(name), used.source == .alterSystem || entry.origin.isEmpty {
+                entry.value = used.value ?? "******"
+                entry.origin = "\(Self.words(used.source)) on \(server.name)\(instead)"
+            }
+            return entry
+        }
+    }
+
+    private static func words(_ source: ServerParameter.Source) -> String {
+        switch source {
+        case .agent: "the agent"
+        case .alterSystem: "ALTER SYSTEM"
+        case .file: "PostgreSQL's own configuration files"
+        }
     }
 
     /// The entries of a row: one, or one for each name in use.
@@ -97,6 +144,7 @@ struct SettingsInEffect {
         }
         if row.place != .cluster { take(file, isCluster: false) }
         if row.place != .file { take(cluster, isCluster: true) }
+        found = corrected(found, row, wanted: wanted)
         if let wanted, wanted != row.key, SettingsTable.referenceRow(wanted) == row,
             found.contains(where: { $0.name == wanted })
         {

@@ -4,7 +4,8 @@ import PluginInterfaces
 struct DoctorFinding: Hashable, Sendable {
     /// The area, in the order in which results are shown.
     enum Area: String, CaseIterable, Sendable {
-        case configuration, programs, files, secrets, fencing = "guard", archive, replicas, api, ports, clock, store,
+        case cluster, configuration, programs, files, secrets, fencing = "guard", archive, replicas, api, ports, clock,
+            store,
             lease, failover, stalls, zones, partner
     }
 

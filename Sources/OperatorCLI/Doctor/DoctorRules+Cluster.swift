@@ -8,15 +8,19 @@ extension DoctorRules {
         .missing: .store, .stalled: .stalls, .healthCheck: .stalls, .archive: .archive, .outdated: .programs,
         .rollingRestart: .programs, .partner: .partner, .diskFull: .files, .storage: .files,
         .configuration: .configuration, .unreachable: .replicas, .notRunning: .replicas, .notStreaming: .replicas,
-        .notFollowing: .replicas,
+        .notFollowing: .replicas, .mismatch: .replicas,
         .pastSilences: .lease,
     ]
 
     /// What `list` reports too. A member that is down is only a warning, because `doctor` may run before its agent starts.
     static func cluster(_ report: ClusterReport) -> [DoctorFinding] {
-        backupJobs(report)
+        backupJobs(report) + differences(report)
             + report.findings().compactMap { finding in
-                guard let area = areas[finding.code] else { return nil }
+                // A cluster that does not exist yet needs no leader.
+                if finding.code == .noLeader, report.systemIdentifier == nil { return nil }
+                guard let area = areas[finding.code] ?? (finding.severity == .critical ? .cluster : nil) else {
+                    return nil
+                }
                 let isError =
                     switch finding.code {
                     case .diskFull: true

@@ -56,6 +56,7 @@ struct FailoverOptions: ParsableArguments {
         }
         try report.check(candidate: candidate)
         try checkSite(of: candidate, in: report)
+        LeadershipChange.warn(report.warnings(beforePromoting: [candidate]))
         if !force {
             let current = report.leader.map { " in place of '\($0.name)'" } ?? ""
             try Prompt.confirm("Make '\(candidate)' the leader\(current)? Writes that it has not received are lost.")

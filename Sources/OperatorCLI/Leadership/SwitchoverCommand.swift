@@ -73,6 +73,7 @@ struct SwitchoverOptions: ParsableArguments {
         if candidate == nil, site == nil, !force { candidate = try Prompt.candidate(among: others, default: "any") }
         if let candidate { try report.check(candidate: candidate) }
         let at = try ScheduleTime.choose(scheduled, force: force, for: "switchover", in: report)
+        LeadershipChange.warn(report.warnings(beforePromoting: candidate))
         if !force {
             let who = candidate.map { "'\($0)'" } ?? site.map { "a member in site '\($0)'" } ?? "any other member"
             let when = at.map { " at \($0)" } ?? " now"
@@ -93,6 +94,10 @@ struct SwitchoverOptions: ParsableArguments {
 enum LeadershipChange {
     /// Longer than the member waits before it reports an unknown result.
     static let patience = Duration.seconds(150)
+
+    static func warn(_ warnings: [String]) {
+        for warning in warnings { CommandEnvironment.current.complain("warning: \(warning)") }
+    }
 
     static func show(_ answer: APIAnswer, _ access: ClusterAccess) async throws {
         let environment = CommandEnvironment.current

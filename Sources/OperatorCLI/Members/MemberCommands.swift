@@ -207,8 +207,10 @@ public struct ReinitCommand: AsyncParsableCommand {
         discussion: """
             For a replica that can no longer follow the leader. Fails on the leader, and if there is no leader.
 
-            Example:
+            The old data is kept until the copy is complete, if there is room for both. Until then, --cancel returns to it.
+            Examples:
               matriarch reinit -c /etc/matriarch.yml pg3
+              matriarch reinit -c /etc/matriarch.yml pg3 --cancel
             """)
 
     @OptionGroup var connection: ConnectionOptions
@@ -225,6 +227,9 @@ public struct ReinitCommand: AsyncParsableCommand {
     @Flag(help: "Wait until the replicas are ready.")
     var wait = false
 
+    @Flag(help: "Cancel the reinitialization, and start PostgreSQL with the old data.")
+    var cancel = false
+
     public init() {}
 
     public func run() async throws {
@@ -232,13 +237,33 @@ public struct ReinitCommand: AsyncParsableCommand {
     }
 
     private func run(_ access: ClusterAccess) async throws {
-        let environment = CommandEnvironment.current
         let report = try await access.fullReport()
         let names =
             members.first == report.scope && report.member(members.first ?? "") == nil
             ? Array(members.dropFirst()) : members
         guard !names.isEmpty else { throw CommandFailure("specify the replicas to reinitialize", status: 2) }
         let chosen = try report.selected(names)
+        if cancel { try await withdraw(chosen, access) } else { try await request(chosen, report, access) }
+        if wait { try await Self.wait(for: chosen, access) }
+    }
+
+    private func withdraw(_ chosen: [ClusterReport.Member], _ access: ClusterAccess) async throws {
+        try await MemberAction.each(chosen, access, "cancel reinitialize for member") { base in
+            await access.api.call(
+                "DELETE", base: base, path: "/reinitialize", body: nil, within: ClusterAccess.patience)
+        } details: { answer in
+            switch answer.status {
+            case 200: (true, "")
+            case 501: (false, "its agent cannot cancel a reinitialization: restart that agent instead")
+            default: (false, answer.message)
+            }
+        }
+    }
+
+    private func request(_ chosen: [ClusterReport.Member], _ report: ClusterReport, _ access: ClusterAccess)
+        async throws
+    {
+        let environment = CommandEnvironment.current
         if let leader = chosen.first(where: \.isLeader) {
             throw CommandFailure("'\(leader.name)' is the leader; only replicas can be reinitialized")
         }
@@ -254,7 +279,10 @@ public struct ReinitCommand: AsyncParsableCommand {
             let hint = answer.body.trimmed.hasSuffix("already in progress") ? " (--force cancels that)" : ""
             return (false, "\(answer.message)\(hint)")
         }
-        guard wait else { return }
+    }
+
+    private static func wait(for chosen: [ClusterReport.Member], _ access: ClusterAccess) async throws {
+        let environment = CommandEnvironment.current
         var failed: [String] = []
         for member in chosen {
             guard let base = member.base else { continue }

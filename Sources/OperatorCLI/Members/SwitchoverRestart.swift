@@ -115,6 +115,9 @@ struct SwitchoverRestart {
         var preview = Preview(
             request: request, steps: plan.steps, sentences: Self.sentences(plan), obstacle: plan.refusal,
             continuesStopped: last?.state == .stopped)
+        if plan.steps.contains(where: { $0.kind == .switchover }) {
+            preview.sentences += report.warnings(beforePromoting: nil).map { "Warning: \($0)." }
+        }
         if running != nil {
             preview.sentences.insert("A rolling restart is in progress. These steps are left:", at: 0)
         } else if at != nil {

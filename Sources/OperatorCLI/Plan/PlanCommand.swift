@@ -82,12 +82,14 @@ private enum LeadershipPlan {
         try await PlanReport.answer {
             try await cluster.withAccess { access in
                 let report = try await access.fullReport()
-                try print(try request(report), try await LivePicture(report, access), format)
+                try print(try request(report), report, try await LivePicture(report, access), format)
             }
         }
     }
 
-    private static func print(_ request: OperatorRequest, _ live: LivePicture, _ format: OutputFormat) throws {
+    private static func print(
+        _ request: OperatorRequest, _ cluster: ClusterReport, _ live: LivePicture, _ format: OutputFormat
+    ) throws {
         let picture = live.picture
         let forecast = picture.forecast(request)
         let successors = picture.successors()
@@ -111,6 +113,7 @@ private enum LeadershipPlan {
                         + (hasGap
                             ? " Writes would stop for \(seconds > 1 ? "about \(seconds)" : "less than 1") s." : ""),
             ]
+            report.sentences += cluster.warnings(beforePromoting: forecast.leaders).map { "Warning: \($0)." }
         } else {
             report.sentences = ["No member would take over: \(forecast.answer?.text ?? "no member responds")"]
         }

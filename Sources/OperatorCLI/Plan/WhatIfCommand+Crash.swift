@@ -10,7 +10,7 @@ extension WhatIfCommand {
     func printCrash(_ live: LivePicture, _ cluster: ClusterReport) async throws {
         let (environment, picture) = (CommandEnvironment.current, live.picture)
         guard let leader = picture.leader else { throw CommandFailure("the cluster has no leader") }
-        if picture.configuration["pause"]?.flag == true {
+        if picture.isPaused {
             throw CommandFailure(
                 "the cluster is paused, so no agent would restart or replace a postmaster that has crashed")
         }

@@ -39,6 +39,7 @@ public struct DemoteClusterCommand: AsyncParsableCommand {
                 throw ValidationError("specify the cluster to follow: --host, --port or --restore-command")
             }
             if let partner = site.leader.status?.partner { CommandEnvironment.current.writeLine(partner.text) }
+            LeadershipChange.warn(site.report.warnings(beforePromoting: []))
             if !force {
                 try Prompt.confirm("Stop the primary of the cluster \(site.name), and follow the other cluster?")
             }

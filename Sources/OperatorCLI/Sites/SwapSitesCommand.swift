@@ -94,6 +94,7 @@ public struct SwapSitesCommand: AsyncParsableCommand {
         } catch let failure as CommandFailure {
             throw CommandFailure("\(new.name): \(failure). If that site has other credentials, add --partner-config")
         }
+        LeadershipChange.warn(old.report.warnings(beforePromoting: []))
         if dryRun { return }
         if !force { try Prompt.confirm("Swap the sites?") }
         if !old.isStandby {

@@ -15,7 +15,8 @@ public struct ExplainCommand: AsyncParsableCommand {
 
             Members keep recent decisions in memory. They also keep several thousand on disk, which --at reads. If a \
             stall caused a failover or switchover, the decisions about that stall are shown even if they are older \
-            than the rest, unless --last is given.
+            than the rest, unless --last is given. If the cluster has no leader, the output ends with what each member \
+            is waiting for now.
 
             Examples:
               matriarch explain -c /etc/matriarch.yml
@@ -90,10 +91,24 @@ public struct ExplainCommand: AsyncParsableCommand {
             if isFirst, let last = last ?? (moment == nil ? 20 : nil) { fresh = Array(fresh.suffix(last)) }
             if isFirst, last == nil { fresh = Self.causes(of: fresh, in: known) + fresh }
             environment.write(text(fresh, environment, isFirst: isFirst))
+            if format.isTable, !follow, moment == nil, rule == nil { try await writePresentState(access) }
             guard follow else { return }
             isFirst = false
             try await environment.sleep(.seconds(1))
         }
+    }
+
+    /// Without a leader, the last decisions may be long over. What keeps a member from leading now is often a routine one.
+    private func writePresentState(_ access: ClusterAccess) async throws {
+        guard let known = try? await access.report(mayBeOutdated: true), known.leader == nil else { return }
+        let report = await access.api.withStatuses(known, isDetailed: true)
+        let lines = try report.selected(member.map { [$0] } ?? []).compactMap { member in
+            member.activity.map { activity in
+                let failure = activity.failure.map { "; the last attempt has failed: \($0)" } ?? ""
+                return "  \(member.name): \(activity.text)\(failure) [\(activity.rule)]".printable + "\n"
+            }
+        }
+        if !lines.isEmpty { CommandEnvironment.current.write("\nThe cluster has no leader. Now:\n" + lines.joined()) }
     }
 
     /// How much before and after a moment is shown.

@@ -11,7 +11,8 @@ public struct WaitCommand: AsyncParsableCommand {
         discussion: """
             The cluster is healthy if it has a leader, is not paused, and each member responds, runs PostgreSQL and is \
             not stalled. Each standby must be streaming, unless it has the tag nostream. With synchronous_mode, one \
-            standby must be synchronous, if any is eligible. No member may be missing.
+            standby must be synchronous, if any is eligible. No member may be missing, and `list` may \
+            report nothing critical.
 
             If you specify members, the command also waits until these have joined, and ignores the other standbys.
 
@@ -57,6 +58,7 @@ public struct WaitCommand: AsyncParsableCommand {
             var report = try await access.fullReport()
             func problems() -> [String] {
                 report.findings().filter { finding in
+                    if finding.severity == .critical { return true }
                     guard Self.awaited.contains(finding.code) else { return false }
                     guard let name = finding.member, !members.isEmpty else { return true }
                     return members.contains(name) || name == report.leader?.name

@@ -186,7 +186,8 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
         if standbySlots?.overridesSite == false, site[StandbySlotsValue.name] != nil {
             files.standbySlots = nil
         }
-        let (text, warnings) = files.mainText(role, synchronousStandbyNames: synchronousStandbyNames)
+        var (text, warnings) = files.mainText(role, synchronousStandbyNames: synchronousStandbyNames)
+        if role == .primary, !isStarting { text += try keptRecoveryTargets(warnings: &warnings) }
         outcome.warnings += warnings
         // Write the password file first: a standby reads it as soon as it has the new upstream.
         if !Passfile.entries(layout).isEmpty, try Passfile.write(layout) { outcome.changed.append("pgpass") }
@@ -229,6 +230,15 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
         }
         if isStripped { outcome.changed.append("postgresql.auto.conf") }
         return outcome
+    }
+
+    /// A promoted server has read a standby's recovery targets, which only a restart can change. If they left the file, each
+    /// reload would log an error, and `pg_settings` would show a pending restart.
+    private func keptRecoveryTargets(warnings: inout [String]) throws(PostgresError) -> String {
+        let targets = lines(for: StandbySettings.noRecoveryTarget, warnings: &warnings)
+        let present = Set(try Files.readText(layout.mainConfigFile)?.split(separator: "\n") ?? [])
+        guard present.isSuperset(of: targets.split(separator: "\n")) else { return "" }
+        return "\n# without effect since the promotion\n" + targets
     }
 
     func managesFile(_ parameter: String) -> Bool { layout.parameter(parameter) == nil }

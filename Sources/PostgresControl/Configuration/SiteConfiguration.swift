@@ -49,6 +49,13 @@ struct SiteConfiguration {
             .map { directory + "/" + $0 }
     }
 
+    /// What `ALTER SYSTEM` has set, by the names in lower case. Blocks.
+    static func altered(dataDirectory: String) -> [String: String] {
+        let text = (try? Files.readText(dataDirectory + "/postgresql.auto.conf")) ?? ""
+        let settings = text.split(whereSeparator: \.isNewline).compactMap(setting)
+        return Dictionary(settings.map { ($0.name, $0.value) }) { _, last in last }
+    }
+
     /// Parses `name = value`, where the equals sign and the quotes are optional. The name is returned in lower case.
     static func setting(in line: Substring) -> ServerSetting? {
         let line = line.trimmed

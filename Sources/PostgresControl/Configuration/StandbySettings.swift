@@ -46,6 +46,12 @@ public struct StandbySettings: Hashable, Sendable {
         "recovery_target_timeline", "recovery_target_xid", "restore_command", "standby_mode",
     ]
 
+    /// Resets the recovery targets of an earlier recovery, or of a copied configuration.
+    static let noRecoveryTarget =
+        ["", "_name", "_time", "_xid", "_lsn"].map { ServerSetting("recovery_target" + $0, "") } + [
+            ServerSetting("recovery_target_timeline", "latest")
+        ]
+
     /// The `primary_conninfo` for an upstream. The role's password is in the password file instead.
     public func primaryConnInfo(_ layout: PostgresLayout) -> String? {
         guard let upstream else { return nil }
@@ -68,8 +74,7 @@ public struct StandbySettings: Hashable, Sendable {
     public func settings(_ layout: PostgresLayout) -> [ServerSetting] {
         var settings: [String: ServerSetting] = [:]
         func put(_ name: String, _ value: String) { settings[name] = ServerSetting(name, value) }
-        // Reset recovery targets from an earlier recovery or a cloned configuration.
-        for name in ["", "_name", "_time", "_xid", "_lsn"] { put("recovery_target" + name, "") }
+        for setting in Self.noRecoveryTarget { put(setting.name, setting.value) }
         for setting in layout.recoveryConf {
             let name = setting.name.lowercased()
             if name.hasPrefix("recovery_target") { continue }
@@ -93,7 +98,6 @@ public struct StandbySettings: Hashable, Sendable {
             put("restore_command", "")
             put(Self.bypassSetting, "on")
         }
-        put("recovery_target_timeline", "latest")
         put("primary_conninfo", primaryConnInfo(layout) ?? "")
         put("primary_slot_name", upstream == nil ? "" : slotName ?? "")
         return settings.values.sorted { $0.name < $1.name }

@@ -3,10 +3,10 @@
 package struct HostLayout: Hashable, Sendable {
     /// The target of each link, by its path in the data directory: `pg_wal`, `pg_tblspc/16384`, `log`.
     package var links: [String: String]
-    /// The certificate and its key, by their paths in the data directory. They are kept only in memory.
-    private var certificates: [String: Certificate] = [:]
+    /// Small files such as the certificate, by their paths in the data directory. They are kept only in memory.
+    private var files: [String: File] = [:]
 
-    private struct Certificate: Hashable, Sendable {
+    private struct File: Hashable, Sendable {
         var bytes: [UInt8]
         var mode: UInt32
     }
@@ -32,16 +32,23 @@ package struct HostLayout: Hashable, Sendable {
 
     /// Reads the server's certificate and key, if they are files in the data directory. Blocks.
     package mutating func readCertificates(_ layout: PostgresLayout) {
-        let site = SiteConfiguration(layout)
-        let start = SiteConfiguration.path(".", in: layout.dataDirectory) + "/"
-        for (setting, usual) in [("ssl_cert_file", "server.crt"), ("ssl_key_file", "server.key")] {
-            let name = layout.parameter(setting) ?? site.values[setting] ?? usual
-            let path = SiteConfiguration.path(name, in: layout.dataDirectory)
-            guard path.hasPrefix(start), let facts = Files.facts(path, followingLinks: false), !facts.isLink,
-                let bytes = try? Files.read(path)
-            else { continue }
-            certificates[String(path.dropFirst(start.count))] = Certificate(bytes: bytes, mode: facts.mode)
-        }
+        let values = ConfiguredValues(layout)
+        read(values["ssl_cert_file"] ?? "server.crt", in: layout.dataDirectory)
+        read(values["ssl_key_file"] ?? "server.key", in: layout.dataDirectory)
+    }
+
+    /// Reads what `ALTER SYSTEM` has set on this member. A failover must not change that, as pg_rewind would. Blocks.
+    package mutating func readAlteredSettings(_ layout: PostgresLayout) {
+        read("postgresql.auto.conf", in: layout.dataDirectory)
+    }
+
+    private mutating func read(_ name: String, in dataDirectory: String) {
+        let start = SiteConfiguration.path(".", in: dataDirectory) + "/"
+        let path = SiteConfiguration.path(name, in: dataDirectory)
+        guard path.hasPrefix(start), let facts = Files.facts(path, followingLinks: false), !facts.isLink,
+            let bytes = try? Files.read(path)
+        else { return }
+        files[String(path.dropFirst(start.count))] = File(bytes: bytes, mode: facts.mode)
     }
 
     /// The directory for `pg_wal` or `pg_tblspc/<number>`; nil if it was no link, or if its disk is not there any more. Blocks.
@@ -72,13 +79,13 @@ package struct HostLayout: Hashable, Sendable {
         }
     }
 
-    /// Writes the certificate and its key back, in place of those of the other server. Blocks.
-    package func restoreCertificates(in data: DataDirectory) throws(PostgresError) {
-        for (name, certificate) in certificates {
+    /// Writes the files back that were read, in place of those of the other server. Blocks.
+    package func restoreFiles(in data: DataDirectory) throws(PostgresError) {
+        for (name, file) in files {
             let path = data.path + "/" + name
-            if try Files.read(path) == certificate.bytes { continue }
+            if try Files.read(path) == file.bytes { continue }
             try Files.makeParents(of: path)
-            try Files.replace(path, with: certificate.bytes, mode: certificate.mode)
+            try Files.replace(path, with: file.bytes, mode: file.mode)
         }
     }
 }

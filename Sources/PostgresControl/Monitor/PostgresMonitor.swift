@@ -67,6 +67,9 @@ public actor PostgresMonitor {
         layout.listening(as: PostmasterFile.read(dataDirectory: layout.dataDirectory))
     }
 
+    /// When the server last read its configuration files, as text.
+    package var configurationTime: String? { pending.loaded }
+
     /// Whether the server refuses the configured login, and an older one is used.
     public var usesOlderLogin: Bool { olderLoginUntil != nil }
 

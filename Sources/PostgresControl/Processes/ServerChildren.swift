@@ -60,6 +60,34 @@ public struct ServerChildren: Sendable {
         return senders
     }
 
+    /// A session or a background worker, at one moment.
+    package struct Worker: Hashable, Sendable {
+        package var pid: Int32
+        package var title: String
+        /// Whether it waits for something other than a processor, a disk or a program of its own.
+        var isAsleep: Bool
+        var ticks: UInt64
+        var bytes: UInt64
+
+        /// Whether it has done nothing since an earlier look, apart from waking up to check a condition.
+        package func hasRested(since earlier: Worker) -> Bool {
+            isAsleep && earlier.isAsleep && ticks <= earlier.ticks &+ 1 && bytes <= earlier.bytes &+ 1024
+        }
+    }
+
+    /// The processes that a shutdown has to end before anything else, and that are still there. Blocks.
+    package func workers() -> [Worker] {
+        ProcessFacts.children(of: postmaster).filter(known.contains).compactMap { pid in
+            guard let title = try? Files.readText("/proc/\(pid)/cmdline"), !title.isEmpty, Role(title: title) == .other,
+                let facts = ProcessFacts.read(pid)
+            else { return nil }
+            return Worker(
+                pid: pid, title: String(title.prefix { $0 != "\0" }.prefix(200).trimmed),
+                isAsleep: "ST".contains(facts.state) && !ProcessFacts.hasChildren(pid), ticks: facts.ticks,
+                bytes: ProcessFacts.sum(["rchar", "wchar"], in: "/proc/\(pid)/io"))
+        }
+    }
+
     /// Sends a signal, unless the process has exited and its ID has been reused.
     public static func signal(_ number: Int32, to pid: Int32, childOf postmaster: Int32) {
         if pid > 1, ProcessFacts.read(pid)?.parent == postmaster { kill(pid, number) }

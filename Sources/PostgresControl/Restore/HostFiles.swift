@@ -14,11 +14,7 @@ struct HostFiles {
     /// Reads the configuration. Blocks.
     init(_ layout: PostgresLayout) {
         directory = DataDirectory(layout.dataDirectory).path
-        let name = layout.parameter("log_directory") ?? SiteConfiguration(layout).values["log_directory"] ?? "log"
-        let (path, start) = (
-            SiteConfiguration.path(name, in: directory), SiteConfiguration.path(".", in: directory) + "/"
-        )
-        log = path.hasPrefix(start) ? String(path.dropFirst(start.count)) : nil
+        log = LogSettings(layout).nameInData
     }
 
     /// Makes these files in another data directory equal to the host's, and removes those that the host does not have. Blocks.

@@ -48,6 +48,8 @@ extension SimulatedCluster {
         case .endTerm: endTerm(node)
         case .posture(let posture): setPosture(node, posture)
         case .stopServer(let mode): stopServer(node, mode)
+        case .quitPostmaster: crashPostgres(node)
+        case .readData: deliverInOrder(node, .dataRead(node.postgres.data), after: .milliseconds(2))
         case .killPostmaster:
             // Its backends go on until the guard has killed them too.
             let started = node.postgres.run?.started
@@ -345,7 +347,7 @@ extension Effect {
             .answerGrant, .removeOldData, .removeKeptData, .useStandbyNames, .useLastSettings, .persistSlotNames,
             .persistCompleteSlots, .persistIncomplete, .persistTwin, .callback, .makeBackup, .runBackupJob,
             .stopBackupJob, .answer, .probeDuplicate,
-            .exit, .signalBackends, .resumeReplay, .askSite:
+            .exit, .signalBackends, .resumeReplay, .askSite, .quitPostmaster, .readData:
             nil
         }
     }

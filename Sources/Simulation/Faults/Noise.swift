@@ -51,7 +51,7 @@ package struct MishapSource {
             case .openSession, .closeSession, .checkServer: return nil
             }
         case .startJob: return random.perMille(noise.failingJob) ? .notSent : nil
-        case .sample: return random.perMille(noise.late) ? .late(random.duration(upTo: noise.lateUpTo)) : nil
+        case .sample, .readData: return random.perMille(noise.late) ? .late(random.duration(upTo: noise.lateUpTo)) : nil
         case .persistMarker, .persistGrant, .persistBootstrap, .persistSlotNames, .persistCompleteSlots, .persistTwin,
             .persistIncomplete:
             if rare.perMille(noise.failingWrite) { return .lost }
@@ -61,7 +61,7 @@ package struct MishapSource {
             .examineUpstream, .lookAtSlots, .askSite:
             return nil
         // These fail when the guard is dead or stopped.
-        case .arm, .succeed, .shorten, .endTerm, .posture, .stopServer, .killPostmaster: return nil
+        case .arm, .succeed, .shorten, .endTerm, .posture, .stopServer, .killPostmaster, .quitPostmaster: return nil
         // These fail when PostgreSQL is down or stopped.
         case .checkLogin, .wakeReceiver, .checkpoint, .changeSlots, .changeLogicalSlots, .proveSynchronous,
             .readHistory,

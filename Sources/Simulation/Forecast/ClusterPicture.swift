@@ -93,6 +93,9 @@ extension SimulatedCluster {
         for member in picture.members where member.answers {
             start(self[member.status.name], resume: true)
             if member.status.name != picture.leader { repeatObstacles(of: member) }
+            if member.status.databases != DatabaseFacts() {
+                deliver(self[member.status.name], .databasesExamined(member.status.databases), after: .milliseconds(5))
+            }
         }
     }
 
@@ -152,7 +155,7 @@ extension SimulatedCluster {
 }
 
 extension ClusterPicture {
-    var isPaused: Bool { configuration["pause"]?.flag == true }
+    package var isPaused: Bool { ClusterMode(configuration: configuration).isPaused }
 
     /// The cluster's timeline.
     var timeline: Timeline {

@@ -74,7 +74,8 @@ extension FuzzTarget {
             try require(directory.session() == session, "a session is read again as something else")
         }
         _ = DynamicCache.read(scratch)
-        _ = LogTail.lastErrors(scratch + "/" + name, from: body.utf8.count / 2)
+        let log = LogTail.text(scratch + "/" + name, from: body.utf8.count / 2)
+        for format in CollectorFile.Format.allCases { _ = LogTail.errors(in: CollectorFile.lines(in: log, format)) }
     }
 
     /// A packet from the guard's socket.

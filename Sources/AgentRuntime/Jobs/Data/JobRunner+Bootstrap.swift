@@ -84,17 +84,18 @@ extension JobRunner {
                 ServerSetting("hot_standby", "off"), ServerSetting("recovery_target_action", "promote"),
             ]
         }
-        let (logStart, began) = (LogTail.size(logFile), SystemClock.wallTime())
+        let log = await markLog()
+        let began = SystemClock.wallTime()
         let process = try await server.start(scope: scope, asStandby: recovery != .none, logFile: logFile)
         let isReady =
             recovery == .none
             ? try await server.waitUntilAccepting(process, within: .seconds(300)) == .accepting
-            : try await recover(process)
+            : try await recover(process, log)
         guard isReady else {
-            let lines = LogTail.lines(logFile, from: logStart)
+            let lines = await lastLines(of: log)
             return recovery == .none
-                ? "the new server did not start\(LogTail.errors(in: lines))"
-                : "the restored data did not recover\(LogTail.recoveryFailure(in: lines))"
+                ? "the new server did not start\(log.errors(in: lines))"
+                : "the restored data did not recover\(LogTail.recoveryFailure(in: lines))\(log.elsewhere)"
         }
         let operations = PostgresOperations(layout: layout, scope: scope, logger: logger)
         if recovery != .none, let command = try await operations.restoreCommand(within: .seconds(60)),
@@ -113,7 +114,7 @@ extension JobRunner {
     }
 
     /// Waits until restored data has recovered and takes writes. That may take hours, so an operator sees how far it is.
-    private func recover(_ process: RunningPostmaster) async throws(PostgresError) -> Bool {
+    private func recover(_ process: RunningPostmaster, _ log: LogMark) async throws(PostgresError) -> Bool {
         let until = SystemClock.now() + .seconds(7 * 86_400)
         let directory = layout.dataDirectory
         var last: RecoveryProgress?
@@ -127,7 +128,7 @@ extension JobRunner {
             if !isTold, SystemClock.now() - movedAt >= .seconds(30) {
                 isTold = true
                 let what =
-                    now.restoreCommand.map { "restore_command (process \($0)) has not exited" } ?? "see \(logFile)"
+                    now.restoreCommand.map { "restore_command (process \($0)) has not exited" } ?? "see \(log.place)"
                 logger.warning("the recovery of the restored data has made no progress for 30 s: \(what)")
             }
             progress(now.file.map { ["step": "replaying WAL", "file": .string($0)] } ?? ["step": "recovery"])

@@ -12,6 +12,11 @@ import SystemServices
 extension JobRunner {
     /// Makes a new copy. Without a source, only methods are used that work without one.
     func clone(_ source: UpstreamTarget?, removesOld: Bool) async throws(PostgresError) -> JobEnd {
+        try await keepingLogs { () async throws(PostgresError) in try await replaceData(source, removesOld: removesOld)
+        }
+    }
+
+    private func replaceData(_ source: UpstreamTarget?, removesOld: Bool) async throws(PostgresError) -> JobEnd {
         var failure: CopyFailure
         do throws(PostgresError) {
             switch try await tryMethods(source, removesOld: removesOld) {

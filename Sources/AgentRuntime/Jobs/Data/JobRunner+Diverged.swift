@@ -122,6 +122,22 @@ extension JobRunner {
         }
     }
 
+    /// Removes the WAL that was kept as links to data which has not been removed after all. PostgreSQL would recycle those files
+    /// in place, and pg_rewind would overwrite them.
+    func dropLinkedDivergedWAL() async {
+        let (diverged, wal) = (self.diverged, layout.dataDirectory + "/pg_wal")
+        let linked = await blocking {
+            ((try? diverged.list()) ?? []).filter { data in
+                let place = diverged.wal(of: data)
+                return data.directory == nil
+                    && ((try? Files.list(place)) ?? []).contains { name in
+                        FileIdentity("\(wal)/\(name)").map { $0 == FileIdentity("\(place)/\(name)") } == true
+                    }
+            }
+        }
+        if !linked.isEmpty { await remove(kept: linked.map(\.name)) }
+    }
+
     /// The timeline of our data whose number the leader's history may have from another promotion.
     func possibleTwin() async -> Timeline? {
         let state = self.state

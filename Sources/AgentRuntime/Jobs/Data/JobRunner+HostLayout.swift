@@ -8,12 +8,13 @@ import SystemServices
 /// Keeps this host's links and certificate when its data is replaced or rewound.
 extension JobRunner {
     /// The layout of the data; if that is missing or incomplete, the links that it last had.
-    func hostLayout() async -> HostLayout {
+    func hostLayout(keepsAlteredSettings: Bool = false) async -> HostLayout {
         await rememberPlaces()
         let (state, layout) = (self.state, self.layout)
         return await blocking {
             var host = HostLayout(links: state.links())
             host.readCertificates(layout)
+            if keepsAlteredSettings { host.readAlteredSettings(layout) }
             return host
         }
     }
@@ -46,9 +47,9 @@ extension JobRunner {
                 }
             }
             do throws(PostgresError) {
-                try await blocking { () throws(PostgresError) in try host.restoreCertificates(in: data) }
+                try await blocking { () throws(PostgresError) in try host.restoreFiles(in: data) }
             } catch {
-                logger.warning("cannot restore this host's own certificate: \(error)")
+                logger.warning("cannot restore this host's own certificate or settings: \(error)")
             }
         }.value
     }

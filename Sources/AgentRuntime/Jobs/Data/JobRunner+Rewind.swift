@@ -43,12 +43,14 @@ extension JobRunner {
             return .needsClone(obstacle)
         }
         await keepUnarchivedWAL(upTo: facts.ancestry)
+        await dropLinkedDivergedWAL()
         await keepDivergedWAL(past: facts.ancestry)
         // All this may have taken a while.
         try await requireNoServer()
         let foundBefore = link.serversFound
         // The files of a primary have no restore_command, with which pg_rewind gets missing WAL.
         tell(try await files.write(.standby(try standbySettings(source)), synchronousStandbyNames: standbyNames))
+        await removeStaleLockFiles()
         // As before a start: a killed server's pid may have been reused, or may not be free yet.
         let stalePID = PostmasterFile.read(dataDirectory: layout.dataDirectory).map { String($0.processID) }
         // Single-user mode refuses a standby's data.
@@ -71,15 +73,20 @@ extension JobRunner {
             restoreCommand: restoreCommand,
             extraOptions: inForce.effective.postgresql.rewind.map(\.description))
         let saved = await saveWALForRewind(before: control, source: facts)
-        let host = await hostLayout()
+        let host = await hostLayout(keepsAlteredSettings: true)
         let outcome: Result<RewindRun, PostgresError>
         do throws(PostgresError) {
             try await requireNoServer()
             try state.mark(rewinding: directory)
             // If a link stays, pg_rewind reports whether it is in the way.
             await blocking { [layout] in try? host.removeAuxiliaryLinks(layout) }
-            outcome = .success(await runRewind(command, from: source, facts, saved: saved))
-            await restore(host)
+            let run = await keepingLogs {
+                let run = await runRewind(command, from: source, facts, saved: saved)
+                // This host's settings tell where its logs belong.
+                await restore(host)
+                return run
+            }
+            outcome = .success(run)
         } catch {
             outcome = .failure(error)
         }

@@ -37,6 +37,7 @@ package struct ClusterMemory: Hashable, Sendable {
     package private(set) var newestFence = Fence.none
     var falseNumbers = FalseNumbers()
     var members = RosterMemory()
+    var returning = ReturningStandbys()
 
     package init() {}
 

@@ -37,6 +37,11 @@ extension HAMachine {
             world.sites.see(configuration)
         }
         world.memory.members.see(view, at: world.wall)
+        world.memory.returning.see(view, before: before)
+        // The store does not notify about the members' keys.
+        if world.term != nil, !world.memory.returning.members.isEmpty {
+            world.store.reads.wantMembers(at: world.now + .seconds(1))
+        }
         noteBootstrap(view)
         notePause()
         noteConfiguration(view, before: before)
@@ -112,7 +117,10 @@ extension HAMachine {
     private mutating func notePause() {
         let isPaused = world.isPaused
         guard world.memory.notePause(isPaused, at: world.now) else { return }
-        if !isPaused, !world.isServerUp { world.confirmations.forgetServer() }
+        if !isPaused, !world.isServerUp {
+            world.confirmations.forgetServer()
+            readDataAgain()
+        }
         // Nobody was asked during the pause.
         if !isPaused { world.memory.waitAnew(at: world.now) }
         record(

@@ -13,6 +13,10 @@ package struct Blockers: Hashable, Sendable {
     /// When a paused replay was last resumed.
     private(set) var resumedAt: Instant = .distantPast
 
+    /// The processes that the last shutdown has waited for, and whether it has stopped waiting.
+    private var holdouts: Set<Int32> = []
+    private var hasGivenUpHoldouts = false
+
     struct Standstill: Hashable, Sendable {
         var position: LSN?
         var since: Instant
@@ -34,6 +38,20 @@ package struct Blockers: Hashable, Sendable {
         terminated.formUnion(terminate.map(\.pid))
         signalledAt = now
         batch = min(batch * 2, ReplayWait.mostBackends)
+    }
+
+    /// Returns whether these are news. During one shutdown, they only become fewer.
+    mutating func noteHoldouts(_ pids: [Int32]) -> Bool {
+        if holdouts.isSuperset(of: pids) { return false }
+        holdouts = Set(pids)
+        hasGivenUpHoldouts = false
+        return true
+    }
+
+    /// Returns false if that was done before.
+    mutating func giveUpHoldouts() -> Bool {
+        defer { hasGivenUpHoldouts = true }
+        return !hasGivenUpHoldouts
     }
 
     mutating func resume(at now: Instant) {

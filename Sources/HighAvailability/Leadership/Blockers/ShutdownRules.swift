@@ -128,6 +128,7 @@ extension World {
 extension HAMachine {
     mutating func shutdownWaits(_ id: EffectID, _ wait: ShutdownWait) {
         guard world.job?.id == id else { return }
+        if case .sessions(let holdouts) = wait.stage { return shutdownWaits(for: holdouts, lasted: wait.lasted) }
         var wait = wait
         // The server may not have answered the job before its shutdown.
         wait.senders = wait.senders.map { sender in

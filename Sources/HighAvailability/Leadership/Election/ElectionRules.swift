@@ -96,7 +96,8 @@ enum ElectionRules {
                 Verdict("race.copier", .action, "taking the leader key, to copy the remote cluster's data"), world)
         }
         guard world.guardian.isReady else { return .wait("guard.waiting", "waiting for the guard") }
-        if let verdict = HandoverRules.takenBack(world, control) ?? HeadStart.verdict(world) { return verdict }
+        if let verdict = HandoverRules.takenBack(world, control) ?? ResumeRules.claim(world, control) { return verdict }
+        if let verdict = HeadStart.verdict(world) { return verdict }
         return Verdict(
             "race.startFirst", .action, "the cluster has no leader: starting as a standby to take part in the election",
             [Fact("timeline", control.timeline), Fact("state", control.state.rawValue)],
@@ -190,7 +191,7 @@ enum ElectionRules {
         PeerStatus, String
     )? {
         let mine = (sample.timeline, sample.position)
-        let own = world.rank(world.settings.tags, hasGoodHost: world.obstacles.isEmpty)
+        let own = world.ownRank
         for peer in heard where world.isEligible(peer) {
             let theirs = (world.timeline(of: peer) ?? Timeline(0), peer.position ?? .zero)
             if theirs > mine {
@@ -199,14 +200,14 @@ enum ElectionRules {
                     "Wal position of \(peer.name) is ahead of my wal position [\(sample.position)]: leaving the leader key to that member"
                 )
             }
-            let other = world.rank(peer.tags, hasGoodHost: world.hasGoodHost(peer.name))
+            let other = world.rank(of: peer)
             // An older release does not compare the copies, so both members would wait for each other.
             let moreCopies = peer.readySlots.map { $0.count - world.readySlots.count } ?? 0
             guard theirs == mine, peer.name != world.memory.lastHolder?.name, world.dueRequest?.candidate != world.me,
                 (other.0, moreCopies, other.1, other.2) > (own.0, 0, own.1, own.2)
             else { continue }
-            if other.0 > own.0, let obstacle = world.obstacles.first {
-                return (peer, "\(obstacle.text): leaving the leader key to \(peer.name)")
+            if other.0 > own.0, let why = world.obstacles.first?.text ?? world.databases.mismatches.first {
+                return (peer, "\(why): leaving the leader key to \(peer.name)")
             }
             if moreCopies > 0 {
                 return (

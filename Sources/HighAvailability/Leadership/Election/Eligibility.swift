@@ -164,8 +164,20 @@ extension World {
     var isOrderedToLead: Bool { view?.failover?.orders(me) == true }
 
     /// Orders members that have the same data: by their hosts, their zones and their priorities.
-    func rank(_ tags: Tags, hasGoodHost: Bool) -> (Int, Int, Int64) {
-        (hasGoodHost ? 1 : 0, zoneRank(tags), tags.failoverPriority)
+    func rank(of peer: PeerStatus) -> (Int, Int, Int64) {
+        (
+            Self.hostRank(isGood: hasGoodHost(peer.name), peer.databases), zoneRank(peer.tags),
+            peer.tags.failoverPriority
+        )
+    }
+
+    var ownRank: (Int, Int, Int64) {
+        (Self.hostRank(isGood: obstacles.isEmpty, databases), zoneRank(settings.tags), settings.tags.failoverPriority)
+    }
+
+    /// A host that cannot take writes for long is worse than one that serves the databases differently.
+    private static func hostRank(isGood: Bool, _ databases: DatabaseFacts) -> Int {
+        (isGood ? 2 : 0) + (databases.mismatches.isEmpty ? 1 : 0)
     }
 
     func hasGoodHost(_ name: String) -> Bool { view?.member(name)?.keptFromLeadingBy.isEmpty ?? true }

@@ -30,6 +30,9 @@ enum HeadStart {
             else { return nil }
             return holdBack(for: ofOthers, "race.holdBack", "waiting a moment for another member to take over")
         }
+        if let name = ResumeRules.awaitedMember(world), let verdict = leave(to: name, for: ResumeRules.headStart) {
+            return verdict
+        }
         // A switchover to any member but this one.
         if let request, request.candidate == nil, request.leader == world.me, world.likelySuccessor != nil {
             return holdBack(

@@ -64,7 +64,7 @@ enum CandidateChoice {
         // Among equals, one that has prepared stays the candidate. Otherwise it is one whose queries need not be cancelled.
         let named = world.succession.notice?.candidate
         func rank(_ peer: PeerStatus) -> (Int, Int, Int64, Int) {
-            let rank = world.rank(peer.tags, hasGoodHost: world.hasGoodHost(peer.name))
+            let rank = world.rank(of: peer)
             return (rank.0, rank.1, rank.2, peer.name == named || !peer.isReplayBehind ? 1 : 0)
         }
         let ordered = candidates.filter { $0 == named } + candidates.filter { $0 != named }

@@ -14,6 +14,7 @@ extension HAMachine {
         case .handOver(let candidates):
             let id = newID()
             let notice = CandidateChoice.notice(world, among: candidates)
+            warnOfHandover(to: notice.map { [$0.candidate] } ?? candidates)
             world.succession.choose(candidates, notice: notice, position: world.position, checkpoint: id, at: world.now)
             emit(.checkpoint(id))
             return false
@@ -287,5 +288,20 @@ extension World {
                 systemIdentifier: control.systemIdentifier, timeline: control.timeline, position: end)
         }
         return status
+    }
+}
+
+extension HAMachine {
+    /// Reports what the databases lose by this change of leader, while the primary still accepts writes.
+    fileprivate mutating func warnOfHandover(to candidates: [String]) {
+        guard world.isRunningPrimary else { return }
+        if world.databases.hasUnloggedTables {
+            record("switchover.unlogged", .warning, "the unlogged tables will be empty on the next leader")
+        }
+        for name in candidates {
+            let mismatches = world.peers[name]?.databases.mismatches(unlike: world.databases) ?? []
+            if mismatches.isEmpty { continue }
+            record("switchover.mismatch", .warning, "on \(name), \(mismatches.joined(separator: "; "))")
+        }
     }
 }

@@ -19,6 +19,7 @@ extension HAMachine {
             // The switchover brings it the WAL that it lacks.
             return peer.isStreaming && !(world.isSynchronous && peer.tags.isNoSync)
                 && !world.objections(to: peer).contains { $0.barsMember || $0.isPreference }
+                && peer.databases.mismatches(unlike: world.databases).isEmpty
         }
         world.zoneReturn.note(healthy: healthy.map(\.name), at: world.now)
         return world.zoneReturn.turns(after: zone.after).values.filter { $0 > world.now }.min()

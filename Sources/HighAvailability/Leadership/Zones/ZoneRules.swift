@@ -32,10 +32,13 @@ enum ZoneRules {
     static func nameCandidate(in zone: String, _ world: World) -> Verdict? {
         guard world.isViewFresh, !world.store.isCommitting(.failover) else { return nil }
         let eligibility = Eligibility(toSucceed: world)
-        func rank(_ peer: PeerStatus) -> (Int, Int, Int64, LSN) {
+        func rank(_ peer: PeerStatus) -> (Int, Int, Int, Int64, LSN) {
             let objections = world.objections(to: peer, eligibility)
             let isFit = objections.allSatisfy { $0.mayPass || $0 == .notSynchronous && mayInherit(peer, world) }
-            return (isFit ? 1 : 0, -objections.count, peer.tags.failoverPriority, peer.position ?? .zero)
+            return (
+                isFit ? 1 : 0, -objections.count, peer.databases.mismatches.isEmpty ? 1 : 0, peer.tags.failoverPriority,
+                peer.position ?? .zero
+            )
         }
         let members = world.otherMembers.filter { world.tags(of: $0).zone == zone }
         let peers = members.map { world.peers[$0.name] ?? PeerStatus($0) }

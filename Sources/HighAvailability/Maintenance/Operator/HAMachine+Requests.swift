@@ -24,7 +24,7 @@ extension HAMachine {
     private func needsNewView(_ request: OperatorRequest) -> Bool {
         switch request {
         case .restore, .rollingRestart, .migrate: return true
-        case .prepareMigration, .forgetMigration, .restart, .cancelRestart: return false
+        case .prepareMigration, .forgetMigration, .restart, .cancelRestart, .cancelReinitialization: return false
         default: return world.store.trouble == nil && refusalByView(of: request) != nil
         }
     }
@@ -79,6 +79,7 @@ extension HAMachine {
         case .removeMember(let name): return removeMember(name, id)
         case .reinitialize(let force, let fromLeader):
             return reinitialize(force: force, fromLeader: fromLeader)
+        case .cancelReinitialization: return cancelReinitialization()
         case .patchConfiguration(let patch):
             guard let view = world.view, let configuration = view.configuration else {
                 return OperatorAnswer(.unavailable, "the dynamic configuration is not available")
@@ -186,7 +187,10 @@ extension HAMachine {
         if let why = RestartRules.conditions(restart, world) {
             return OperatorAnswer(.unavailable, "restart conditions are not satisfied: \(why)")
         }
-        if let job = world.job, !job.job.onlyWritesSettings {
+        // `patronictl` has no other way back. A copy that has not failed is not given up for a restart of all members.
+        if world.hasFailedRequestedCopy {
+            withdrawCopy()
+        } else if let job = world.job, !job.job.onlyWritesSettings {
             return OperatorAnswer(.unavailable, "\(job.job.name) already in progress")
         }
         switch world.server.phase {
@@ -221,4 +225,27 @@ extension HAMachine {
         world.jobs.forgetFailures()
         return OperatorAnswer(.done, "reinitialize started")
     }
+
+    private mutating func cancelReinitialization() -> OperatorAnswer {
+        guard world.rejoin.isCopyRequested else { return OperatorAnswer(.notFound, "no reinitialization is requested") }
+        guard world.canKeepOldData else {
+            return OperatorAnswer(.conflict, "there is no usable data to return to: this member needs a new copy")
+        }
+        withdrawCopy()
+        return OperatorAnswer(.done, "reinitialize cancelled")
+    }
+
+    private mutating func withdrawCopy() {
+        if case .clone? = world.job?.job { cancelJob() }
+        world.rejoin.withdrawRequest()
+        world.jobs.forgetFailures()
+        record("reinitialize.cancelled", .action, "the reinitialization is cancelled: returning to the old data")
+    }
+}
+
+extension World {
+    fileprivate var canKeepOldData: Bool { !rejoin.isDamaged && (isServerUp || control != nil) }
+
+    /// Whether a copy that an operator has requested has failed, and the old data can still start.
+    var hasFailedRequestedCopy: Bool { rejoin.isCopyRequested && jobs.failures > 0 && canKeepOldData }
 }

@@ -132,7 +132,9 @@ package struct RollingRestartPlan: Sendable {
 
     /// Why a cluster with these members cannot take part in a rolling restart.
     static func refusal(of members: [Member], _ configuration: JSONObject) -> String? {
-        if configuration["pause"]?.flag == true { return "the cluster is paused: run `matriarch resume` first" }
+        if ClusterMode(configuration: configuration).isPaused {
+            return "the cluster is paused: run `matriarch resume` first"
+        }
         guard let member = members.first(where: { !$0.knowsRollingRestart }) else { return nil }
         return
             "\(member.name) runs \(member.isMatriarch ? "an older release of Matriarch" : "Patroni"), which cannot take "
@@ -141,9 +143,7 @@ package struct RollingRestartPlan: Sendable {
 
     private func wouldBlockCommits(_ step: Step) -> Bool {
         let isZoneStrict = configuration["synchronous_zone_strict"]?.flag == true
-        guard mode.isSynchronous, !mode.isStandbyCluster,
-            isZoneStrict || configuration["synchronous_mode_strict"]?.flag == true
-        else { return false }
+        guard mode.isStrict else { return false }
         let others = all.filter { $0.name != leader.name && $0.name != step.member && $0.canBeSynchronous }
         func hasStandby(_ primary: Member) -> Bool {
             others.contains { standby in

@@ -65,11 +65,26 @@ extension HAMachine {
         if wasUp {
             let isByHand = !isPlanned && hadAnswered && world.control?.isShutDown == true
             world.missingPrimary.noteExit()
+            world.server.noteEnd(isPlanned: isPlanned)
             if isPlanned, !isTold { tellStop(wasWritable: wasWritable) }
             reportEnd(data, exit, isPlanned: isPlanned, isByHand: isByHand, wasWritable: wasWritable)
         }
         world.server.expectStop(false)
         if case .promoting = world.promotion.phase { enterPromotion(.none) }
+    }
+
+    /// During a pause an operator may change stopped data without a postmaster: in single-user mode, or with a restore.
+    mutating func readDataAgain() {
+        guard world.control != nil, world.job == nil else { return }
+        world.server.reread(since: world.now)
+        emit(.readData)
+    }
+
+    mutating func dataRead(_ data: DataDirectoryFacts) {
+        world.server.reread(since: nil)
+        guard let known = world.dataDirectory, known != data, world.job == nil else { return }
+        record("postgres.dataChanged", .action, "the data directory has changed during the pause")
+        ended(data, world.server.lastExit)
     }
 
     /// A primary that was killed on purpose counts as stopped, because processes that wait for a disk may never exit.

@@ -43,6 +43,12 @@ enum JobRules {
         return limit.otherwise(.wait("job.running", "in progress: \(running.job.name)"))
     }
 
+    /// The stopped data is being read again. The limit is for a disk that does not respond.
+    static func rereading(_ world: World) -> Verdict? {
+        guard let limit = world.server.rereadSince.map({ $0 + .seconds(3) }), world.now < limit else { return nil }
+        return .wait("postgres.unknown", "checking the data directory after the pause", until: limit)
+    }
+
     /// The answer of a rule that would start a job during the pause after a failure; nil if that pause is over.
     static func backoff(_ world: World, _ facts: [Fact] = []) -> Verdict? {
         guard world.now < world.jobs.nextAt else { return nil }

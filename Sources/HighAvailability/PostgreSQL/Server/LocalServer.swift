@@ -49,6 +49,10 @@ package struct LocalServer: Hashable, Sendable {
     /// Whether the server was told to stop, so that its end is no crash.
     private(set) var isStopAsked = false
     private var lastStop: StopRequest?
+    /// Whether this agent has stopped the last server, and not an operator or an earlier agent.
+    private(set) var wasStoppedByAgent = false
+    /// Since when the stopped data is being read again; nil if it is not.
+    private(set) var rereadSince: Instant?
     /// When the agent itself stopped PostgreSQL, for a handover or because a promotion failed. It starts such a server
     /// again during a pause too.
     private(set) var ownStopAt: Instant?
@@ -156,6 +160,15 @@ package struct LocalServer: Hashable, Sendable {
     /// What a job has left in the data directory.
     package mutating func replaceData(_ data: DataDirectoryFacts) {
         phase = .down(data)
+    }
+
+    /// Somebody may have changed the stopped data. Nil: it is known again.
+    mutating func reread(since: Instant?) {
+        rereadSince = since
+    }
+
+    mutating func noteEnd(isPlanned: Bool) {
+        wasStoppedByAgent = isPlanned
     }
 
     mutating func noteGone(_ isGone: Bool) {

@@ -60,6 +60,8 @@ package struct Rejoin: Hashable, Sendable {
     package var needsClone: String? { reason?.text }
     /// Whether an operator wants the copy to be made from the leader, with pg_basebackup.
     package var copiesFromLeader: Bool { reason == .requested(fromLeader: true) }
+    var isCopyRequested: Bool { reason?.isRequested == true }
+
     var stopsForClone: Bool { reason?.stopsServer == true }
     var isOldDataUseless: Bool { reason?.isOldDataUseless == true }
 
@@ -78,6 +80,11 @@ package struct Rejoin: Hashable, Sendable {
         lackOfRoom = nil
         // The operator may have repaired the backup.
         isUntriedCopy = false
+    }
+
+    /// Any earlier reason for a copy shows again when the data is compared with the leader's.
+    mutating func withdrawRequest() {
+        if case .unusable(.requested) = condition { condition = .usable }
     }
 
     mutating func copyAgain(because why: String, isBehind: Bool) {
@@ -124,7 +131,7 @@ package struct Rejoin: Hashable, Sendable {
         lackOfRoom = LackOfRoom(text: why, nextAt: now + pause, oldDataNeed: oldDataNeed, failedAt: now)
         _ = lackOfRoom?.hasGained(spaces)
         oldDataNeed = nil
-        if case .unusable(.requested) = condition, !isDataGone { condition = .usable }
+        if !isDataGone { withdrawRequest() }
     }
 
     mutating func needsOldData(_ need: LackOfRoom.OldDataNeed) {

@@ -191,7 +191,13 @@ extension World {
     /// The standbys for which commits may wait.
     private func synchronousStandbys(_ leading: LeaderRecord.Leading) -> [SynchronousPlan.Standby] {
         let logins = StandbyLogins(leading.sample.senders, named: synchrony.written?.folded ?? [])
-        let streaming: [SynchronousPlan.Standby] = leading.view.members.compactMap { member in
+        let returning = memory.returning.members.filter { member in
+            guard let login = logins.name(of: member, mayLogInAnew: false).map(SynchronousNames.fold) else {
+                return false
+            }
+            return logins.named.contains(login) && logins.senders[login]?.first?.state == "streaming"
+        }
+        let streaming: [SynchronousPlan.Standby] = (leading.view.members + returning).compactMap { member in
             // A Patroni answers only when it is asked, so its key in the store is newer.
             let peer = member.isMatriarch ? peers[member.name] : nil
             let tags = peer?.tags ?? member.tags

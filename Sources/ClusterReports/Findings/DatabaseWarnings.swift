@@ -1,0 +1,41 @@
+import ClusterModel
+import HighAvailability
+
+/// What the databases lose on another host, or in a change of leader.
+extension ClusterReport {
+    /// What a member's host provides differently than the databases expect. A standby is compared with the leader.
+    func mismatches(of member: Member) -> [String] {
+        let theirs = member.isLeader ? nil : leader?.status?.databases
+        return member.status?.databases.mismatches(unlike: theirs ?? DatabaseFacts()) ?? []
+    }
+
+    static func remedy(for mismatch: String, isLeader: Bool) -> String {
+        guard mismatch.hasPrefix("the collation") else { return "install on that host what the other members have" }
+        return isLeader
+            ? "text may sort differently than in the indexes: run REINDEX, then ALTER DATABASE ... REFRESH COLLATION "
+                + "VERSION or ALTER COLLATION ... REFRESH VERSION"
+            : "its queries may miss rows, and after a promotion unique indexes may accept duplicates: give it the "
+                + "leader's C library and ICU, or follow docs/tasks/os-upgrade.md"
+    }
+
+    /// What an operator has to know before the primary stops being one.
+    ///
+    /// - Parameter candidates: the members that may be promoted.
+    package func warnings(beforePromoting candidates: [String]) -> [String] {
+        var warnings = candidates.compactMap(member).flatMap { member in
+            mismatches(of: member).map { "on \(member.name), \($0); \(Self.remedy(for: $0, isLeader: false))" }
+        }
+        if leader?.role == .leader, leader?.status?.databases.hasUnloggedTables == true {
+            warnings.append("the unlogged tables will be empty, because no standby has their rows")
+        }
+        return warnings
+    }
+
+    /// The same if the leader chooses the candidate. It prefers one whose host matches.
+    package func warnings(beforePromoting candidate: String?) -> [String] {
+        if let candidate { return warnings(beforePromoting: [candidate]) }
+        let eligible = members.filter { !$0.isLeader && !$0.key.tags.isNoFailover }
+        let likely = eligible.contains(where: \.isSynchronous) ? eligible.filter(\.isSynchronous) : eligible
+        return warnings(beforePromoting: likely.contains { mismatches(of: $0).isEmpty } ? [] : likely.map(\.name))
+    }
+}

@@ -1,0 +1,79 @@
+import ClusterModel
+
+/// A primary that was shut down cleanly goes on as the primary, without a recovery and a promotion.
+///
+/// A recovery would empty its unlogged tables. And a standby that is promoted instead would lack what an operator has done in
+/// single-user mode. The data is fit because its last checkpoint is the end of its WAL, and no member is known to have more.
+enum ResumeRules {
+    /// How long the other members leave a free leader key to such a member.
+    static let headStart: Duration = .seconds(5)
+    /// The shutdown checkpoint with a page header in its middle is shorter than this.
+    private static let longestCheckpoint: UInt64 = 256
+
+    /// Whether this member claims a free leader key, unless another one reports later WAL. It also holds during a pause, so
+    /// that the other members know it when the pause ends.
+    static func wantsToResume(_ world: World) -> Bool {
+        guard let control = world.control, control.state == .shutDown, let view = world.view else { return false }
+        return isWilling(world) && hasLedLast(control, world, view) && hasAllPublishedWAL(control, world, view)
+            && world.ownObjections.allSatisfy { $0 == .noPosition || $0.isPreference }
+    }
+
+    /// Nil if this member takes part in the election as a standby instead.
+    static func claim(_ world: World, _ control: ControlData) -> Verdict? {
+        guard wantsToResume(world), let vacancy = world.election.vacancy else { return nil }
+        let facts = [Fact("timeline", control.timeline), Fact("checkpoint", control.checkpoint)]
+        let reachable = world.otherMembers.filter { $0.apiURL != nil && !world.peers.isUnreachable($0.name) }
+        let answerBy = vacancy.since + ElectionRules.answerWait
+        if world.now < answerBy,
+            reachable.contains(where: { world.peers.answer(of: $0.name, since: vacancy.since) == nil })
+        {
+            return .wait("race.asking", "waiting for the other members' WAL positions", facts, until: answerBy)
+        }
+        if world.peers.all.contains(where: { isBeyond(control, $0, world) }) { return nil }
+        return Claim(.primary, settling: world.dueRequest).authorize(
+            Verdict(
+                "race.resume", .action,
+                "taking the leader key, because this primary was shut down cleanly and no member has later WAL", facts),
+            world)
+    }
+
+    /// A standby waits for a member that reports this.
+    static func awaitedMember(_ world: World) -> String? {
+        guard world.dueRequest?.candidate != world.me else { return nil }
+        return world.peers.all.filter { $0.resumes && !world.peers.isUnreachable($0.name) }.map(\.name).min()
+    }
+
+    /// A member that has given way, or that cannot start, must not take the key back from its successor.
+    private static func isWilling(_ world: World) -> Bool {
+        !world.server.wasStoppedByAgent && !world.server.isDemoted && world.jobs.failedState == nil
+            && !world.stopping.isAsked && world.obstacles.isEmpty && world.store.facts != nil
+            && world.store.trouble == nil && !world.isLedByOther && !world.isStandbyCluster
+            && world.dueRequest.map { $0.candidate == world.me } ?? true
+    }
+
+    /// The control file is no proof: a standby's looks the same after pg_resetwal or single-user mode. Either this agent has seen
+    /// itself lead last, or the last leader has published this very shutdown as the end of its WAL.
+    private static func hasLedLast(_ control: ControlData, _ world: World, _ view: ClusterView) -> Bool {
+        if let holder = world.memory.lastHolder { return holder.name == world.me }
+        return view.status?.optime == control.lastRecordBeforeSwitch ?? control.checkpoint
+    }
+
+    private static func hasAllPublishedWAL(_ control: ControlData, _ world: World, _ view: ClusterView) -> Bool {
+        guard view.systemIdentifier == control.systemIdentifier, let published = view.status?.optime,
+            world.rollback.loss == nil
+        else { return false }
+        // A promotion that was only announced may have created its timeline too.
+        let timelines = Array(view.promotions.records.keys) + [view.currentTimeline ?? control.timeline]
+        return timelines.allSatisfy { $0 <= control.timeline } && !isAfter(control, published)
+            && world.syncInForce.leader ?? world.me == world.me && AcknowledgedRules.mayStartAsPrimary(world, control)
+    }
+
+    private static func isBeyond(_ control: ControlData, _ peer: PeerStatus, _ world: World) -> Bool {
+        peer.mayBeRunningPrimary || world.timeline(of: peer).map { $0 > control.timeline } == true
+            || peer.timeline == control.timeline && peer.position.map { isAfter(control, $0) } == true
+    }
+
+    private static func isAfter(_ control: ControlData, _ position: LSN) -> Bool {
+        position.bytes(aheadOf: control.checkpoint) > longestCheckpoint
+    }
+}

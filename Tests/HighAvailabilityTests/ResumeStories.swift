@@ -1,0 +1,100 @@
+import ClusterModel
+import Testing
+
+@testable import HighAvailability
+@testable import Simulation
+
+/// A primary that was shut down cleanly.
+struct ResumeStories {
+    private func pause(_ cluster: SimulatedCluster, _ on: Bool) {
+        cluster.store.setConfiguration("pause", .bool(on))
+        cluster.signalAll()
+        cluster.run(for: .seconds(1))
+    }
+
+    private func stop(_ cluster: SimulatedCluster, _ names: [String]) {
+        for name in names {
+            cluster.deliver(cluster[name], .stopAsked)
+            cluster.run(for: .seconds(15))
+        }
+    }
+
+    /// An operator has stopped the leader's PostgreSQL during a pause, and the leader key is free.
+    private func stoppedInPause() throws -> (SimulatedCluster, leader: String, others: [String]) {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
+        pause(cluster, true)
+        cluster.shutDownByHand(leader)
+        cluster.run(for: .seconds(20))
+        try #require(cluster.leader == nil, "\(cluster.story())")
+        return (cluster, leader, others)
+    }
+
+    @Test func `it starts as the primary again after the whole cluster was stopped`() throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
+        stop(cluster, others + [leader])
+        try #require(cluster.leader == nil, "\(cluster.story())")
+        cluster.startAll()
+        #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(30)) != nil, "\(cluster.story())")
+        #expect(cluster.primary == leader && cluster.said(leader, "race.resume"), "\(cluster.story())")
+        #expect(!cluster.said(leader, "promote.begin"), "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
+    @Test func `it does not if another member has led since`() throws {
+        let (cluster, leader, others) = try calmCluster(2, ttl: .seconds(6))
+        stop(cluster, [leader])
+        try #require(cluster.primary == others[0], "\(cluster.story())")
+        _ = cluster.write()
+        stop(cluster, others)
+        cluster.start(cluster[leader])
+        cluster.run(for: .seconds(10))
+        #expect(!cluster.said(leader, "race.resume") && cluster.said(leader, "race.startFirst"), "\(cluster.story())")
+    }
+
+    @Test func `a standby whose control file looks like such a primary's does not`() throws {
+        let (cluster, leader, others) = try calmCluster(2, ttl: .seconds(6))
+        stop(cluster, others)
+        _ = cluster.write()
+        stop(cluster, [leader])
+        // As pg_resetwal leaves it.
+        let standby = cluster[others[0]]
+        standby.postgres.state = .shutDown
+        standby.postgres.lsn = LSN(standby.postgres.lsn.bytes + (16 << 20))
+        standby.postgres.checkpoint = standby.postgres.lsn
+        cluster.start(standby)
+        cluster.run(for: .seconds(5))
+        #expect(!cluster.said(standby.name, "race.resume"), "\(cluster.story())")
+        #expect(cluster.said(standby.name, "race.startFirst"), "\(cluster.story())")
+    }
+
+    @Test func `it does not if it lacks published WAL`() throws {
+        let (cluster, leader, others) = try stoppedInPause()
+        let control = try #require(cluster[leader].postgres.control)
+        cluster.store.writeByHand(.putStatus(ClusterStatus(optime: LSN(control.checkpoint.bytes + 1000))))
+        pause(cluster, false)
+        cluster.run(for: .seconds(10))
+        #expect(!cluster.said(leader, "race.resume"), "\(cluster.story())")
+        #expect(cluster.primary.map(others.contains) == true, "\(cluster.story())")
+    }
+
+    @Test func `the standbys wait for it when a pause ends, and it is judged by its present data`() throws {
+        let (cluster, leader, others) = try stoppedInPause()
+        // Work in single-user mode.
+        cluster[leader].postgres.lsn = LSN(cluster[leader].postgres.lsn.bytes + 50_000)
+        cluster[leader].postgres.checkpoint = cluster[leader].postgres.lsn
+        pause(cluster, false)
+        #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(30)) != nil, "\(cluster.story())")
+        #expect(cluster.primary == leader && cluster.said(leader, "postgres.dataChanged"), "\(cluster.story())")
+        #expect(others.allSatisfy { !cluster.said($0, "race.acquire") }, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
+    @Test func `a standby leads if it does not start`() throws {
+        let (cluster, leader, others) = try stoppedInPause()
+        cluster[leader].postgres.startFailures = .max
+        pause(cluster, false)
+        let took = cluster.run(until: { $0.primary.map(others.contains) == true }, within: .seconds(30))
+        #expect(took != nil, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+}
