@@ -96,8 +96,16 @@ package enum ArchiveRules {
         guard world.hasArchiver(data) else {
             return step(for: Array(names.prefix(1)), world, data) { .archive($0[0]) }
         }
-        let likely = names.filter { world.archiveLedger.attempts[$0]?.isSuspect != true }
-        let mayFail = data.names(.ready).isEmpty || world.archiveLedger.attempts.mayDelayQueue(at: world.now)
+        let attempts = world.archiveLedger.attempts
+        // Many commands accept a file that the archive has. The next leader would have to read all of these back again.
+        let equal = names.filter {
+            attempts[$0].map { $0.isChecked && $0.finding == .same && $0.failure == nil } == true
+        }
+        if equal.count >= batch, attempts.mayDelayQueue(at: world.now) {
+            return .offer(Array(equal.prefix(batch)), past: [])
+        }
+        let likely = names.filter { attempts[$0]?.isSuspect != true }
+        let mayFail = data.names(.ready).isEmpty || attempts.mayDelayQueue(at: world.now)
         let chosen = likely.isEmpty && mayFail ? names : likely
         return step(for: Array(chosen.prefix(batch)), world, data) { .offer($0, past: []) }
     }
