@@ -138,7 +138,7 @@ struct BaseBackupTests {
         await playground.remove()
     }
 
-    @Test("A slot that exists already is used, and that costs no attempt")
+    @Test("An existing slot is used, and the retry does not count as an attempt")
     func existingSlot() async throws {
         let playground = try Playground()
         let body = """
