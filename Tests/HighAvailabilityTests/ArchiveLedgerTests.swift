@@ -13,10 +13,13 @@ private struct Leader {
         WALSegment(LSN(segment << 24), Timeline(timeline), size: 16 << 20).name
     }
 
-    /// It was promoted from timeline 1 in the segment 10, and has the segments from 5 on.
+    /// It was promoted from timeline 1 in `forkSegment`, and has the segments from 5 on.
     ///
     /// - Parameter published: up to which segment its predecessor has published proofs; nil if it has published nothing.
-    init(timeline: UInt32 = 2, published: UInt64? = 10, mode: ArchiveMode = .on, canReadBack: Bool = true) throws {
+    init(
+        timeline: UInt32 = 2, published: UInt64? = 10, forkSegment: UInt64 = 10, mode: ArchiveMode = .on,
+        canReadBack: Bool = true
+    ) throws {
         let cluster = SimulatedCluster(1) { _, _ in }
         defer { cluster.end() }
         cluster.startAll()
@@ -27,13 +30,13 @@ private struct Leader {
         sample.archiveMode = mode
         sample.takenAt = machine.world.now
         machine.handle(sample)
-        let fork = TimelineAncestry.Step(timeline: Timeline(1), switchpoint: LSN(10 << 24 + 100))
+        let fork = TimelineAncestry.Step(timeline: Timeline(1), switchpoint: LSN(forkSegment << 24 + 100))
         data = WALSurvey(
             systemIdentifier: "7", history: TimelineAncestry(timeline: Timeline(timeline), steps: [fork]),
             segmentSize: 16 << 20)
         data.canReadBack = canReadBack
         data.end = fork.switchpoint
-        for segment in UInt64(5)...9 { data.files[Self.name(1, segment)] = .done }
+        for segment in 5..<forkSegment { data.files[Self.name(1, segment)] = .done }
         var view = try #require(machine.world.view)
         view.status?.archive = published.map { segment in
             var progress = ArchiveProgress(systemIdentifier: "7", timeline: Timeline(1))
@@ -93,6 +96,14 @@ struct ArchiveLedgerTests {
         #expect(!leader.isArchived(inherited))
         try leader.expect(.offer([inherited], past: []), .tried(archived: [inherited], failed: nil))
         #expect(leader.isArchived(inherited))
+    }
+
+    @Test func `equal files go to the archiver before a whole backlog is read back`() throws {
+        var leader = try Leader(published: 5, forkSegment: 30)
+        let batch = (UInt64(5)...12).map { Leader.name(1, $0) }
+        for name in batch { try leader.expect(.readBack(name), .done) }
+        try leader.expect(.offer(batch, past: []), .tried(archived: batch, failed: nil))
+        #expect(batch.allSatisfy(leader.isArchived) && !leader.isArchived(Leader.name(1, 13)))
     }
 
     @Test func `a file that reads back equal stays in the queue for as long as later files fail too`() throws {
