@@ -145,6 +145,9 @@ public struct PostgresSample: Hashable, Sendable {
     public var isReplayPaused: Bool
     /// What replay or a promotion waits for at this moment.
     public var replayWait: ReplayWait?
+    /// For how long a standby lets queries block replay: the greater of `max_standby_streaming_delay` and
+    /// `max_standby_archive_delay`. nil: one of them has no limit.
+    public var conflictLimit: Duration?
     /// The settings for which a standby has stopped replaying: the primary has higher values.
     public var lowSettings: [String] = []
     public var timeline: Timeline

@@ -32,6 +32,12 @@ extension PostgresMonitor {
           WHERE w.cause IS NOT NULL LIMIT 1
         """
 
+    /// ``PostgresSample/conflictLimit`` in milliseconds, or null.
+    static let conflictLimitStatement = """
+        SELECT CASE WHEN min(ms) >= 0 THEN max(ms) END FROM (SELECT (1000 * extract(epoch FROM current_setting(name)::interval))::int
+          FROM unnest(ARRAY['max_standby_streaming_delay', 'max_standby_archive_delay']) AS name) AS delays (ms)
+        """
+
     /// Ends a pause that `pg_wal_replay_pause` has begun.
     public func resumeReplay(within time: Duration) async throws(PostgresError) {
         _ = try await query("SELECT pg_wal_replay_resume()", within: time)

@@ -295,6 +295,7 @@ public actor PostgresMonitor {
             l.slot_name, 'written', s.write_lsn)) FROM pg_stat_replication s LEFT JOIN (SELECT DISTINCT ON (active_pid) *
             FROM pg_replication_slots WHERE slot_type = 'logical') l ON l.active_pid = s.pid) AS senders,
           CASE WHEN recovering THEN (\(replayWaitStatement)) END AS replay_wait,
+          CASE WHEN recovering THEN (\(conflictLimitStatement)) END AS conflict_limit,
           (SELECT json_agg(json_build_object('name', l.slot_name, 'type', l.slot_type, 'active', l.active, 'restart',
             l.restart_lsn, 'xmin', l.xmin, 'wal', l.wal_status, 'database', l.database, 'plugin', l.plugin, 'confirmed',
             l.confirmed_flush_lsn, 'catalog_xmin', l.catalog_xmin, 'failover', to_jsonb(l)->'failover', 'synced',
@@ -355,6 +356,7 @@ public actor PostgresMonitor {
         sample.replayTimestamp = result["replay_time"]
         sample.isReplayPaused = result["paused"] == "t"
         sample.replayWait = ReplayWait(json: json("replay_wait"))
+        sample.conflictLimit = result["conflict_limit"].flatMap { Int32($0) }.map { .milliseconds($0) }
         sample.bypassesArchive = result["bypass"] == "on"
         sample.archiveMode = result["archive_mode"].flatMap(ArchiveMode.init) ?? .off
         sample.hasRestoreCommand = !(result["restore_command"] ?? "").isEmpty

@@ -52,9 +52,12 @@ enum ResumeRules {
     }
 
     /// The control file is no proof: a standby's looks the same after pg_resetwal or single-user mode. Either this agent has seen
-    /// itself lead last, or the last leader has published this very shutdown as the end of its WAL.
+    /// its primary lead last, or the last leader has published this very shutdown as the end of its WAL.
     private static func hasLedLast(_ control: ControlData, _ world: World, _ view: ClusterView) -> Bool {
-        if let holder = world.memory.lastHolder { return holder.name == world.me }
+        if let holder = world.memory.lastHolder {
+            if holder.name != world.me { return false }
+            if world.server.hasRunAsPrimary { return true }
+        }
         return view.status?.optime == control.lastRecordBeforeSwitch ?? control.checkpoint
     }
 

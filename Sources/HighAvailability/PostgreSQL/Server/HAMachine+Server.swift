@@ -171,12 +171,11 @@ extension HAMachine {
         if let before, before.replayLSN != sample.replayLSN { world.server.noteReplay(at: world.now) }
         world.promotion.note(sample, hasReplayed: before?.replayLSN != sample.replayLSN)
         world.callbacks.note(sample.position)
-        let isStreaming = sample.receiver?.status == "streaming"
         world.server.samples.take(sample, nextAt: world.now + world.settings.loopWait)
-        world.server.sampled(at: world.now)
-        world.server.receiving.note(isStreaming: isStreaming, position: sample.position, at: world.now)
+        world.server.sampled(asPrimary: !sample.isInRecovery, at: world.now)
+        world.server.receiving.note(sample, at: world.now)
         keepComplete(sample)
-        if isStreaming {
+        if sample.receiver?.status == "streaming" {
             world.rejoin.streams()
             world.server.recovery.streams(at: world.now)
             if let since = world.server.receiving.streamingSince, world.now - since >= .seconds(60) {

@@ -51,6 +51,8 @@ package struct LocalServer: Hashable, Sendable {
     private var lastStop: StopRequest?
     /// Whether this agent has stopped the last server, and not an operator or an earlier agent.
     private(set) var wasStoppedByAgent = false
+    /// Whether the server was a primary when it last answered this instance of the agent.
+    private(set) var hasRunAsPrimary = false
     /// Since when the stopped data is being read again; nil if it is not.
     private(set) var rereadSince: Instant?
     /// When the agent itself stopped PostgreSQL, for a handover or because a promotion failed. It starts such a server
@@ -244,7 +246,8 @@ package struct LocalServer: Hashable, Sendable {
     }
 
     /// The server has answered a sample, which replaces what pg_control showed before its start.
-    mutating func sampled(at now: Instant) {
+    mutating func sampled(asPrimary: Bool, at now: Instant) {
+        hasRunAsPrimary = asPrimary
         noteServing(at: now)
         (run.controlBeforeStart, run.unansweredControl) = (nil, nil)
         run.isJustStarted = false

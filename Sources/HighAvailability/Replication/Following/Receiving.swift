@@ -10,6 +10,8 @@ package struct Receiving: Hashable, Sendable {
     private(set) var notStreamingSince: Instant?
     /// Since when it has streamed; nil if it does not.
     private(set) var streamingSince: Instant?
+    /// Since when it has not streamed, and has had WAL to replay from `pg_wal` or from the archive.
+    private(set) var catchingUpSince: Instant?
     /// When the standby last got WAL, from its upstream or from an archive.
     private(set) var movedAt: Instant = .distantPast
     private var position = LSN.zero
@@ -38,6 +40,7 @@ package struct Receiving: Hashable, Sendable {
     mutating func started() {
         notStreamingSince = nil
         streamingSince = nil
+        catchingUpSince = nil
         proof = TimelineProof()
     }
 
@@ -45,11 +48,14 @@ package struct Receiving: Hashable, Sendable {
         upstream = nil
     }
 
-    mutating func note(isStreaming: Bool, position: LSN, at now: Instant) {
+    mutating func note(_ sample: PostgresSample, at now: Instant) {
+        let isStreaming = sample.receiver?.status == "streaming"
         notStreamingSince = isStreaming ? nil : notStreamingSince ?? now
         streamingSince = isStreaming ? streamingSince ?? now : nil
-        if position != self.position { movedAt = now }
-        self.position = position
+        let hasCaughtUp = isStreaming || sample.isWaitingForWAL || sample.replayWait?.cause == .delay
+        catchingUpSince = hasCaughtUp ? nil : catchingUpSince ?? now
+        if sample.position != position { movedAt = now }
+        position = sample.position
     }
 
     /// Whether WAL has arrived from a living upstream within this time.
