@@ -78,7 +78,8 @@ struct BlockerRulesTests {
     /// A letter for each sample, 20 s apart: the standby `s`treams, `w`aits for WAL, `r`eplays, or is `b`locked by a query.
     @Test(
         arguments: [
-            ("sbbb", 30, true), ("rrb", 30, true), ("sbb", 30, false), ("bbbr", 30, false), ("bbbsb", 30, false),
+            ("sbbb", 30, true), ("rrb", 30, true), ("sbb", 30, false), ("bbbr", 30, true), ("rrrr", 30, false),
+            ("bbbsb", 30, false),
             ("bbbwb", 30, false), ("bbbb", 90, false), ("bbbbbb", nil, false),
         ] as [(String, Int?, Bool)])
     func `a standby that catches up grants queries its delay once`(states: String, limit: Int?, isUsedUp: Bool) throws {

@@ -34,7 +34,7 @@ enum ReplayRules {
     /// segment, so reports can keep the standby from ever streaming.
     static func isDelayUsedUp(_ sample: PostgresSample, _ receiving: Receiving) -> Bool {
         guard let limit = sample.conflictLimit, let since = receiving.catchingUpSince else { return false }
-        return sample.replayWait?.backends.isEmpty == false && sample.takenAt - since > limit
+        return receiving.wasBlocked && sample.takenAt - since > limit
     }
 
     /// What a candidate that was named at `since` still has to replay; nil if its promotion would not wait long for that.

@@ -201,6 +201,8 @@ enum FollowRules {
             let trouble = world.server.receiving.check.answer(of: upstream)?.trouble
         {
             why = ": \(trouble)"
+        } else if let backends = sample.replayWait?.backends, !backends.isEmpty {
+            why = ": a query blocks replay (\(backends.summary))"
         }
         return Verdict(
             "follow.stale", .warning,

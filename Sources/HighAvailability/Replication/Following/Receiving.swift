@@ -12,6 +12,8 @@ package struct Receiving: Hashable, Sendable {
     private(set) var streamingSince: Instant?
     /// Since when it has not streamed, and has had WAL to replay from `pg_wal` or from the archive.
     private(set) var catchingUpSince: Instant?
+    /// Whether a query has blocked replay since then.
+    private(set) var wasBlocked = false
     /// When the standby last got WAL, from its upstream or from an archive.
     private(set) var movedAt: Instant = .distantPast
     private var position = LSN.zero
@@ -41,6 +43,7 @@ package struct Receiving: Hashable, Sendable {
         notStreamingSince = nil
         streamingSince = nil
         catchingUpSince = nil
+        wasBlocked = false
         proof = TimelineProof()
     }
 
@@ -54,6 +57,7 @@ package struct Receiving: Hashable, Sendable {
         streamingSince = isStreaming ? streamingSince ?? now : nil
         let hasCaughtUp = isStreaming || sample.isWaitingForWAL || sample.replayWait?.cause == .delay
         catchingUpSince = hasCaughtUp ? nil : catchingUpSince ?? now
+        wasBlocked = !hasCaughtUp && (wasBlocked || sample.replayWait?.backends.isEmpty == false)
         if sample.position != position { movedAt = now }
         position = sample.position
     }
