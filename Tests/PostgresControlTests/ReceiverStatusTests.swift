@@ -17,4 +17,15 @@ struct ReceiverStatusTests {
         let sample = try PostgresMonitor.read(result, takenAt: .distantPast, serverVersion: 150_018)
         #expect((sample.replicationState == .streaming) == streams)
     }
+
+    @Test(arguments: [("waiting", "5", 5), ("waiting", "3", 4), ("streaming", "5", 4)] as [(String, String, UInt32)])
+    func `replay can be on a later timeline than an idle receiver`(status: String, control: String, timeline: UInt32)
+        throws
+    {
+        let result = QueryResult(
+            columns: ["recovering", "recovery_timeline", "receiver"],
+            rows: [["t", control, #"{"status":"\#(status)","timeline":4}"#]])
+        let sample = try PostgresMonitor.read(result, takenAt: .distantPast, serverVersion: 150_018)
+        #expect(sample.timeline == Timeline(timeline))
+    }
 }

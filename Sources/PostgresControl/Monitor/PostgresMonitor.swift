@@ -436,12 +436,15 @@ public actor PostgresMonitor {
         return slot
     }
 
-    /// For a primary, the timeline in the name of its WAL file; for a standby, that of its receiver, else the highest
-    /// one in its control file.
+    /// For a primary, the timeline in the name of its WAL file; for a standby that streams, that of its receiver.
+    ///
+    /// Any other standby has the highest one that is known. An idle receiver keeps its last timeline, while replay may go on
+    /// with the next one from the archive.
     private static func timeline(_ result: QueryResult, _ sample: PostgresSample) -> Timeline {
         if let own = result["own_timeline"].flatMap({ UInt32($0, radix: 16) }) { return Timeline(own) }
-        if let receiver = sample.receiver, receiver.receivedTimeline.number > 0 { return receiver.receivedTimeline }
+        let received = sample.receiver?.receivedTimeline ?? Timeline(0)
+        if sample.receiver?.status == "streaming", received.number > 0 { return received }
         let known = ["checkpoint_timeline", "recovery_timeline"].compactMap { result[$0].flatMap { UInt32($0) } }
-        return Timeline(known.max() ?? 0)
+        return max(received, Timeline(known.max() ?? 0))
     }
 }
