@@ -1,7 +1,8 @@
 import ClusterModel
 import HighAvailability
-import Simulation
 import Testing
+
+@testable import Simulation
 
 /// The candidate of a switchover prepares while the old primary still writes. `ttl` is 30 s.
 struct CandidacyStories {
@@ -186,6 +187,22 @@ struct CandidacyStories {
             cluster.run(until: { $0.primary.map { $0 != old } ?? false }, within: .seconds(3)) != nil,
             "\(cluster.story())")
         #expect(cluster.violations.isEmpty)
+    }
+
+    @Test(arguments: [false, true])
+    func `a late candidate is passed over only for a member that can be promoted at once`(isOtherBlocked: Bool) throws {
+        let (cluster, old, _) = try cluster()
+        _ = switchOver(cluster, old, to: nil)
+        try runUntilStop(cluster, old)
+        let prepared = try #require(cluster.names.first { cluster.said($0, "switchover.prepare") })
+        let other = try #require(cluster.names.first { $0 != old && $0 != prepared })
+        if isOtherBlocked { cluster.blockReplay(on: cluster[other], by: Backend(pid: 77, isActive: true)) }
+        cluster.cut(cluster[prepared], from: [cluster[old]], oneWay: false)
+        try #require(cluster.run(until: { $0.said(old, "switchover.confirm") }, within: .seconds(5)) != nil)
+        cluster.run(for: .milliseconds(500))
+        #expect(cluster.said(old, "switchover.release") == !isOtherBlocked, "\(cluster.story())")
+        cluster.run(for: .seconds(1))
+        #expect(cluster.said(old, "switchover.release") && cluster.violations.isEmpty, "\(cluster.story())")
     }
 
     @Test(arguments: Mode.allCases) func `without the leader's word, the store tells the candidate`(mode: Mode) throws {

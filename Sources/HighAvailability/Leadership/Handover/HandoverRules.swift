@@ -19,6 +19,8 @@ enum HandoverRules {
     static let replayLimit: Duration = .seconds(60)
     /// How long the other candidates wait for the one that has prepared.
     static let preferenceLimit: Duration = .milliseconds(100)
+    /// The same for a candidate that would first have to catch up with its replay.
+    static let longPreferenceLimit: Duration = .seconds(1)
     /// When a switchover is taken back whose candidate has not confirmed, and receives no more WAL.
     static let takingBackLimit: Duration = .milliseconds(1500)
     /// How long to wait for the candidate's confirmation if this member cannot stay the leader.
@@ -239,8 +241,12 @@ enum HandoverRules {
         facts.append(Fact("final", final))
         let having = handover.candidates.filter { world.hasAllWAL($0, final) }
         let prepared = world.succession.notice?.candidate
-        let mayBeOther = prepared == nil || world.now - since >= preferenceLimit
-        if let ready = having.first(where: { $0 == prepared }) ?? (mayBeOther ? having.first : nil) {
+        func turn(of name: String) -> Instant {
+            if prepared == nil || name == prepared { return since }
+            return since + (world.peers[name]?.isReplayBehind == true ? longPreferenceLimit : preferenceLimit)
+        }
+        let next = having.min { turn(of: $0) < turn(of: $1) }
+        if let ready = next, world.now >= turn(of: ready) {
             return Verdict(
                 "switchover.release", .action, "\(ready) has received all WAL: releasing the leader key",
                 facts + [Fact("confirmed", ready), Fact("its_position", world.peers[ready]?.position)],
@@ -264,7 +270,7 @@ enum HandoverRules {
         return Verdict(
             "switchover.confirming", .routine, "waiting until the candidate has received all WAL", facts,
             world.now >= due ? .askCandidate : .nothing
-        ).until(world.earliest(due, end, since + preferenceLimit))
+        ).until(world.earliest(due, end, next.map(turn)))
     }
 
     /// This member has just released the leader key to take it again: its guard never resumes a term that it has stopped.
