@@ -78,22 +78,20 @@ struct BlockerRulesTests {
     /// A letter for each sample, 20 s apart: the standby `s`treams, `w`aits for WAL, `r`eplays, or is `b`locked by a query.
     @Test(
         arguments: [
-            ("sbbb", 30, true), ("rrb", 30, true), ("sbb", 30, false), ("bbbr", 30, true), ("rrrr", 30, false),
-            ("bbbsb", 30, false),
-            ("bbbwb", 30, false), ("bbbb", 90, false), ("bbbbbb", nil, false),
+            ("sbb", 30, true), ("rbrrb", 30, true), ("bbbr", 30, true), ("rrrrb", 30, false), ("bb", 30, false),
+            ("bbbsb", 30, false), ("bbbwb", 30, false), ("bbbb", 90, false), ("bbbbbb", nil, false),
         ] as [(String, Int?, Bool)])
-    func `a standby that catches up grants queries its delay once`(states: String, limit: Int?, isUsedUp: Bool) throws {
-        let samples = states.enumerated().map { number, state in
+    func `a standby that catches up grants queries its delay once`(states: String, limit: Int?, isUsedUp: Bool) {
+        var catchUp = CatchUp()
+        for (number, state) in states.enumerated() {
             var sample = sample(
                 at: number * 20_000, state == "b" ? ReplayWait(.lock, backends: [Backend(pid: 2)]) : nil)
             sample.receiver = state == "s" ? .init(status: "streaming", receivedTimeline: Timeline(1)) : nil
             sample.isWaitingForWAL = state == "w"
             sample.conflictLimit = limit.map { .seconds($0) }
-            return sample
+            catchUp.note(sample)
         }
-        var receiving = Receiving()
-        for sample in samples { receiving.note(sample, at: sample.takenAt) }
-        #expect(ReplayRules.isDelayUsedUp(try #require(samples.last), receiving) == isUsedUp)
+        #expect(catchUp.isDelayUsedUp == isUsedUp)
     }
 
     @Test(arguments: [

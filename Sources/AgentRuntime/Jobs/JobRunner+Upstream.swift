@@ -10,6 +10,7 @@ extension JobRunner {
         var settings = try settings(of: upstream)
         settings.leftOut = Set(inputs.leftOut.map(\.rawValue))
         settings.bypassesArchive = inputs.bypassesArchive
+        settings.suspendsArchiveDelay = inputs.suspendsArchiveDelay
         settings.strayTimeline = inputs.strayTimeline
         return settings
     }

@@ -171,6 +171,8 @@ public struct PostgresSample: Hashable, Sendable {
     public var archiveMode = ArchiveMode.off
     /// Whether an agent has suspended `restore_command` for a switchover.
     public var bypassesArchive = false
+    /// Whether an agent has suspended `max_standby_archive_delay`, so that this standby catches up.
+    public var isArchiveDelaySuspended = false
     /// Whether the position of a standby counts all WAL that it has. After a start it first reads its own.
     public var hasReadOwnWAL = true
     /// Whether a standby has replayed everything that it has, and waits for more.

@@ -2,8 +2,12 @@ extension RuleTable {
     /// The rules about queries and WAL clients that hold up a promotion or a shutdown.
     static let blockers = """
         replay.cancel replay.terminate
-        A query blocks WAL replay on a member that is about to be promoted, for which an election waits, or that has not streamed for longer than `max_standby_streaming_delay` and `max_standby_archive_delay` because it is still catching up. The agent cancels the query, and terminates the session if it is idle or still blocks replay. The message shows its user, application and process ID.
+        A query blocks WAL replay on a member that is about to be promoted, or for which an election waits. The agent cancels the query, and terminates the session if it is idle or still blocks replay. The message shows its user, application and process ID.
         Run the query again. To prevent the promotion of a standby that serves reports, set its tag `nofailover`.
+
+        replay.suspendDelay replay.restoreDelay
+        Queries have blocked replay on a standby that does not stream yet, for longer than both `max_standby_archive_delay` and `max_standby_streaming_delay`. The agent sets the first to 0 until the standby has caught up, so PostgreSQL cancels the queries that conflict with replay.
+        Run the query again when the standby streams. To let queries delay a standby without a limit, set either parameter to `-1`.
 
         replay.resume
         Replay was paused on the candidate of a switchover. The agent resumes it while the old primary still accepts writes.

@@ -84,7 +84,7 @@ public enum Job: Hashable, Sendable {
     case reload(StartRole)
     /// A reload that changes `synchronous_standby_names`. No callback runs.
     case nameStandbys(StartRole)
-    /// A reload that suspends `restore_command` for a switchover, or restores it.
+    /// A reload that suspends `restore_command` or `max_standby_archive_delay`, or restores it.
     case switchArchive(StartRole)
     /// Checks that the recovered data of this restore is sealed and can be installed, while PostgreSQL runs. Ends with
     /// ``JobEnd/sealed(_:)``.
@@ -111,7 +111,7 @@ public enum Job: Hashable, Sendable {
         case .restart: "restart"
         case .reload: "reload"
         case .nameStandbys: "change of synchronous_standby_names"
-        case .switchArchive: "change of restore_command"
+        case .switchArchive: "change of recovery settings"
         case .checkRestore: "check of the recovered data"
         case .installRestore: "installation of the recovered data"
         }

@@ -17,6 +17,8 @@ package struct JobInputs: Sendable {
     package let trustsRemoteArchive: Bool
     /// Whether a standby does without `restore_command` for a switchover.
     package let bypassesArchive: Bool
+    /// Whether a standby grants queries no delay while it catches up.
+    package let suspendsArchiveDelay: Bool
     /// Settings of a standby's recovery that have no effect, because their commands do not end.
     package let leftOut: Set<RecoveryCommand>
     /// What the leader has published.
@@ -48,6 +50,7 @@ package struct JobInputs: Sendable {
         doomedSlots = world.doomedByPromotion
         trustsRemoteArchive = world.trustsRemoteArchive
         bypassesArchive = world.bypass.isOn
+        suspendsArchiveDelay = world.suspendsArchiveDelay
         leftOut = world.server.recovery.leftOut
         archiveProgress = world.view?.status?.archive
         standbyTimeline = world.isRunningStandby ? world.sample?.timeline : nil

@@ -20,6 +20,9 @@ public struct StandbySettings: Hashable, Sendable {
     public var bypassesArchive = false
     /// The setting that says so, to an operator and to an agent that restarts meanwhile.
     static let bypassSetting = "matriarch.restore_command_suspended"
+    /// Whether it grants queries no delay while it catches up, and the setting that says so.
+    public var suspendsArchiveDelay = false
+    static let delaySetting = "matriarch.archive_delay_suspended"
     /// A timeline in the archive that the cluster never had. `restore_command` does not find it, so `latest` is the cluster's.
     public var strayTimeline: Timeline?
     /// The name under which the standby logs in to its upstream; nil: the member's own.
@@ -97,6 +100,10 @@ public struct StandbySettings: Hashable, Sendable {
         if bypassesArchive {
             put("restore_command", "")
             put(Self.bypassSetting, "on")
+        }
+        if suspendsArchiveDelay {
+            put("max_standby_archive_delay", "0")
+            put(Self.delaySetting, "on")
         }
         put("primary_conninfo", primaryConnInfo(layout) ?? "")
         put("primary_slot_name", upstream == nil ? "" : slotName ?? "")

@@ -314,6 +314,7 @@ public actor PostgresMonitor {
           current_setting('synchronous_standby_names') AS synchronous_names,
           current_setting('\(StandbySlotsValue.name)', true) AS standby_slots,
           current_setting('\(StandbySettings.bypassSetting)', true) AS bypass,
+          current_setting('\(StandbySettings.delaySetting)', true) AS delay_suspended,
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN (\(synchronousCommitStatement)) END
             AS synchronous_commit,
           (\(subscriptionsStatement)) AS subscriptions,
@@ -358,6 +359,7 @@ public actor PostgresMonitor {
         sample.replayWait = ReplayWait(json: json("replay_wait"))
         sample.conflictLimit = result["conflict_limit"].flatMap { Int32($0) }.map { .milliseconds($0) }
         sample.bypassesArchive = result["bypass"] == "on"
+        sample.isArchiveDelaySuspended = result["delay_suspended"] == "on"
         sample.archiveMode = result["archive_mode"].flatMap(ArchiveMode.init) ?? .off
         sample.hasRestoreCommand = !(result["restore_command"] ?? "").isEmpty
         sample.isWaitingForWAL = sample.isInRecovery && result["all_read"] == "t"

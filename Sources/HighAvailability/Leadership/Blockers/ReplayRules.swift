@@ -4,7 +4,7 @@ import ClusterModel
 ///
 /// A promotion replays all received WAL first. A query can block that for `max_standby_streaming_delay`, which may be unlimited,
 /// and PostgreSQL does not reread that setting while it waits. So the agent ends such queries. On other members it does so only
-/// if an election waits for them, or if queries keep them from streaming.
+/// if an election waits for them.
 enum ReplayRules {
     /// A candidate with no more WAL to replay is ready.
     static let smallBacklog: UInt64 = 1 << 20
@@ -26,15 +26,6 @@ enum ReplayRules {
             backend.isActive && wait.cause != .slotWorker && !blockers.cancelled.contains(backend.pid)
         }
         return chosen.isEmpty ? nil : (chosen.filter(isCancelled), chosen.filter { !isCancelled($0) })
-    }
-
-    /// Whether queries have had all the time that a streaming standby would give them.
-    ///
-    /// A standby streams only after it has replayed `pg_wal` and the archive. Until then PostgreSQL grants its delay anew for each
-    /// segment, so reports can keep the standby from ever streaming.
-    static func isDelayUsedUp(_ sample: PostgresSample, _ receiving: Receiving) -> Bool {
-        guard let limit = sample.conflictLimit, let since = receiving.catchingUpSince else { return false }
-        return receiving.wasBlocked && sample.takenAt - since > limit
     }
 
     /// What a candidate that was named at `since` still has to replay; nil if its promotion would not wait long for that.
@@ -63,29 +54,16 @@ extension World {
     }
 
     /// Whether queries keep this standby out of an election. After a start, only replay shows how much WAL it has.
-    private var holdsUpElection: Bool {
+    fileprivate var holdsUpElection: Bool {
         guard isServerUp, let view, view.leader == nil, !isPaused, !isStandbyCluster, let sample else { return false }
         return !sample.hasReadOwnWAL && sample.replayWait?.backends.isEmpty == false
-    }
-
-    /// Whether queries keep this standby from following the leader.
-    private var isKeptFromStreaming: Bool {
-        guard isRunningStandby, isLedByOther, !isPaused, let sample else { return false }
-        return ReplayRules.isDelayUsedUp(sample, server.receiving) && wantedUpstream != nil
-    }
-
-    /// Why no query may block replay now; nil if PostgreSQL's settings decide.
-    fileprivate var reasonToReplay: String? {
-        if isToLead { return "this member is about to be promoted" }
-        if holdsUpElection { return "an election waits for this member" }
-        return isKeptFromStreaming ? "they keep this standby from streaming" : nil
     }
 }
 
 extension HAMachine {
-    /// Keeps replay going on a standby that the cluster needs.
+    /// Keeps replay going on a standby that is to lead, or for which an election waits.
     mutating func keepReplay() {
-        guard let why = world.reasonToReplay, let sample = world.sample else {
+        guard world.isToLead || world.holdsUpElection, let sample = world.sample else {
             if world.job?.job.stopsServer != true, world.blockers != Blockers() { world.blockers = Blockers() }
             return
         }
@@ -102,6 +80,7 @@ extension HAMachine {
                 "replay.slotWorker", "the promotion waits for the slot synchronization worker: terminating it",
                 terminate)
         } else {
+            let why = world.isToLead ? "this member is about to be promoted" : "an election waits for this member"
             report("replay.cancel", "cancelling queries that block replay, because \(why)", cancel)
             report("replay.terminate", "terminating sessions that block replay, because \(why)", terminate)
         }

@@ -201,8 +201,8 @@ enum FollowRules {
             let trouble = world.server.receiving.check.answer(of: upstream)?.trouble
         {
             why = ": \(trouble)"
-        } else if let backends = sample.replayWait?.backends, !backends.isEmpty {
-            why = ": a query blocks replay (\(backends.summary))"
+        } else if receiving.catchUp.blockedFor > .zero {
+            why = ": queries have blocked its replay"
         }
         return Verdict(
             "follow.stale", .warning,

@@ -10,10 +10,6 @@ package struct Receiving: Hashable, Sendable {
     private(set) var notStreamingSince: Instant?
     /// Since when it has streamed; nil if it does not.
     private(set) var streamingSince: Instant?
-    /// Since when it has not streamed, and has had WAL to replay from `pg_wal` or from the archive.
-    private(set) var catchingUpSince: Instant?
-    /// Whether a query has blocked replay since then.
-    private(set) var wasBlocked = false
     /// When the standby last got WAL, from its upstream or from an archive.
     private(set) var movedAt: Instant = .distantPast
     private var position = LSN.zero
@@ -21,6 +17,7 @@ package struct Receiving: Hashable, Sendable {
     private var avoided: String?
     private var avoidedUnder: Fence?
     var calls = ReceiverCalls()
+    var catchUp = CatchUp()
     var check = UpstreamCheck()
     var proof = TimelineProof()
 
@@ -42,8 +39,7 @@ package struct Receiving: Hashable, Sendable {
     mutating func started() {
         notStreamingSince = nil
         streamingSince = nil
-        catchingUpSince = nil
-        wasBlocked = false
+        catchUp = CatchUp()
         proof = TimelineProof()
     }
 
@@ -55,9 +51,7 @@ package struct Receiving: Hashable, Sendable {
         let isStreaming = sample.receiver?.status == "streaming"
         notStreamingSince = isStreaming ? nil : notStreamingSince ?? now
         streamingSince = isStreaming ? streamingSince ?? now : nil
-        let hasCaughtUp = isStreaming || sample.isWaitingForWAL || sample.replayWait?.cause == .delay
-        catchingUpSince = hasCaughtUp ? nil : catchingUpSince ?? now
-        wasBlocked = !hasCaughtUp && (wasBlocked || sample.replayWait?.backends.isEmpty == false)
+        catchUp.note(sample)
         if sample.position != position { movedAt = now }
         position = sample.position
     }
