@@ -82,6 +82,22 @@ struct FailoverStories {
         #expect(!cluster.said(old, "rejoin.giveUpRewind"), "\(cluster.story())")
     }
 
+    @Test(arguments: [JobEnd.failed("no space left"), .needsClone("crash recovery failed")])
+    func `a rewind that fails on a full disk is repeated`(end: JobEnd) throws {
+        let (cluster, old, _) = try calmCluster(ttl: .seconds(3))
+        cluster.killHost(cluster[old])
+        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(10)) != nil)
+        cluster[old].postgres.rewindEnd = end
+        cluster.startHost(cluster[old])
+        cluster.deliver(cluster[old], .diskMeasured([FreeSpace(path: "/data", bytes: 0)]))
+        cluster.run(for: .seconds(30))
+        #expect(cluster.said(old, "job.failed") && !cluster.said(old, "rejoin.giveUpRewind"), "\(cluster.story())")
+        cluster[old].postgres.rewindEnd = nil
+        cluster.deliver(cluster[old], .diskMeasured([FreeSpace(path: "/data", bytes: 1 << 40)]))
+        #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(30)) != nil, "\(cluster.story())")
+        #expect(!cluster.said(old, "rejoin.clone"), "\(cluster.story())")
+    }
+
     @Test func `standbys whose control files lag keep running after a power cut, and elect`() throws {
         let (cluster, old, others) = try calmCluster()
         cluster.ask(old, .switchover(leader: old, candidate: others[0], scheduledAt: nil))

@@ -64,10 +64,13 @@ extension HAMachine {
         case .overtaken:
             record(
                 "job.overtaken", .action, "abandoned, because another program has started PostgreSQL: \(name)", [took])
-        case .failed(let why), .needsClone(let why), .damaged(let why), .useless(let why): fail(why)
+        case .failed(let why), .needsClone(let why):
+            fail(why)
+            if case .rewind = running.job, world.needsSpaceToRejoin { world.jobs.excuseFailure() }
+        case .damaged(let why), .useless(let why): fail(why)
         case .noSource(let why):
             fail(why)
-            world.jobs.blameSource()
+            world.jobs.excuseFailure()
         case .noCopy(let failure): fail(failure.text)
         case .notStarted(let failure): fail(failure.text)
         }
@@ -208,7 +211,7 @@ extension HAMachine {
         case .damaged(let why) where isRewind:
             giveUpRewinding(because: "rewinding failed, and left damaged data: \(why)", isDamaged: true)
             world.jobs.wait(until: .distantPast)
-        case .needsClone(let why) where isRewind:
+        case .needsClone(let why) where isRewind && !world.needsSpaceToRejoin:
             giveUpRewinding(because: "rewinding is impossible: \(why)")
             world.jobs.wait(until: .distantPast)
         case .failed(let why) where isRewind && world.jobs.ownFailures >= 3:

@@ -80,8 +80,8 @@ package struct ServerJobs: Hashable, Sendable {
         nextAt = moment.now + JobBackoff.pause(after: failures, longest: longestPause).spread(by: moment.random)
     }
 
-    /// The last failure was not this member's.
-    mutating func blameSource() {
+    /// The last failure says nothing about this member's data.
+    mutating func excuseFailure() {
         ownFailures -= 1
     }
 

@@ -83,6 +83,9 @@ extension World {
     /// The plan of a restore has told the operator which standbys lack the room.
     var mayRemoveOldDataForRoom: Bool { settings.removesOldDataForRoom || abandoningRestore != nil }
 
+    /// Whether a disk is so full that a rewind may fail for that alone. A copy would have to wait for space too.
+    var needsSpaceToRejoin: Bool { !mayRemoveOldDataForRoom && disks.spaces.contains { $0.bytes < 16 << 20 } }
+
     /// The restore that has abandoned this standby's data, unless the data is to be replaced for another reason. The member that
     /// restored keeps all of its commits.
     var abandoningRestore: RestoreRecord? {
