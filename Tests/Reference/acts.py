@@ -144,9 +144,9 @@ def crash_repeatedly(scene):
     """An application retries a query that crashes its backend, on whichever member leads."""
     for _ in range(3):
         leader = wait_for_primary(MEMBERS)
-        leader.as_postgres("kill -KILL $(psql -XAtc \"select pid from pg_stat_activity "
-                           "where backend_type = 'client backend' and pid <> pg_backend_pid() "
-                           "order by backend_start desc limit 1\")")
+        [(backend,)] = sql(leader, """select pid from pg_stat_activity where backend_type = 'client backend'
+            and datname = 'app' and pid <> pg_backend_pid() order by backend_start limit 1""")
+        leader.as_postgres(f"kill -KILL {backend}")
         # A session may get its last answer before the postmaster has noticed the crash.
         crashed = time.monotonic() + 1
         wait("writes after the crash",
@@ -158,8 +158,9 @@ def promote_slowly(scene):
     standbys, signal = others(scene.host), "pkill -{} -u postgres -f '^postgres: .*startup' || true".format
     with afterwards(lambda: on_each(standbys, lambda host: host.run(signal("CONT")))):
         on_each(standbys, lambda host: host.run(signal("STOP")))
-        scene.host.as_postgres("psql -Xc 'create table backlog (n int primary key)' "
-                               "-c 'insert into backlog select generate_series(1, 500000)' -c 'drop table backlog'")
+        scene.host.as_postgres(
+            f"PGPASSWORD={manual.PASSWORD} psql -Xc 'create table backlog (n int primary key)' "
+            "-c 'insert into backlog select generate_series(1, 500000)' -c 'drop table backlog'")
         scene.host.cut_power()
         with afterwards(scene.host.switch_on):
             on_each(standbys, lambda host: host.run(

@@ -46,7 +46,7 @@ ELECTION = 2 + HOST_LOST.seconds
 DISK_FULL = Bound(CHECK + SHORTAGE + 5, "the leader's disk is full")
 # `limits` adds primary_stall_timeout.
 # The agent leaves out the check that follows a commit.
-DISK_HANGS = Bound(2 * CHECK + ELECTION, "the leader's disk hangs, even if it also holds the agent's `state_dir`")
+DISK_HANGS = Bound(2 * CHECK + ELECTION, "the leader's disk hangs")
 REPLICA_DISK_HANGS = Bound(2 + NOTHING, "a synchronous standby's disk hangs")
 # ZooKeeper gives each session its whole timeout again when it starts, and ends it at the next tick of 2 s.
 ALL_HOSTS_LOST = Bound(manual.TTL + 2 + ELECTION, "all hosts lose power")
