@@ -75,7 +75,7 @@ struct BlockerRulesTests {
         #expect(ReplayRules.awaited(sample(at: time, wait, backlog: megabytes << 20), since: at(0)) == awaited)
     }
 
-    /// A letter for each sample, 20 s apart: the standby `s`treams, `w`aits for WAL, `r`eplays, or is `b`locked by a query.
+    /// A letter for each sample, 10 s apart: the standby `s`treams, `w`aits for WAL, `r`eplays, or is `b`locked by a query.
     @Test(
         arguments: [
             ("sbb", 30, true), ("rbrrb", 30, true), ("bbbr", 30, true), ("rrrrb", 30, false), ("bb", 30, false),
@@ -85,7 +85,7 @@ struct BlockerRulesTests {
         var catchUp = CatchUp()
         for (number, state) in states.enumerated() {
             var sample = sample(
-                at: number * 20_000, state == "b" ? ReplayWait(.lock, backends: [Backend(pid: 2)]) : nil)
+                at: number * 10_000, state == "b" ? ReplayWait(.lock, backends: [Backend(pid: 2)]) : nil)
             sample.receiver = state == "s" ? .init(status: "streaming", receivedTimeline: Timeline(1)) : nil
             sample.isWaitingForWAL = state == "w"
             sample.conflictLimit = limit.map { .seconds($0) }

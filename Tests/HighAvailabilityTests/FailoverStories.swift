@@ -340,16 +340,29 @@ extension FailoverStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
-    @Test(arguments: [true, false], [true, false])
+    enum Leader: CaseIterable {
+        case responding, unreachable, expired
+    }
+
+    @Test(arguments: Leader.allCases, [true, false])
     func `a query that blocks replay is cancelled only if an election waits for this standby's WAL`(
-        hasLeader: Bool, hasReadOwnWAL: Bool
+        leader: Leader, hasReadOwnWAL: Bool
     ) throws {
-        let (cluster, old, others) = try calmCluster(ttl: .seconds(3)) { settings, _ in settings.takeoverAfter = nil }
+        let (cluster, old, others) = try calmCluster(ttl: .seconds(6)) { settings, _ in
+            settings.takeoverAfter = leader == .expired ? nil : .seconds(1)
+            settings.synchronous = SynchronousSettings(mode: .quorum, isStrict: false, count: 1)
+            settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
+        }
         let standby = cluster[others[0]]
-        if !hasLeader {
+        if leader != .responding {
             cluster.killHost(cluster[old])
-            try #require(
-                cluster.run(until: { _ in standby.machine?.world.view?.leader == nil }, within: .seconds(5)) != nil)
+            // Without a majority, a takeover waits for longer.
+            cluster.killHost(cluster[others[1]])
+            func isNoticed(_: SimulatedCluster) -> Bool {
+                let world = standby.machine?.world
+                return leader == .expired ? world?.view?.leader == nil : world?.leaderHealth.unreachableTerm != nil
+            }
+            try #require(cluster.run(until: isNoticed, within: .seconds(10)) != nil)
         }
         var machine = try #require(standby.machine)
         var sample = try #require(machine.world.sample)
@@ -361,7 +374,7 @@ extension FailoverStories {
             let moment = Moment(now: sample.takenAt, wall: machine.world.wall, random: 7)
             rules += machine.handle(.sample(sample), at: moment).decisions.map { "\($0.rule)" }
         }
-        #expect(rules.contains("replay.cancel") == (!hasLeader && !hasReadOwnWAL), "\(rules)")
+        #expect(rules.contains("replay.cancel") == (leader != .responding && !hasReadOwnWAL), "\(rules)")
     }
 
     @Test(arguments: [

@@ -6,7 +6,7 @@ extension RuleTable {
         Run the query again. To prevent the promotion of a standby that serves reports, set its tag `nofailover`.
 
         replay.suspendDelay replay.restoreDelay
-        Queries have blocked replay on a standby that does not stream yet, for longer than both `max_standby_archive_delay` and `max_standby_streaming_delay`. The agent sets the first to 0 until the standby has caught up, so PostgreSQL cancels the queries that conflict with replay.
+        Queries have blocked replay on a standby that does not stream yet, for more than half of the greater of `max_standby_archive_delay` and `max_standby_streaming_delay`. The agent sets the first to 0 until the standby has caught up. After the current wait, PostgreSQL cancels the queries that conflict with replay.
         Run the query again when the standby streams. To let queries delay a standby without a limit, set either parameter to `-1`.
 
         replay.resume

@@ -55,8 +55,10 @@ extension World {
 
     /// Whether queries keep this standby out of an election. After a start, only replay shows how much WAL it has.
     fileprivate var holdsUpElection: Bool {
-        guard isServerUp, let view, view.leader == nil, !isPaused, !isStandbyCluster, let sample else { return false }
-        return !sample.hasReadOwnWAL && sample.replayWait?.backends.isEmpty == false
+        guard isServerUp, let view, !isPaused, !isStandbyCluster, let sample else { return false }
+        // The election of a takeover begins only when the standbys could be promoted.
+        let isDue = view.leader.map { mayTakeOver && leaderHealth.unreachableTerm == $0.fence } ?? true
+        return isDue && !sample.hasReadOwnWAL && sample.replayWait?.backends.isEmpty == false
     }
 }
 

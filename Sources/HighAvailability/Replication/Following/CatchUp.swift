@@ -3,12 +3,13 @@ import ClusterModel
 /// A standby replays the WAL in `pg_wal` and in the archive before it streams.
 ///
 /// Meanwhile PostgreSQL grants queries `max_standby_archive_delay` anew for each segment, so reports can keep the standby from
-/// ever streaming. Once they have blocked replay for as long as they could on a streaming standby, the agent suspends that delay.
+/// ever streaming. Once they have blocked replay for long, the agent suspends that delay.
 /// PostgreSQL then cancels the queries that conflict, which only it can tell from the others.
 package struct CatchUp: Hashable, Sendable {
     /// How long queries have blocked replay since the standby last streamed or had no WAL to replay.
     private(set) var blockedFor = Duration.zero
-    /// Whether that has exceeded the limit of the settings.
+    /// Whether that has exceeded half of the settings' limit. A wait that is under way keeps the whole limit, so a later change
+    /// would come only after the next one had begun.
     private(set) var isDelayUsedUp = false
     private var sampledAt: Instant?
     /// When the setting may be written again.
@@ -24,7 +25,7 @@ package struct CatchUp: Hashable, Sendable {
             isDelayUsedUp = false
         } else if sample.replayWait?.backends.isEmpty == false {
             blockedFor += elapsed
-            if let limit = sample.conflictLimit, blockedFor > limit { isDelayUsedUp = true }
+            if let limit = sample.conflictLimit, blockedFor > limit / 2 { isDelayUsedUp = true }
         }
     }
 
