@@ -98,6 +98,16 @@ struct FailoverStories {
         #expect(!cluster.said(old, "rejoin.clone"), "\(cluster.story())")
     }
 
+    @Test func `a method that works on the old data does not wait for space`() throws {
+        let (cluster, old, _) = try calmCluster(ttl: .seconds(3)) { settings, _ in settings.copiesInPlace = true }
+        cluster.killHost(cluster[old])
+        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(10)) != nil)
+        cluster[old].postgres.rewindEnd = .needsClone("crash recovery failed")
+        cluster.startHost(cluster[old])
+        cluster.deliver(cluster[old], .diskMeasured([FreeSpace(path: "/data", bytes: 0)]))
+        #expect(cluster.run(until: { $0.said(old, "rejoin.clone") }, within: .seconds(30)) != nil, "\(cluster.story())")
+    }
+
     @Test func `standbys whose control files lag keep running after a power cut, and elect`() throws {
         let (cluster, old, others) = try calmCluster()
         cluster.ask(old, .switchover(leader: old, candidate: others[0], scheduledAt: nil))
@@ -341,7 +351,7 @@ extension FailoverStories {
     }
 
     enum Leader: CaseIterable {
-        case responding, unreachable, expired
+        case responding, unreachableFromHere, unreachable, expired
     }
 
     @Test(arguments: Leader.allCases, [true, false])
@@ -354,16 +364,19 @@ extension FailoverStories {
             settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
         }
         let standby = cluster[others[0]]
-        if leader != .responding {
-            cluster.killHost(cluster[old])
-            // Without a majority, a takeover waits for longer.
-            cluster.killHost(cluster[others[1]])
-            func isNoticed(_: SimulatedCluster) -> Bool {
-                let world = standby.machine?.world
-                return leader == .expired ? world?.view?.leader == nil : world?.leaderHealth.unreachableTerm != nil
+        if leader == .unreachableFromHere { cluster.cut(standby, from: [cluster[old]], oneWay: false) }
+        let isLost = leader == .unreachable || leader == .expired
+        if isLost { cluster.killHost(cluster[old]) }
+        func isNoticed(_: SimulatedCluster) -> Bool {
+            let world = standby.machine?.world
+            return switch leader {
+            case .responding: true
+            case .unreachableFromHere: world?.leaderHealth.unreachableTerm != nil
+            case .unreachable: world?.leaderHealth.unreachableTerm != nil && world?.peers[others[1]]?.silentTerm != nil
+            case .expired: world?.view?.leader == nil
             }
-            try #require(cluster.run(until: isNoticed, within: .seconds(10)) != nil)
         }
+        try #require(cluster.run(until: isNoticed, within: .seconds(10)) != nil)
         var machine = try #require(standby.machine)
         var sample = try #require(machine.world.sample)
         (sample.hasReadOwnWAL, sample.receiver) = (hasReadOwnWAL, nil)
@@ -374,7 +387,7 @@ extension FailoverStories {
             let moment = Moment(now: sample.takenAt, wall: machine.world.wall, random: 7)
             rules += machine.handle(.sample(sample), at: moment).decisions.map { "\($0.rule)" }
         }
-        #expect(rules.contains("replay.cancel") == (leader != .responding && !hasReadOwnWAL), "\(rules)")
+        #expect(rules.contains("replay.cancel") == (isLost && !hasReadOwnWAL), "\(rules)")
     }
 
     @Test(arguments: [

@@ -124,6 +124,9 @@ struct SettingsInForce: Sendable {
             effective.postgresql.removesDataDirectoryOnRewindFailure
             || effective.postgresql.removesDataDirectoryOnDivergedTimelines
         self.machine.removesOldDataForRoom = effective.postgresql.removesDataDirectoryIfCopyDoesNotFit
+        self.machine.copiesInPlace = effective.postgresql.createReplicaMethods.contains { name in
+            (try? setup.replicaMethod(name, effective))?.keepsData == true
+        }
         self.machine.keptData = KeptDataLimits(
             count: setup.settings.divergedData.keep, size: UInt64(setup.settings.divergedData.maximumSize))
         self.machine.copiesWithoutLeader = effective.postgresql.createReplicaMethods.contains { name in

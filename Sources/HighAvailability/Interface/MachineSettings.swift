@@ -71,6 +71,8 @@ public struct MachineSettings: Hashable, Sendable {
     public var removesOldData = false
     /// Whether the old data may be removed before a new copy is made, if there is no room for both.
     public var removesOldDataForRoom = false
+    /// Whether a replica method works on the old data, and so needs no room beside it.
+    public var copiesInPlace = false
     public var keptData = KeptDataLimits(
         count: SettingsTable.number("diverged_data.keep"), size: UInt64(SettingsTable.number("diverged_data.max_size")))
     /// Whether PostgreSQL has other settings as a primary than as a standby.

@@ -57,7 +57,7 @@ extension World {
     fileprivate var holdsUpElection: Bool {
         guard isServerUp, let view, !isPaused, !isStandbyCluster, let sample else { return false }
         // The election of a takeover begins only when the standbys could be promoted.
-        let isDue = view.leader.map { mayTakeOver && leaderHealth.unreachableTerm == $0.fence } ?? true
+        let isDue = view.leader.map { TakeoverRules.awaitsThisMember($0, self, view) } ?? true
         return isDue && !sample.hasReadOwnWAL && sample.replayWait?.backends.isEmpty == false
     }
 }

@@ -31,6 +31,13 @@ enum TakeoverRules {
             ?? ownObstacle(world, view) ?? disagreement(world, view, leader)
     }
 
+    /// Whether the standbys agree to depose this leader, and the election will need this member's vote.
+    static func awaitsThisMember(_ leader: ClusterView.Leader, _ world: World, _ view: ClusterView) -> Bool {
+        world.mayTakeOver && world.leaderHealth.unreachableTerm == leader.fence && view.sync.hasVoter(world.me)
+            && TakeoverReadiness.obstacles(in: view, world.syncInForce).isEmpty && unsafety(world, view, leader) == nil
+            && disagreement(world, view, leader) == nil
+    }
+
     /// Why the leader might go on although it is deposed.
     private static func unsafety(_ world: World, _ view: ClusterView, _ leader: ClusterView.Leader) -> String? {
         if world.isChangingStores { return "the cluster is moving to another store" }

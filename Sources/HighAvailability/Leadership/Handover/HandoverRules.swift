@@ -243,7 +243,8 @@ enum HandoverRules {
         let prepared = world.succession.notice?.candidate
         func turn(of name: String) -> Instant {
             if prepared == nil || name == prepared { return since }
-            return since + (world.peers[name]?.isReplayBehind == true ? longPreferenceLimit : preferenceLimit)
+            let isWorthWaiting = world.peers[name]?.isReplayBehind == true && !handover.isCandidateStuck
+            return since + (isWorthWaiting ? longPreferenceLimit : preferenceLimit)
         }
         let next = having.min { turn(of: $0) < turn(of: $1) }
         if let ready = next, world.now >= turn(of: ready) {

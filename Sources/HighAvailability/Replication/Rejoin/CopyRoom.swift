@@ -84,7 +84,9 @@ extension World {
     var mayRemoveOldDataForRoom: Bool { settings.removesOldDataForRoom || abandoningRestore != nil }
 
     /// Whether a disk is so full that a rewind may fail for that alone. A copy would have to wait for space too.
-    var needsSpaceToRejoin: Bool { !mayRemoveOldDataForRoom && disks.spaces.contains { $0.bytes < 16 << 20 } }
+    var needsSpaceToRejoin: Bool {
+        !mayRemoveOldDataForRoom && !settings.copiesInPlace && disks.spaces.contains { $0.bytes < 16 << 20 }
+    }
 
     /// The restore that has abandoned this standby's data, unless the data is to be replaced for another reason. The member that
     /// restored keeps all of its commits.
