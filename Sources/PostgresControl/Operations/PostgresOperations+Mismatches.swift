@@ -7,8 +7,10 @@ extension PostgresOperations {
     /// connect to is left out.
     package func mismatches(within time: Duration) async throws(PostgresError) -> [String] {
         let until = SystemClock.now() + time
-        // A session in a template would delay CREATE DATABASE.
-        let list = "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY datname"
+        // A session in a template would delay CREATE DATABASE. The limit -2 marks what an interrupted DROP DATABASE has left.
+        let list = """
+            SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 ORDER BY datname
+            """
         let names = try await onConnection(until: until) { connection throws(PostgresError) in
             try await run(connection, list, until).rows.compactMap { $0.first ?? nil }
         }
