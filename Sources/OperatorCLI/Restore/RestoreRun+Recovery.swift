@@ -65,7 +65,9 @@ extension RestoreRun {
                 try await keepingData { try await recover(plan, command, source) }
                 return command.preparesOnly || options.force ? nil : try await examine(target, plan, command, source)
             }
-            if command.preparesOnly { return terminal.writeLine("\n" + dataIsKept) }
+            if command.preparesOnly {
+                return terminal.writeLine("\n" + dataIsKept(change: " (without --prepare-only)"))
+            }
             guard let other else { break }
             (target, plan) = other
             journal.typedTime = nil
@@ -203,9 +205,12 @@ extension RestoreRun {
         }
     }
 
-    var dataIsKept: String {
+    var dataIsKept: String { dataIsKept(change: "") }
+
+    /// - Parameter change: how the command must differ to go on.
+    private func dataIsKept(change: String) -> String {
         "The cluster's data is unchanged. What has been prepared is kept in \(site.place.root).\n"
-            + "  To go on:   run the command again (without --prepare-only)\n"
+            + "  To go on:   run the command again\(change)\n"
             + "  To give up: \(site.command("restore", "cancel"))"
     }
 }
