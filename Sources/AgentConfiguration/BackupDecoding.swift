@@ -63,16 +63,23 @@ struct BackupDecoding {
             return nil
         }
         var job = BackupJob(
-            pair.key, schedule, given ?? "matriarch backup rehearse -c {config}",
+            pair.key, schedule, given ?? Self.rehearsal,
             prefersStandby: place ?? (isRehearsal || onStandby), timeout: timeout)
         job.isRehearsal = isRehearsal
         return job
     }
 
+    /// In a directory of its own, because an operator may keep or stop a rehearsal in the usual one.
+    private static let rehearsal = "matriarch backup rehearse -c {config} --in {datadir}.scheduled-rehearsal"
     private static let notRun = "it is not run"
 
     private func command(_ reader: ConfigurationReader) -> String? {
-        value(reader, "command", Self.notRun) { $1.text.flatMap { $0.allSatisfy(\.isWhitespace) ? nil : $0 } }
+        let command = value(reader, "command", Self.notRun) {
+            $1.text.flatMap { $0.allSatisfy(\.isWhitespace) ? nil : $0 }
+        }
+        // The job stays, so that its failures and its overdue backup raise the usual alerts.
+        if let flaw = command.flatMap(BackupJob.flaw) { reader.warn("command", "will fail, because it \(flaw)") }
+        return command
     }
 
     private func prefersStandby(_ reader: ConfigurationReader) -> Bool? {

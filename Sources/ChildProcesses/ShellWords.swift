@@ -31,23 +31,6 @@ public struct ShellWordsError: Error, Hashable, Sendable, CustomStringConvertibl
 /// in double quotes a backslash escapes only `"` and itself; elsewhere it escapes any character. `#`, `$`, `;` and so
 /// on have no special meaning.
 public enum ShellWords {
-    /// Whether a line has a character outside of quotes that only a shell would carry out, such as a pipe.
-    package static func hasOperator(_ line: String) -> Bool {
-        var (quote, isEscaped): (Character?, Bool) = (nil, false)
-        for character in line {
-            if isEscaped || character == "\\" && quote != "'" {
-                isEscaped.toggle()
-            } else if quote != nil {
-                if character == quote { quote = nil }
-            } else if "'\"".contains(character) {
-                quote = character
-            } else if "|&;<>`$".contains(character) {
-                return true
-            }
-        }
-        return false
-    }
-
     /// The words; empty for a blank line.
     public static func split(_ line: String) throws(ShellWordsError) -> [String] {
         var words: [String] = []

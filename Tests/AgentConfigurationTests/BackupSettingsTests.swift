@@ -19,7 +19,8 @@ struct BackupSettingsTests {
         let plan = try #require(result.settings.backups)
         #expect(result.complaints == [] && plan.schedule == nil)
         #expect(plan.jobs.map(\.name) == ["default", "incr", "here", "check"])
-        #expect(plan.jobs.map(\.command) == ["full", "incr", "a", "matriarch backup rehearse -c {config}"])
+        let rehearsal = "matriarch backup rehearse -c {config} --in {datadir}.scheduled-rehearsal"
+        #expect(plan.jobs.map(\.command) == ["full", "incr", "a", rehearsal])
         #expect(plan.jobs.map(\.prefersStandby) == [true, true, false, true])
         #expect(plan.jobs.map(\.isRehearsal) == [false, false, false, true])
         #expect(plan.jobs.map(\.timeout) == Array(repeating: .seconds(7200), count: 4))
@@ -51,6 +52,18 @@ struct BackupSettingsTests {
         #expect(result.remarks.count == 1)
         #expect(result.settings.backups == BackupPlan(schedule: nil))
         #expect(result.settings.synchronousMode != .off)
+    }
+
+    @Test(arguments: [
+        ("echo x|gzip", true), ("a; b", true), ("a >b", true), ("a $HOME", true), (#"a "b\"" | c"#, true),
+        (" PASSWORD=x a", true), ("a --b=c", false), ("sh -c '>out a | b'", false),
+        (#"a "b\"|" \; '\' {datadir}"#, false),
+    ])
+    func `a command that needs a shell is reported when it is set`(command: String, needsShell: Bool) {
+        let document: JSONObject = ["backup": ["schedule": "0 3 * * *", "command": .string(command)]]
+        let result = DynamicSettings.admit(document, last: nil, source: "config")
+        #expect(result.complaints.map(\.path) == (needsShell ? ["backup.command"] : []))
+        #expect(result.settings.backups?.jobs.map(\.command) == [command])
     }
 
     @Test func `settings without an effect are reported`() throws {

@@ -2,14 +2,6 @@ import ChildProcesses
 import Testing
 
 struct ShellWordsTests {
-    @Test(arguments: [
-        ("echo x|gzip", true), ("a; b", true), ("a >b", true), ("a $HOME", true), (#"a "b\"" | c"#, true),
-        ("sh -c '>out a | b'", false), (#"a "b\"|" \; '\' {datadir}"#, false),
-    ])
-    func `only an operator outside of quotes needs a shell`(line: String, needs: Bool) {
-        #expect(ShellWords.hasOperator(line) == needs)
-    }
-
     @Test(
         "Command lines are split as Python's shlex splits them",
         arguments: [

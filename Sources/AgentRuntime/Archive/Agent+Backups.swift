@@ -13,10 +13,8 @@ extension Agent {
         backupJob = Task {
             do throws(ShellWordsError) {
                 let (program, words) = try ShellWords.command(job.command)
-                // `echo x | gzip` would succeed without a backup, and the word `PASSWORD=x` would be reported as a program.
-                if program.contains("=") || ShellWords.hasOperator(job.command) {
-                    return yield(
-                        .backupJobEnded(failure: "its command needs a shell: put it into a script, or use sh -c '...'"))
+                if let flaw = BackupJob.flaw(of: job.command) {
+                    return yield(.backupJobEnded(failure: "its command \(flaw)"))
                 }
                 yield(.backupJobEnded(failure: await runBackup(program, words, within: job.timeout)))
             } catch {
@@ -28,8 +26,9 @@ extension Agent {
     /// Returns why it has failed, without the arguments.
     private func runBackup(_ program: String, _ words: [String], within limit: Duration) async -> String? {
         let directory = inForce.layout.dataDirectory
+        // Without a final slash, so that `{datadir}.scheduled-rehearsal` is not inside it.
         let values = [
-            ("datadir", directory), ("scope", local.scope), ("name", local.name),
+            ("datadir", DataDirectory(directory).path), ("scope", local.scope), ("name", local.name),
             ("config", setup.configurationPath ?? ""),
         ]
         let arguments = words.map { word in values.reduce(word) { $0.replacing("{\($1.0)}", with: $1.1) } }

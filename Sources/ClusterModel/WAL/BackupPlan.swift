@@ -53,6 +53,32 @@ public struct BackupJob: Hashable, Sendable {
         (self.prefersStandby, self.timeout) = (prefersStandby, timeout)
     }
 
+    /// Why a command would not do what it says, because jobs run without a shell; nil if it would.
+    ///
+    /// `echo x | gzip` would succeed without a backup, and the word `PASSWORD=x` would be reported as a program.
+    package static func flaw(of command: String) -> String? {
+        let program = command.drop(while: \.isWhitespace).prefix { !$0.isWhitespace }
+        guard program.contains("=") || hasShellOperator(command) else { return nil }
+        return "needs a shell: put it into a script, or use sh -c '...'"
+    }
+
+    private static func hasShellOperator(_ line: String) -> Bool {
+        var quote: Character?
+        var isEscaped = false
+        for character in line {
+            if isEscaped || character == "\\" && quote != "'" {
+                isEscaped.toggle()
+            } else if quote != nil {
+                if character == quote { quote = nil }
+            } else if "'\"".contains(character) {
+                quote = character
+            } else if "|&;<>`$".contains(character) {
+                return true
+            }
+        }
+        return false
+    }
+
     public static func isValid(name: String) -> Bool {
         (1...63).contains(name.utf8.count)
             && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) }
