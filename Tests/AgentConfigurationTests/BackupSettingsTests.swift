@@ -56,13 +56,13 @@ struct BackupSettingsTests {
 
     @Test(arguments: [
         ("echo x|gzip", true), ("a; b", true), ("a >b", true), ("a $HOME", true), (#"a "b\"" | c"#, true),
-        (" PASSWORD=x a", true), ("a --b=c", false), ("sh -c '>out a | b'", false),
+        (" PASSWORD=x a", true), ("echo 'x", true), ("a --b=c", false), ("sh -c '>out a | b'", false),
         (#"a "b\"|" \; '\' {datadir}"#, false),
     ])
-    func `a command that needs a shell is reported when it is set`(command: String, needsShell: Bool) {
+    func `a command that cannot run is reported when it is set`(command: String, isFlawed: Bool) {
         let document: JSONObject = ["backup": ["schedule": "0 3 * * *", "command": .string(command)]]
         let result = DynamicSettings.admit(document, last: nil, source: "config")
-        #expect(result.complaints.map(\.path) == (needsShell ? ["backup.command"] : []))
+        #expect(result.complaints.map(\.path) == (isFlawed ? ["backup.command"] : []))
         #expect(result.settings.backups?.jobs.map(\.command) == [command])
     }
 

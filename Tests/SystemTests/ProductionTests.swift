@@ -51,6 +51,11 @@ import Testing
             try waitUntil("list reports the override", within: 60) {
                 try cluster.matriarch(["list"]).output.contains("ALTER SYSTEM overrides 8MB with 64MB")
             }
+            _ = try cluster.query(old, "alter system set max_files_per_process = 900")
+            try cluster.set(["postgresql": ["parameters": ["max_files_per_process": 800]]])
+            try waitUntil("list reports the override that waits for a restart", within: 60) {
+                try cluster.matriarch(["list"]).output.contains("ALTER SYSTEM overrides 800 with 900")
+            }
             let shown = try cluster.matriarch(["settings", "work_mem"]).output
             try check(shown.contains("64MB") && shown.contains("ALTER SYSTEM on \(old.name)"), shown)
             let examined = try cluster.matriarchWithoutURL(["doctor", old.configuration]).output
@@ -62,7 +67,7 @@ import Testing
             try cluster.waitUntilStreams(old)
             try check(try cluster.query(old, "show work_mem") == "64MB", "the rewind has changed the parameter")
             try check(logs(of: old).contains("on \(old.name)"), "the rewind has removed the log")
-            let pending = "select count(*) from pg_settings where pending_restart"
+            let pending = "select count(*) from pg_settings where pending_restart and name <> 'max_files_per_process'"
             try check(try cluster.query(new, pending) == "0", "the promoted server has a pending restart")
 
             let started = try cluster.query(old, "select pg_postmaster_start_time()")

@@ -6,6 +6,8 @@ public struct ServerParameter: Hashable, Sendable {
         case alterSystem = "alter_system"
         /// One of the site's own files, which the agent's `postgresql.conf` includes.
         case file
+        /// The agent has suspended the configured value until this standby has caught up.
+        case catchUp = "catch_up"
     }
 
     public var name: String

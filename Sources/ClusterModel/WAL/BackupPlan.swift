@@ -58,14 +58,11 @@ public struct BackupJob: Hashable, Sendable {
     /// `echo x | gzip` would succeed without a backup, and the word `PASSWORD=x` would be reported as a program.
     package static func flaw(of command: String) -> String? {
         let program = command.drop(while: \.isWhitespace).prefix { !$0.isWhitespace }
-        guard program.contains("=") || hasShellOperator(command) else { return nil }
-        return "needs a shell: put it into a script, or use sh -c '...'"
-    }
-
-    private static func hasShellOperator(_ line: String) -> Bool {
+        let needsShell = "needs a shell: put it into a script, or use sh -c '...'"
+        if program.contains("=") { return needsShell }
         var quote: Character?
         var isEscaped = false
-        for character in line {
+        for character in command {
             if isEscaped || character == "\\" && quote != "'" {
                 isEscaped.toggle()
             } else if quote != nil {
@@ -73,10 +70,10 @@ public struct BackupJob: Hashable, Sendable {
             } else if "'\"".contains(character) {
                 quote = character
             } else if "|&;<>`$".contains(character) {
-                return true
+                return needsShell
             }
         }
-        return false
+        return quote != nil || isEscaped ? "ends within quotes or after a backslash" : nil
     }
 
     public static func isValid(name: String) -> Bool {

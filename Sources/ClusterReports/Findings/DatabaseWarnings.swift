@@ -10,7 +10,10 @@ extension ClusterReport {
     }
 
     static func remedy(for mismatch: String, isLeader: Bool) -> String {
-        guard mismatch.hasPrefix("the collation") else { return "install on that host what the other members have" }
+        guard mismatch.hasPrefix("the collation") else {
+            return isLeader
+                ? "install it on every member that lacks it" : "install on that host what the other members have"
+        }
         return isLeader
             ? "text may sort differently than in the indexes: run REINDEX, then ALTER DATABASE ... REFRESH COLLATION "
                 + "VERSION or ALTER COLLATION ... REFRESH VERSION"

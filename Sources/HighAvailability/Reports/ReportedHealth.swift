@@ -107,7 +107,9 @@ extension ReportedHealth {
     /// The text as one line of limited length, because it may be the output of a script.
     static func line(_ value: JSONValue?) -> String? {
         guard let text = value?.string else { return nil }
-        let words = text.prefix(500).split(whereSeparator: \.isWhitespace)
+        // A program's error follows its progress.
+        let shortened = text.count > 500 ? "\(text.prefix(145)) ... \(text.suffix(350))" : text
+        let words = shortened.split(whereSeparator: \.isWhitespace)
         return words.isEmpty ? nil : words.joined(separator: " ")
     }
 }

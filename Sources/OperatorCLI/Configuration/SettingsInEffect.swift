@@ -97,7 +97,9 @@ struct SettingsInEffect {
             if let old = server.pendingRestartReason?[name]?["old_value"]?.string {
                 entry.value = old.printable
                 entry.origin = "until \(server.name) restarts\(instead)"
-            } else if let used = parameter(name), used.source == .alterSystem || entry.origin.isEmpty {
+            } else if let used = parameter(name),
+                [.alterSystem, .catchUp].contains(used.source) || entry.origin.isEmpty
+            {
                 entry.value = used.value ?? "******"
                 entry.origin = "\(Self.words(used.source)) on \(server.name)\(instead)"
             }
@@ -108,6 +110,7 @@ struct SettingsInEffect {
     private static func words(_ source: ServerParameter.Source) -> String {
         switch source {
         case .agent: "the agent"
+        case .catchUp: "the agent, until replay has caught up"
         case .alterSystem: "ALTER SYSTEM"
         case .file: "PostgreSQL's own configuration files"
         }

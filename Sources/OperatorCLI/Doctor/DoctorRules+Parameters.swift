@@ -20,7 +20,7 @@ extension DoctorRules {
             let isHidden = found.contains { $0 != nil && $0?.value == nil }
             let differs =
                 isHidden ? isAltered && Set(found.map { $0?.source }).count > 1 : Set(found.map { $0?.value }).count > 1
-            guard differs else { return nil }
+            guard differs, !found.contains(where: { $0?.source == .catchUp }) else { return nil }
             let values = zip(members, found).map { member, parameter in
                 let value = parameter.map { $0.value ?? "a value" } ?? "the default"
                 return "\(value) on \(member.name)" + (parameter?.source == .alterSystem ? " (ALTER SYSTEM)" : "")

@@ -108,7 +108,11 @@ public struct ExplainCommand: AsyncParsableCommand {
                 return "  \(member.name): \(activity.text)\(failure) [\(activity.rule)]".printable + "\n"
             }
         }
-        if !lines.isEmpty { CommandEnvironment.current.write("\nThe cluster has no leader. Now:\n" + lines.joined()) }
+        if lines.isEmpty { return }
+        let missing = report.missingMembers.filter { $0.name == member ?? $0.name }.map {
+            "  \($0.name.printable): is missing\n"
+        }
+        CommandEnvironment.current.write("\nThe cluster has no leader. Now:\n" + (lines + missing).joined())
     }
 
     /// How much before and after a moment is shown.

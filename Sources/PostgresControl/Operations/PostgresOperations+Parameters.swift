@@ -9,11 +9,13 @@ extension PostgresOperations {
             try await run(connection, Self.parametersStatement, until).rows
         }
         return rows.compactMap { row in
-            guard row.count == 4, let name = row[0], !StandbySettings.recoverySettingNames.contains(name) else {
+            guard row.count == 5, let name = row[0], !StandbySettings.recoverySettingNames.contains(name) else {
                 return nil
             }
             let isShown = row[2] != "string" || Self.harmlessTexts.contains(name.lowercased())
-            return ServerParameter(name: name, value: isShown ? row[1] : nil, source: Self.source(file: row[3], layout))
+            var source = Self.source(file: row[3], layout)
+            if source == .agent, name == "max_standby_archive_delay", row[4] == "on" { source = .catchUp }
+            return ServerParameter(name: name, value: isShown ? row[1] : nil, source: source)
         }
     }
 
@@ -45,14 +47,17 @@ extension PostgresOperations {
         "session_preload_libraries", "shared_preload_libraries", "timezone",
     ]
 
-    /// A setting of the agent's own session hides the server's value, and then the files tell it.
+    /// A setting of the agent's own session hides the server's value, and then the files tell it. They also tell what
+    /// `ALTER SYSTEM` has set for the next start.
     private static let parametersStatement = """
         SELECT s.name, CASE WHEN own THEN f.setting ELSE current_setting(s.name) END, s.vartype,
-          CASE WHEN own THEN f.sourcefile WHEN s.source = 'configuration file' THEN s.sourcefile END
+          CASE WHEN own THEN f.sourcefile WHEN s.source = 'configuration file' THEN s.sourcefile END,
+          current_setting('\(StandbySettings.delaySetting)', true)
         FROM pg_settings s
           LEFT JOIN (SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting, sourcefile FROM pg_file_settings
             ORDER BY lower(name), seqno DESC) f ON f.name = lower(s.name),
-          LATERAL (SELECT s.source IN ('global', 'database', 'user', 'database user', 'client', 'session') AS own) o
+          LATERAL (SELECT s.source IN ('global', 'database', 'user', 'database user', 'client', 'session')
+            OR s.pending_restart AND s.source <> 'command line' AND f.sourcefile LIKE '%/postgresql.auto.conf' AS own) o
         WHERE CASE WHEN own THEN f.name IS NOT NULL ELSE s.source IN ('configuration file', 'command line') END
         ORDER BY lower(s.name)
         """

@@ -111,7 +111,9 @@ package enum Objection: Hashable, Comparable, Sendable {
             return stays("race.sitOut", [Fact("for_ms", milliseconds: until - world.now)]).until(until)
         case .noFailover:
             return Verdict(
-                "race.noFailover", .action, "following a different leader because I am not allowed to promote")
+                "race.noFailover", .action,
+                "not taking part in the election, because of the tag nofailover or failover_priority; after it, "
+                    + "following a different leader because I am not allowed to promote")
         case .noGuard: return stays("race.noGuard")
         case .beforeRestore: return stays("restore.waitPrimary")
         case .twin: return stays("race.twin")
