@@ -48,6 +48,7 @@ run_part() {
     demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
     # What PostgreSQL 15 does not have.
     version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests|ownFailoverSlot' ;;
+    tenant-3.9) (use_zookeeper_39 "$stage/$1" && suite StoreTests.ZooKeeperTenantTests) ;;
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
     lint) bash "$ROOT/Tests/Lint/run.sh" ;;
     manual) bash "$ROOT/examples/packages/manual.sh" "$stage/manual" ;;
@@ -123,7 +124,7 @@ run_in_lanes() {
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
-        names+=(audit evidence demo demo-zookeeper version-17 few-faults faults plugins-build lint manual format planted-fit seeds)
+        names+=(audit evidence demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
     fi
     for name in "${names[@]}"; do
         kind=short

@@ -31,6 +31,7 @@
 #            .build-previous, which takes as long as a first build here. So this is not part of `all`.
 #            MATRIARCH_PREVIOUS_BIN names a directory with its programs instead.
 #
+#   --zookeeper V  3.8 (the default) or 3.9, for the faults and with `all` or `system`
 #   --allow-skip   a skipped test is no failure
 #   --filter RE    narrows the selection further, as swift test knows it (so does every other option of swift test)
 #
@@ -79,7 +80,7 @@ for target in "$ROOT"/Tests/*Tests; do
     [[ " ${COMPUTING[*]} ${STORES[*]} ${SYSTEM[*]} " == *" $target "* ]] || PURE+=("$target")
 done
 
-selection=short allow_skip=0 narrowed='' lists=0
+selection=short allow_skip=0 narrowed='' lists=0 zookeeper=3.8
 options=() campaign=()
 case ${1:-} in
 sanitize) exec bash "$ROOT/Tests/Sanitizers/run.sh" "${@:2}" ;;
@@ -121,6 +122,12 @@ while (($#)); do
     --filter)
         (($# > 1)) || fail_setup '--filter needs a value' 'A regular expression over Module.Suite/test().'
         narrowed=$2
+        shift
+        ;;
+    --zookeeper)
+        [[ ${2:-} == 3.[89] && $selection == @(all|system|faults) ]] ||
+            fail_setup '--zookeeper needs 3.8 or 3.9' 'It applies to the selections all, system and faults.'
+        zookeeper=$2
         shift
         ;;
     --filter=*) narrowed=${1#*=} ;;
@@ -256,6 +263,9 @@ if [[ $selection == system || $selection == faults || $selection == upgrade || $
     chmod 755 "$stage"
     stage_programs "$programs" "$stage/bin"
     if [[ -n ${MATRIARCH_BIN:-} ]]; then install -m 755 "$MATRIARCH_BIN"/matriarch{,-guard} "$stage/bin"; fi
+    if [[ $zookeeper == 3.9 ]]; then
+        use_zookeeper_39 "$stage/zookeeper" || fail_setup 'ZooKeeper 3.9 could not be fetched (see above)'
+    fi
     mkdir "$stage/work"
     # On a shared disk, the base backup of one test can delay the fsync of another test's store beyond any lease. No test
     # depends on what reaches the disk, and those that freeze or fill one make their own.

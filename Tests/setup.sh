@@ -174,6 +174,9 @@ NEEDS_TO_TEST=(
     'vip-manager2|((EUID)) || command -v vip-manager' # only root's tests use it
     'pgbackrest|command -v pgbackrest'
     'barman|command -v barman'
+    'default-jdk-headless|command -v javac'
+    'libcurator-framework-java|[[ -e /usr/share/java/curator-framework.jar ]]'
+    'libpostgresql-jdbc-java|[[ -e /usr/share/java/postgresql.jar ]]'
 )
 
 # The production profile (Tests/Profile). The package of pg_cron is that for Debian's own PostgreSQL.
@@ -207,6 +210,14 @@ fetch_packages() {
 }
 # The heartbeat runs it in another shell.
 export -f fetch_packages
+
+# Lets the tests start Debian 13's ZooKeeper 3.9, from a directory that the account can read: use_zookeeper_39 DIRECTORY.
+use_zookeeper_39() {
+    quiet_heartbeat 'fetching ZooKeeper 3.9 from Debian 13' fetch_packages trixie "$1/fetched" libzookeeper-java &&
+        dpkg-deb -x "$1"/fetched/libzookeeper-java_3.9*.deb "$1" && chmod -R a+rX "$1" || return
+    rm -rf "$1/fetched"
+    export ZOOKEEPER_JARS=$1/usr/share/java
+}
 
 # Unpacks packages of another Debian release with their libraries, including its glibc, and makes the programs in a
 # directory of the tree use these: unpack_foreign TREE DIRECTORY 'SUITE...' PACKAGE...

@@ -24,6 +24,12 @@ package final class ZooKeeperServer: StoreServer {
             securePort = ports[3]
             self.isObserver = isObserver
         }
+
+        /// Its line in the configuration of an ensemble. `reconfig` needs the port for clients there.
+        package func line(withClientPort: Bool) -> String {
+            "server.\(number)=\(host.address):\(quorumPort):\(electionPort)" + (isObserver ? ":observer" : "")
+                + (withClientPort ? ";\(host.address):\(clientPort)" : "")
+        }
     }
 
     /// What a server encrypts with. Clients must show a certificate of the same authority.
@@ -65,6 +71,8 @@ package final class ZooKeeperServer: StoreServer {
         /// Without that, a killed server still finds what it has written when it starts again, and a busy disk does not
         /// slow the tests down (`zookeeper.forceSync`, Administrator's Guide, unsafe options).
         package var isDurable: Bool
+        /// Whether every client may change the servers of its ensemble.
+        package var allowsReconfig = false
 
         package init(
             tick: Int = 200, syncLimit: Int = 5, extra: [String] = [], encryption: Encryption? = nil,
@@ -89,8 +97,11 @@ package final class ZooKeeperServer: StoreServer {
     package var dataDirectory: String { "\(process.directory)/data" }
 
     /// Debian's package. Its manifest names the rest of the class path, except for two archives that TLS needs.
-    package static let archive = "/usr/share/java/zookeeper.jar"
-    private static let classPath = archive + ":/usr/share/java/netty-codec.jar:/usr/share/java/netty-resolver.jar"
+    package static let archive = jars + "/zookeeper.jar"
+    package static let classPath =
+        "\(jars)/zookeeper-jute.jar:\(archive):/usr/share/java/netty-codec.jar:/usr/share/java/netty-resolver.jar"
+    /// The tests also use the archives of another release of Debian.
+    private static let jars = getenv("ZOOKEEPER_JARS").map { String(cString: $0) } ?? "/usr/share/java"
 
     /// - Parameter ensemble: all servers of the ensemble, including this one. Empty for a single server.
     package init(
@@ -111,10 +122,8 @@ package final class ZooKeeperServer: StoreServer {
             "clientPortAddress=\(host.address)", "admin.enableServer=false", "initLimit=50", "maxClientCnxns=0",
             "4lw.commands.whitelist=srvr,ruok,mntr,cons",
         ]
-        lines += ensemble.map {
-            "server.\($0.number)=\($0.host.address):\($0.quorumPort):\($0.electionPort)"
-                + ($0.isObserver ? ":observer" : "")
-        }
+        lines += ensemble.map { $0.line(withClientPort: options.allowsReconfig) }
+        if options.allowsReconfig { lines += ["reconfigEnabled=true", "standaloneEnabled=false", "skipACL=yes"] }
         if peer.isObserver { lines.append("peerType=observer") }
         if let encryption = options.encryption {
             lines += [

@@ -327,6 +327,15 @@ public protocol CoordinationStore: Sendable {
     /// Another member's host may be lost, and one of the store's servers with it. If the server that this client uses does not
     /// answer within the time, uses another one.
     func checkServer(within: Duration) async
+    /// Tells whether this member holds the lease, or may need it without delay. Otherwise the store may spare its servers at
+    /// the cost of a slower first renewal. Must not block.
+    func expectLease(_ isExpected: Bool)
+    /// What the store has learned about its servers beyond its section; nil, which is the default, if nothing. The agent saves
+    /// it after each signal. It must not contain secrets.
+    var discoveredServers: [UInt8]? { get }
+    /// Passes an earlier ``discoveredServers`` before the first request. The store must ignore what another store or another
+    /// section has left.
+    func restore(discoveredServers: [UInt8])
     /// Closes all connections. Later calls fail with ``StoreError/Code-swift.struct/closed``. Open sessions are
     /// abandoned, not ended, because PostgreSQL may still run under their lease. Only ``StoreSession/close(abandon:)``
     /// ends a session.
@@ -338,4 +347,7 @@ extension CoordinationStore {
     public func reconfigure(_ section: ConfigurationNode) async -> StoreReconfiguration { .unsupported }
     public func findings(within: Duration) async -> [StoreFinding] { [] }
     public func checkServer(within: Duration) async {}
+    public func expectLease(_ isExpected: Bool) {}
+    public var discoveredServers: [UInt8]? { nil }
+    public func restore(discoveredServers: [UInt8]) {}
 }

@@ -16,6 +16,8 @@ public struct StoreError: Error, Hashable, Sendable, CustomStringConvertible {
         public static let sessionLost = Code("session lost")
         /// The credentials are wrong or do not allow this request.
         public static let notAuthorized = Code("not authorized")
+        /// The store is full, or a quota is used up.
+        public static let noSpace = Code("no space")
         /// A value or transaction exceeds ``StoreLimits``. It was not sent.
         public static let tooLarge = Code("too large")
         /// The store's answer makes no sense.
@@ -34,6 +36,9 @@ public struct StoreError: Error, Hashable, Sendable, CustomStringConvertible {
         self.code = code
         self.message = message
     }
+
+    /// Whether the store has responded, and an administrator must act before the request can succeed.
+    package var isRefusal: Bool { code == .notAuthorized || code == .noSpace }
 
     public var description: String { "\(message) (\(code))" }
 }

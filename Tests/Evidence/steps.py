@@ -34,6 +34,7 @@ def steps(seeds):
         Step("version-upgrade", "A major upgrade to PostgreSQL 17",
              "Tests/run.sh versions 17 --filter ParameterCheck && "
              "MATRIARCH_PG_BIN_NEW=$PWD/.build/postgresql/17/bin Tests/run.sh system --filter MajorVersionTests"),
+        Step("zookeeper-3.9", "ZooKeeper 3.9", "Tests/run.sh all --zookeeper 3.9 --filter 'ZooKeeper|SharedEnsemble'"),
         Step("restores", "Random restores in place", "Tests/run.sh audit"),
         Step("archive", "The WAL archive after changes of leader", "Tests/run.sh archive"),
         Step("crashes", "Crashes and lost hosts without a WAL archive", "Tests/run.sh crashes"),

@@ -46,6 +46,7 @@
             idle.acknowledge(sent: at(25_000))
             #expect(idle.expiry(.follower) == at(35_000))
             #expect(idle.promise(.follower) == nil && idle.needsConnect(.follower))
+            #expect(!idle.needsConnect(.follower, roundTrip: .seconds(3)))
             idle.connect(granted: .seconds(30))
             idle.acknowledge(sent: at(25_100))
             #expect(idle.promise(.follower) == at(55_000))

@@ -69,6 +69,37 @@ extension ZooKeeperServer {
 extension ZooKeeperServer {
     package var secureAddress: String { "\(host.address):\(peer.securePort)" }
 
+    /// Runs commands of `zkCli.sh` in one session, and returns their output.
+    @discardableResult
+    package func administer(_ commands: String...) throws -> String {
+        let java = [programPath("java"), "-XX:TieredStopAtLevel=1", "-cp", Self.classPath]
+        return try CommandResult.run(
+            java + ["org.apache.zookeeper.ZooKeeperMain", "-server", address], directory: directory, within: 120,
+            input: (commands + ["quit"]).map { $0 + "\n" }.joined()
+        ).output
+    }
+
+    /// Adds a new server to an ensemble with `reconfig`, then removes the first of these servers and stops it.
+    /// Returns the servers that the ensemble has then.
+    package static func replacingFirst(of servers: [ZooKeeperServer], at place: ServerPlace = ServerPlace()) throws
+        -> [ZooKeeperServer]
+    {
+        let old = servers[0]
+        let peer = try Peer(number: old.peer.number + servers.count)
+        let new = try ZooKeeperServer(peer, ensemble: servers.map(\.peer) + [peer], options: old.options, at: place)
+        try new.start()
+        try waitUntil("\(new.name) serves", within: 120) { new.mode != nil }
+        try waitUntil("\(new.name) has joined", within: 120) {
+            try new.administer("reconfig -add " + peer.line(withClientPort: true)).contains(
+                "Committed new configuration")
+        }
+        try waitUntil("\(old.name) has left", within: 120) {
+            try new.administer("reconfig -remove \(old.peer.number)").contains("Committed new configuration")
+        }
+        old.kill()
+        return servers.dropFirst() + [new]
+    }
+
     /// The last transaction's number.
     package var zxid: UInt64? { statistic("Zxid: 0x").flatMap { UInt64($0, radix: 16) } }
 

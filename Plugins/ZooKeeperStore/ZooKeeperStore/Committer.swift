@@ -113,29 +113,35 @@
             case (.answered, .notEmpty):
                 return .done(.refused(step?.compare))
             case (.answered, _):
-                // Not authorized, invalid access list, throttled, session moved: the server refused it as a whole.
-                return .done(.notSent(explain(failure)))
+                // Not authorized, invalid access list, quota, throttled, session moved: the server refused it as a whole.
+                return .done(.notSent(explain(failure, of: step?.operation)))
             }
         }
 
-        /// Creates the permanent parent nodes of a node; returns the error if this fails.
+        /// Creates the missing parent of a node, and its parents as far as they are missing. It touches no other node, because
+        /// a tenant may have no rights above its chroot. Returns the error if this fails.
         private func createAncestors(of path: String) async -> StoreError? {
-            for ancestor in KeyPaths.ancestors(path) {
-                do throws(CallFailure) {
-                    if case .success = await live.handle.exists(ancestor, watch: false).wait(until: deadline) {
-                        continue
-                    }
-                    _ = try await live.handle.createDirectory(ancestor).wait(until: deadline).get()
-                } catch {
-                    if error.code == .nodeExists { continue }
-                    return store.explain(error, "create \(ancestor)", connection, live.generation)
-                }
+            guard let parent = KeyPaths.ancestors(path).last else { return nil }
+            var result = await live.handle.createDirectory(parent).wait(until: deadline)
+            if case .failure(let failure) = result, failure.code == .noNode {
+                if let error = await createAncestors(of: parent) { return error }
+                result = await live.handle.createDirectory(parent).wait(until: deadline)
             }
-            return nil
+            guard case .failure(let failure) = result, failure.code != .nodeExists else { return nil }
+            return explain(failure, of: .create(path: parent, value: [], isEphemeral: false))
         }
 
-        private func explain(_ failure: CallFailure) -> StoreError {
-            store.explain(failure, "write to \(store.paths.base)", connection, live.generation)
+        /// - Parameter operation: the one that the server has refused, if it says so.
+        private func explain(_ failure: CallFailure, of operation: Operation? = nil) -> StoreError {
+            guard case .create(let path, _, _)? = operation else {
+                let path = operation?.path ?? store.paths.base
+                return store.explain(failure, "write to \(path)", connection, live.generation)
+            }
+            if failure.code == .notAuthorized {
+                let refusal = store.refusal(toCreate: path)
+                return StoreError(.notAuthorized, "\(refusal.text); \(refusal.remedy)")
+            }
+            return store.explain(failure, "create \(path)", connection, live.generation)
         }
     }
 

@@ -25,6 +25,7 @@
             var channel: any Channel
             var entrance: ServerAddress
             var trouble: String?
+            var handshakeLimit = GrowingLimit()
         }
 
         /// A resolved server, and the name that its certificate must have.
@@ -37,6 +38,7 @@
             var context: EncryptionContext?
             var login: SASLLogin?
             var connectTimeout: Duration
+            var longestHandshake = Duration.zero
             var gates: [Target: Gate] = [:]
             var isClosed = false
             var lastIntruder = Instant.distantPast
@@ -62,6 +64,18 @@
                 state.context = context
                 state.login = login
                 state.connectTimeout = connectTimeout
+            }
+        }
+
+        /// After timeouts, a server gets up to this time instead of `connect_timeout`.
+        func allowHandshakes(upTo limit: Duration) {
+            state.withLock { $0.longestHandshake = limit }
+        }
+
+        private func handshakeLimit(of target: Target) -> Duration {
+            state.withLock { state in
+                let limit = state.gates[target]?.handshakeLimit ?? GrowingLimit()
+                return limit.value(usually: state.connectTimeout, atMost: state.longestHandshake)
             }
         }
 
@@ -172,11 +186,18 @@
             }
             let (context, login, timeout) = state.withLock { ($0.context, $0.login, $0.connectTimeout) }
             let loop = channel.eventLoop
+            let limit = handshakeLimit(of: target)
+            let began = SystemClock.now()
             do {
                 let address = try SocketAddress(ipAddress: target.server.host, port: target.server.port)
                 let end = ForwardingEnd(isEncrypted: context != nil)
                 let ready = loop.makePromise(of: Void.self)
-                end.whenReady = { ready.succeed(()) }
+                end.whenReady = { [weak self] in
+                    self?.state.withLock {
+                        $0.gates[target]?.handshakeLimit.succeeded(after: SystemClock.now() - began)
+                    }
+                    ready.succeed(())
+                }
                 end.whenTroubled = { [weak self] trouble in
                     self?.note(trouble, target)
                     ready.fail(SettingProblem(key: "use_ssl", message: trouble ?? "closed"))
@@ -208,9 +229,10 @@
                             }
                             // A server that accepts a connection but does not answer must not block the library.
                             let alarm = upstream.eventLoop.scheduleTask(
-                                in: .nanoseconds(timeout.nanosecondsClamped)
+                                in: .nanoseconds(limit.nanosecondsClamped)
                             ) { [weak self] in
-                                self?.note("no TLS handshake within \(timeout)", target)
+                                self?.state.withLock { $0.gates[target]?.handshakeLimit.timedOut(after: limit) }
+                                self?.note("no TLS handshake within \(limit)", target)
                                 ready.fail(SettingProblem(key: "use_ssl", message: "timed out"))
                                 upstream.close(mode: .all, promise: nil)
                             }

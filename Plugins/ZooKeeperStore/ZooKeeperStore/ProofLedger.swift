@@ -263,8 +263,12 @@
 
         /// Whether a new connection is the fastest way to confirm the session. After it, one proof is enough, because
         /// the latest one was sent shortly before the connect. Without it, two more are needed.
-        func needsConnect(_ role: ServerRole) -> Bool {
-            guard let latest, let expiry = expiry(role), gap * 2 > .seconds(1) else { return false }
+        ///
+        /// - Parameter roundTrip: how long the latest proof took. A connect with TLS or a login takes several times as long.
+        func needsConnect(_ role: ServerRole, roundTrip: Duration = .zero) -> Bool {
+            guard let latest, let expiry = expiry(role), gap * 2 > max(.milliseconds(500), roundTrip * 5) else {
+                return false
+            }
             return !isEnough(expiry, latest, role)
         }
 

@@ -87,7 +87,8 @@
                 let (expiry, isLate) = connection.state.withLock { state -> (Instant?, Bool) in
                     // The proofs on an earlier connection were discarded with it.
                     guard state.phase == .connected(live.generation) else { return (nil, false) }
-                    return (state.ledger?.promise(state.role), state.ledger?.needsConnect(state.role) ?? false)
+                    let expiry = state.ledger?.promise(state.role)
+                    return (expiry, state.ledger?.needsConnect(state.role, roundTrip: SystemClock.now() - sent) == true)
                 }
                 if isLate { await connection.connectAgain(live) }
                 guard let expiry else {

@@ -13,6 +13,8 @@
         var isTorn = false
         /// The state of each node in it by its path, parents included; empty if only some keys were read.
         var nodes: [String: NodeStat] = [:]
+        /// If the cluster's node is missing, a transaction after which that was still so.
+        var missingAfter: UInt64 = 0
 
         mutating func add(_ key: StoreKey, _ node: Node) {
             entries.append(
@@ -85,6 +87,8 @@
             for (key, reply) in watches { watched[key] = try await value(reply) }
             guard let root else {
                 pass.isTorn = pass.isTorn || members != nil || !watched.isEmpty
+                pass.missingAfter = await lastChangeOfParents()
+                if try await value(handle.exists(paths.base, watch: false)) != nil { pass.isTorn = true }
                 return pass
             }
             pass.sawParent(root.stat)
@@ -138,6 +142,17 @@
                 pass.add(key, node)
             }
             return pass
+        }
+
+        /// The removal of a cluster changes a parent. That tells it from an ensemble that has lost its data.
+        private func lastChangeOfParents() async -> UInt64 {
+            for parent in KeyPaths.ancestors(paths.base).reversed() + ["/"] {
+                switch await handle.exists(parent, watch: false).wait(until: deadline) {
+                case .success(let stat): return stat.childrenModified
+                case .failure(let failure): if failure.code != .noNode { return 0 }
+                }
+            }
+            return 0
         }
 
         /// Whether all nodes are still as a pass has shown them: then it was a snapshot. Costs less than another pass.

@@ -1,9 +1,7 @@
 #if ZooKeeper
     import SystemServices
     import ClusterModel
-    import Dispatch
     import Glibc
-    import Synchronization
 
     /// A server's own status, read on a short separate connection (with the four-letter words `srvr` and `conf`).
     ///
@@ -19,6 +17,8 @@
         var syncLimit: Int?
         /// The newest transaction that the server knows.
         var newest: UInt64?
+        /// For a client, an observer is like a follower.
+        var isObserver = false
 
         /// Extracts the newest transaction from the answer to `srvr`.
         static func newest(in answer: String) -> UInt64? {
@@ -70,29 +70,13 @@
             let deadline = SystemClock.now() + limit
             guard let answer = exchange("srvr", with: server, until: deadline) else { return nil }
             var probe = ServerProbe(role: role(in: answer), newest: newest(in: answer))
+            probe.isObserver = answer.split(whereSeparator: \.isNewline).contains("Mode: observer")
             if wantsTick, let configuration = exchange("conf", with: server, until: deadline) {
                 probe.tick = tick(in: configuration)
                 probe.lifetimes = lifetimes(in: configuration)
                 probe.syncLimit = duration("syncLimit=", in: configuration).map { Int(min($0.milliseconds, 1000)) }
             }
             return probe
-        }
-
-        private static let queue = DispatchQueue(label: "zookeeper.probes", attributes: .concurrent)
-
-        /// Asks all servers at once; the answers are in the servers' order. Blocks until the slowest has answered,
-        /// within the limit.
-        static func askAll(_ servers: [ServerAddress], within limit: Duration) -> [ServerProbe?] {
-            let answers = Mutex([ServerProbe?](repeating: nil, count: servers.count))
-            let group = DispatchGroup()
-            for (index, server) in servers.enumerated() {
-                queue.async(group: group) {
-                    let answer = ask(server, within: limit, tick: false)
-                    answers.withLock { $0[index] = answer }
-                }
-            }
-            group.wait()
-            return answers.withLock { $0 }
         }
 
         /// The order in which to use servers: the leader first, then those that serve clients, then those without an

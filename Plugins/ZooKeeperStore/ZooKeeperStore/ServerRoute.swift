@@ -2,6 +2,7 @@
     import ClusterModel
     import ConfigurationTree
     import Logging
+    import PluginInterfaces
     import Synchronization
 
     /// How to reach the servers: names, current addresses, TLS and SASL. All connections of a store share it, and a reload
@@ -18,6 +19,17 @@
             var forwarder: Forwarder?
             /// The servers behind the forwarder.
             var targets: [Forwarder.Target] = []
+            var followsReconfig = true
+            var announcement: EnsembleAnnouncement?
+            /// The addresses to connect to for the announced servers.
+            var reserve: [ServerAddress] = []
+            var surveyLimit = GrowingLimit()
+            var longestLimit = Duration.zero
+            var expectsLease: Bool?
+
+            func addresses(of announcement: EnsembleAnnouncement?) -> [ServerAddress] {
+                announcement?.addresses(like: servers, isEncrypted: encryption != nil) ?? []
+            }
         }
 
         private let state: Mutex<State>
@@ -51,6 +63,10 @@
             let context = try settings.encryption.map(EncryptionContext.init)
             let identity = try settings.sasl?.identity()
             let former = state.withLock { state -> Forwarder? in
+                if Set(state.servers) != Set(settings.servers) || !settings.followsReconfig { state.announcement = nil }
+                // They are resolved again, so that none is left without TLS.
+                state.reserve = []
+                state.followsReconfig = settings.followsReconfig
                 state.servers = settings.servers
                 state.connectTimeout = settings.connectTimeout
                 // Other loopback ports make the library leave a connection that has the wrong kind.
@@ -73,6 +89,7 @@
                 state.forwarder =
                     state.forwarder
                     ?? Forwarder(context, login: state.login, connectTimeout: settings.connectTimeout, logger: logger)
+                state.forwarder?.allowHandshakes(upTo: state.longestLimit)
                 return former
             }
             former?.close()
@@ -86,7 +103,8 @@
             if state.withLock({ $0.identity == identity && $0.service == sasl.service }) { return false }
             let trial = try ServerRoute(settings, logger: logger)
             defer { trial.close() }
-            for address in trial.addresses() {
+            if let savedAnnouncement { trial.restore(announcement: savedAnnouncement) }
+            for address in trial.addresses() + trial.reserve {
                 guard ServerProbe.lifetime(asking: .seconds(4), at: address, within: .seconds(3)) != nil else {
                     continue
                 }
@@ -134,20 +152,33 @@
             return min(timeout, isEncrypted ? .seconds(1) : .milliseconds(500))
         }
 
-        /// The addresses to connect to, in the order of the servers; empty if no name can be resolved. Blocks.
+        /// The addresses to connect to, in the order of the configured servers. If none of their names can be resolved, they
+        /// are those of the announced servers, if any. Also updates ``reserve``. Blocks.
         func addresses() -> [ServerAddress] {
-            let (servers, forwarder) = state.withLock { ($0.servers, $0.forwarder) }
-            guard let forwarder else { return servers.flatMap { $0.resolved() } }
-            let targets = servers.flatMap { server in
-                server.resolved().map { Forwarder.Target(server: $0, name: server.host) }
+            let forwarder = state.withLock { $0.forwarder }
+            let configured = Self.resolve(servers)
+            // A certificate has the name that the operator has configured, which may not be the announced one.
+            let announced = Self.resolve(announced).map { target in
+                configured.first { $0.server == target.server } ?? target
             }
+            let targets = configured + announced.filter { !configured.contains($0) }
             // Keep the loopback ports if DNS does not work at the moment.
-            if !targets.isEmpty {
+            if targets.isEmpty { return [] }
+            if let forwarder {
                 forwarder.keep(Set(targets))
                 state.withLock { $0.targets = targets }
                 login?.serve(Set(targets))
             }
-            return targets.compactMap { forwarder.entrance(to: $0) }
+            func entrance(to target: Forwarder.Target) -> ServerAddress? {
+                if let forwarder { forwarder.entrance(to: target) } else { target.server }
+            }
+            let reserve = announced.compactMap(entrance)
+            state.withLock { if $0.forwarder === forwarder { $0.reserve = reserve } }
+            return configured.isEmpty ? reserve : configured.compactMap(entrance)
+        }
+
+        private static func resolve(_ servers: [ServerAddress]) -> [Forwarder.Target] {
+            servers.flatMap { server in server.resolved().map { Forwarder.Target(server: $0, name: server.host) } }
         }
 
         /// An address for display: the server's own, not that of the loopback port.
@@ -158,6 +189,101 @@
         func close() {
             state.withLock { $0.forwarder }?.close()
             login?.serve([])
+        }
+
+        // MARK: Choosing servers
+
+        /// Whether this member holds the lease or may need it at once; nil for a client that does not tell.
+        var expectsLease: Bool? {
+            get { state.withLock { $0.expectsLease } }
+            set { state.withLock { $0.expectsLease = newValue } }
+        }
+
+        /// Lets the limits of probes and handshakes grow as far as a session of this lifetime can afford.
+        func fitLimits(into lifetime: Duration) {
+            state.withLock { state in
+                state.longestLimit = min(lifetime / 4, .seconds(10))
+                state.forwarder?.allowHandshakes(upTo: state.longestLimit)
+            }
+        }
+
+        /// Probes the configured servers, and the announced ones only if none of those serves. An owner may want clients to
+        /// stay on the servers that they were given. Blocks.
+        ///
+        /// - Parameter limit: nil for one that grows while all servers are slow.
+        func survey(_ configured: [ServerAddress], within limit: Duration? = nil) -> ServerSurvey {
+            let usual = limit ?? probeLimit
+            let longest = limit ?? state.withLock { $0.surveyLimit.value(usually: usual, atMost: $0.longestLimit) }
+            let began = SystemClock.now()
+            var survey = ServerSurvey(configured, within: usual, orUpTo: longest)
+            let reserve = reserve
+            if survey.serving.isEmpty, !reserve.allSatisfy(configured.contains) {
+                let announced = ServerSurvey(reserve.shuffled(), within: usual, orUpTo: longest)
+                if !announced.serving.isEmpty || survey.alive.isEmpty && !announced.alive.isEmpty { survey = announced }
+            }
+            state.withLock { state in
+                if let fastest = survey.fastest {
+                    state.surveyLimit.succeeded(after: fastest)
+                } else if SystemClock.now() - began >= longest {
+                    state.surveyLimit.timedOut(after: longest)
+                }
+            }
+            return survey
+        }
+
+        // MARK: Announced servers
+
+        var followsReconfig: Bool { state.withLock { $0.followsReconfig } }
+        /// By their names.
+        var announced: [ServerAddress] { state.withLock { $0.addresses(of: $0.announcement) } }
+        /// The addresses to connect to, as ``addresses()`` has last resolved them.
+        var reserve: [ServerAddress] { state.withLock { $0.reserve } }
+        var savedAnnouncement: [UInt8]? { state.withLock { $0.announcement?.saved(for: $0.servers) } }
+
+        func restore(announcement saved: [UInt8]) {
+            state.withLock { state in
+                if state.followsReconfig { state.announcement = EnsembleAnnouncement(saved: saved, for: state.servers) }
+            }
+        }
+
+        /// Takes what the connected server announces, and returns whether that is news. Blocks.
+        ///
+        /// The first announcement must list a configured server. Otherwise the servers may know each other by addresses that
+        /// mean something else on this host, as behind a NAT.
+        func learn(_ announcement: EnsembleAnnouncement?) -> Bool {
+            let before = state.withLock { $0 }
+            guard before.followsReconfig, announcement != before.announcement else { return false }
+            let listed = before.addresses(of: announcement)
+            let names = listed.map(\.description).joined(separator: ", ")
+            if before.announcement == nil, Self.absent(before.servers, from: listed) == before.servers {
+                logger.info(
+                    "zookeeper: not following reconfig, because none of the announced servers (\(names)) is in hosts")
+                return false
+            }
+            state.withLock { if $0.followsReconfig, $0.servers == before.servers { $0.announcement = announcement } }
+            if let outdated = outdatedHosts() {
+                logger.warning("\(outdated.text); \(outdated.remedy ?? "")")
+            } else if !listed.isEmpty {
+                logger.info("zookeeper: the ensemble announces the servers \(names)")
+            }
+            return true
+        }
+
+        /// Nil unless `hosts` has a server that the ensemble does not announce. Blocks.
+        func outdatedHosts() -> StoreFinding? {
+            let announced = announced
+            let removed = announced.isEmpty ? [] : Self.absent(servers, from: announced)
+            if removed.isEmpty { return nil }
+            return StoreFinding(
+                .warning,
+                "zookeeper.hosts lists \(removed.map(\.description).joined(separator: ", ")), but the ensemble now has "
+                    + announced.map(\.description).joined(separator: ", "),
+                remedy: "update zookeeper.hosts and reload, because patronictl and new members know only that list")
+        }
+
+        private static func absent(_ servers: [ServerAddress], from others: [ServerAddress]) -> [ServerAddress] {
+            let known = Set(others + others.flatMap { $0.resolved() })
+            return servers.filter { !known.contains($0) && known.isDisjoint(with: $0.resolved()) }
         }
     }
 #endif

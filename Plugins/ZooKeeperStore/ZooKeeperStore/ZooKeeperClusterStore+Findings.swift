@@ -7,11 +7,19 @@
         func findings(within limit: Duration) async -> [StoreFinding] {
             async let logins = loginFindings(within: limit)
             async let access = accessFindings(within: limit)
-            return await serverFindings(within: limit) + logins + access
+            async let tenancy = tenancyFindings(within: limit)
+            return await serverFindings(within: limit) + logins + access + tenancy
         }
 
         private func serverFindings(within limit: Duration) async -> [StoreFinding] {
-            let servers = route.servers
+            await currentConnection?.readAnnouncement(within: min(limit, .seconds(2)))
+            guard let outdated = await blocking({ [route] in route.outdatedHosts() }) else {
+                return await findings(of: route.servers, within: limit)
+            }
+            return await [outdated] + findings(of: route.announced, within: limit)
+        }
+
+        private func findings(of servers: [ServerAddress], within limit: Duration) async -> [StoreFinding] {
             if route.isEncrypted {
                 // The status commands work only without TLS; the session shows whether the servers are usable.
                 return [
@@ -97,7 +105,7 @@
             switch probe.role {
             case .leader: role = "leads"
             case .standalone: role = "is standalone"
-            case .follower: role = "follows"
+            case .follower: role = probe.isObserver ? "is an observer" : "follows"
             case nil:
                 return StoreFinding(
                     .warning, "\(answer.name) does not accept writes because it has no contact with its ensemble",

@@ -44,6 +44,7 @@
                         pass = try await reader.pass(keys, sync: false)
                         rounds += 1
                     }
+                    known = max(known, pass.missingAfter)
                     // Another read may have been faster; the next pass is then newer. If the store went back, the same
                     // old key is returned each time.
                     if let behind = note(pass, known: known) {

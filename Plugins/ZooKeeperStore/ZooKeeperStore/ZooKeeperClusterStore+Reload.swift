@@ -25,7 +25,7 @@
                 let message = "the nodes' access list may require this agent's login; restart the agent to remove it"
                 return refused(SettingProblem(key: "sasl", message: message))
             }
-            let former = Set(route.servers.map(\.host))
+            let former = Set((route.servers + route.announced).map(\.host))
             let isRenamed: Bool
             do throws(SettingProblem) {
                 isRenamed = try await blocking { [route] () throws(SettingProblem) in

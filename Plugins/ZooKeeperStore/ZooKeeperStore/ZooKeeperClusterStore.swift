@@ -52,7 +52,8 @@
         private func makeConnection(
             lifetime: Duration, wanted: Duration, resume: SavedSession?
         ) -> ZooKeeperConnection {
-            ZooKeeperConnection(
+            route.fitLimits(into: lifetime)
+            return ZooKeeperConnection(
                 settings: settings, route: route, paths: paths, asked: lifetime, wanted: wanted, resume: resume,
                 newest: { [weak self] in self?.newest ?? 0 }, onSetBack: { [weak self] in self?.wasSetBack() },
                 signal: { [mailbox] in mailbox.post($0) })
@@ -194,6 +195,17 @@
             connection.suspectServer(generation, within: limit)
         }
 
+        func expectLease(_ isExpected: Bool) {
+            route.expectsLease = isExpected
+            currentConnection?.expectationChanged()
+        }
+
+        var discoveredServers: [UInt8]? { route.savedAnnouncement }
+
+        func restore(discoveredServers: [UInt8]) {
+            route.restore(announcement: discoveredServers)
+        }
+
         // MARK: Writing
 
         func commit(_ transaction: StoreTransaction, within: Duration) async -> CommitOutcome {
@@ -239,7 +251,7 @@
 
         // MARK: Errors
 
-        private var accessRemedy: String {
+        var accessRemedy: String {
             if route.login != nil {
                 return "it must list the SASL identity of each member: use one principal for all, or list each in "
                     + "zookeeper.set_acls; correct existing nodes with setAcl"
@@ -247,6 +259,18 @@
             return route.credentials.isEmpty
                 ? "set zookeeper.auth_data to credentials in that list"
                 : "check the credentials in zookeeper.auth_data, or correct the list with setAcl"
+        }
+
+        /// The parent's access list decides. Above the cluster's node, that list is usually somebody else's.
+        func refusal(toCreate path: String) -> (text: String, remedy: String) {
+            let parent = KeyPaths.ancestors(path).last ?? "/"
+            let shared =
+                "ask the ensemble's owner for the right to create nodes in \(parent), or for a chroot (zookeeper.chroot), "
+                + "and check this member's credentials"
+            return (
+                "cannot create \(path): the access list of \(parent) does not allow this",
+                paths.contains(parent) ? accessRemedy : shared
+            )
         }
 
         /// The error for users of the store. If the server did not answer, the connection is checked.
@@ -278,6 +302,8 @@
                         + "U+FFFF, '.', '..' and empty names are not allowed)")
             case .loginRequired:
                 return StoreError(.notAuthorized, "cannot \(attempt): \(failure.code)")
+            case .quotaExceeded:
+                return StoreError(.noSpace, "cannot \(attempt): \(failure.code); \(Quota.remedy)")
             case .invalidACL:
                 return StoreError(
                     .misconfigured, "cannot \(attempt): ZooKeeper rejected the access list; check zookeeper.set_acls")

@@ -30,6 +30,7 @@
         static let notReadOnly = ZooKeeperCode(-119)
         /// The server admits only clients that have logged in.
         static let loginRequired = ZooKeeperCode(-124)
+        static let quotaExceeded = ZooKeeperCode(-125)
         static let throttled = ZooKeeperCode(-127)
 
         /// Whether this is a server's answer, not an error of the client.
@@ -61,6 +62,7 @@
             case .sessionMoved: "the session moved to another server"
             case .notReadOnly: "the server is read-only"
             case .loginRequired: "the server requires a login with SASL; set zookeeper.sasl or zookeeper.jaas_file"
+            case .quotaExceeded: "a hard quota is used up"
             case .throttled: "the server is throttling"
             default: "code \(rawValue)"
             }

@@ -20,9 +20,9 @@
                 return server
             }
             guard let server = ask else { return }
-            queue.async { [self] in
-                let limit = min(route.probeLimit, (granted ?? .seconds(4)) / 4)
-                let role = ServerProbe.ask(server, within: limit, tick: false)?.role
+            // Not on the queue, where a slow server would hold up the search for another one.
+            startBlocking { [self] in
+                let (role, limit) = probeRole(of: server, generation)
                 state.withLock { state in
                     // A change of role closes the connection, so the answer is valid for the whole connection.
                     guard state.phase == .connected(generation), let role else { return }
@@ -37,15 +37,28 @@
             }
         }
 
+        /// Repeats a probe that times out with a longer limit, up to a quarter of the lifetime. Blocks.
+        private func probeRole(of server: ServerAddress, _ generation: Int) -> (ServerRole?, limit: Duration) {
+            let longest = (granted ?? .seconds(4)) / 4
+            let usual = min(route.probeLimit, longest)
+            while true {
+                let limit = state.withLock { $0.roleLimit.value(usually: usual, atMost: longest) }
+                let began = SystemClock.now()
+                let probe = ServerProbe.ask(server, within: limit, tick: false)
+                let took = SystemClock.now() - began
+                let isTimeout = probe == nil && took >= limit * 0.9
+                state.withLock { isTimeout ? $0.roleLimit.timedOut(after: limit) : $0.roleLimit.succeeded(after: took) }
+                guard isTimeout, limit < longest, phase == .connected(generation) else { return (probe?.role, limit) }
+            }
+        }
+
         /// Asks for the tickTime, if the servers allow that command. While an administrator changes it, each server may
         /// have another one, and the leader's counts. Blocks.
         private func askTick(_ server: ServerAddress, _ role: ServerRole, _ generation: Int, within limit: Duration) {
             guard var tick = ServerProbe.ask(server, within: limit, tick: true)?.tick else { return }
             var isLeaders = role != .follower
             if !isLeaders {
-                let others = state.withLock { $0.servers }.filter { $0 != server }
-                let answers = ServerProbe.askAll(others, within: limit)
-                if let leader = zip(others, answers).first(where: { $0.1?.role == .leader })?.0,
+                if let leader = route.survey(state.withLock { $0.servers }, within: limit).servers(as: .leader).first,
                     let told = ServerProbe.ask(leader, within: limit, tick: true)?.tick
                 {
                     tick = told
@@ -101,28 +114,30 @@
         /// A request timed out. If only this server does not answer, uses another one.
         func suspectServer(_ generation: Int, within limit: Duration? = nil) {
             let suspect = state.withLock { state -> (ServerAddress, [ServerAddress])? in
-                guard state.phase == .connected(generation), state.servers.count > 1, let server = state.server,
+                guard state.phase == .connected(generation), let server = state.server,
                     limit != nil || SystemClock.now() - state.lastSuspicion > .seconds(1)
                 else { return nil }
                 // A short look may be too short for all servers, and must not put off the thorough one.
                 if limit == nil { state.lastSuspicion = SystemClock.now() }
                 return (server, state.servers)
             }
-            guard let (server, servers) = suspect, servers.contains(server) else { return }
+            guard let (server, servers) = suspect, hasChoice(servers) else { return }
             queue.async { [self] in
-                let answers = ServerProbe.askAll(servers, within: limit ?? route.probeLimit)
-                let answering = Set(zip(servers, answers).filter { $0.1?.role != nil }.map(\.0))
-                guard answering.contains(where: route.admits), !answering.contains(server),
-                    phase == .connected(generation),
-                    let handle = state.withLock({ $0.handle })
-                else { return }
                 // Only these, or the library might return to the frozen one.
-                let others = ServerProbe.order(servers, answers).filter(answering.contains)
-                state.withLock { $0.offered = others }
-                let before = SystemClock.now()
-                handle.setServers(others)
-                state.withLock { $0.ledger?.drop(connection: generation, during: before...SystemClock.now()) }
+                let serving = route.survey(servers, within: limit).serving
+                guard serving.contains(where: route.admits), !serving.contains(server), phase == .connected(generation)
+                else { return }
+                state.withLock { $0.offered = serving }
+                leave(connection: generation, for: serving)
             }
+        }
+
+        /// Drops a connection on purpose. The library tries the servers in this order.
+        func leave(connection generation: Int, for servers: [ServerAddress]) {
+            guard let handle = state.withLock({ $0.phase == .connected(generation) ? $0.handle : nil }) else { return }
+            let before = SystemClock.now()
+            handle.setServers(servers)
+            state.withLock { $0.ledger?.drop(connection: generation, during: before...SystemClock.now()) }
         }
 
         // MARK: Use

@@ -44,6 +44,9 @@
             var role = ServerRole.follower
             var isRoleKnown = false
             var isProbing = false
+            var roleLimit = GrowingLimit()
+            var placement = Placement()
+            var announcementRead: Task<Void, Never>?
             var lastSuspicion = Instant.distantPast
             var lastMove = Instant.distantPast
             var ledger: ProofLedger?
@@ -53,7 +56,7 @@
             var leader = TrackedNode()
             var member = TrackedNode()
             var isRenewing = false
-            /// The numeric addresses that the library uses now.
+            /// The numeric addresses of the configured servers, and those that the library uses now.
             var servers: [ServerAddress] = []
             var offered: [ServerAddress] = []
             /// The servers were changed, but the library kept its connection, so its own list is still the old one.
@@ -77,7 +80,7 @@
         let resume: SavedSession?
         let openedAt: Instant
         let state = Mutex(State())
-        private let signal: @Sendable (StoreSignal) -> Void
+        let signal: @Sendable (StoreSignal) -> Void
         /// The newest transaction that was seen on any connection.
         private let newest: @Sendable () -> UInt64
         private let onSetBack: @Sendable () -> Void
@@ -137,13 +140,14 @@
             }
             // A server that hangs would block the library for two thirds of the lifetime, so check first which servers
             // answer.
-            let answers = servers.count > 1 ? ServerProbe.askAll(servers, within: route.probeLimit) : [nil]
-            let ordered = ServerProbe.order(servers, answers)
+            let best = hasChoice(servers) ? route.survey(servers).ordered : servers
+            // The library goes on to the next one when it loses a server, and not all clients should choose the same.
+            let ordered = Array(best.prefix(1)) + best.dropFirst().shuffled()
             let handle = ZooKeeperHandle(
                 servers: ordered, lifetime: asked, resume: resume?.identity, credentials: route.credentials,
                 accessList: settings.accessList, events: { [weak self] event in self?.receive(event) })
             let (isWanted, waiters) = state.withLock { state -> (Bool, [PendingReply<Bool>]) in
-                state.servers = ordered
+                state.servers = servers
                 state.offered = ordered
                 if handle == nil { state.trouble = "ZooKeeper's client library refused to start" }
                 guard state.phase != .closed else { return (false, []) }
@@ -165,13 +169,25 @@
             watchOver(generation: 0)
         }
 
+        /// Whether there is more than one server, counting the announced ones.
+        func hasChoice(_ configured: [ServerAddress]) -> Bool { Set(configured + route.reserve).count > 1 }
+
+        /// Looks for a server after a connection was lost.
+        func reconnect(after generation: Int) {
+            queue.async {
+                // The list may contain only the servers that answered last time.
+                if let handle = self.state.withLock({ $0.handle }) { self.offerServers(handle) }
+            }
+            watchOver(generation: generation)
+        }
+
         /// While disconnected, ensures that the library does not wait for a server that accepts connections but never
         /// answers. A server that is starting may ignore one connection and serve all later ones (ZOOKEEPER-5051).
         ///
         /// - Parameter missed: how many checks have found a working server, and this handle unconnected.
-        private func watchOver(generation: Int, missed: Int = 0) {
+        func watchOver(generation: Int, missed: Int = 0) {
             let delay = max(route.connectTimeout, .milliseconds(100))
-            queue.asyncAfter(deadline: .now() + .nanoseconds(Int(delay.nanosecondsClamped))) { [weak self] in
+            queue.asyncAfter(deadline: .after(delay)) { [weak self] in
                 guard let self else { return }
                 let handle = state.withLock { state -> ZooKeeperHandle? in
                     guard state.generation == generation else { return nil }
@@ -181,8 +197,7 @@
                     }
                 }
                 guard let handle else { return }
-                offerServers(handle)
-                let answers = ServerProbe.askAll(state.withLock { $0.servers }, within: route.probeLimit)
+                let answers = (offerServers(handle) ?? route.survey(state.withLock { $0.servers })).answers
                 guard !noteSetBack(answers) else { return }
                 let isWorking = answers.contains { $0?.role != nil }
                 // Only one attempt is given up, so that a slow server is reached too.
@@ -219,13 +234,16 @@
         }
 
         /// Passes the servers that answer to the library, the leader first; all of them if none answers.
-        private func offerServers(_ handle: ZooKeeperHandle) {
+        /// Returns their answers, unless there was nothing to choose.
+        @discardableResult
+        private func offerServers(_ handle: ZooKeeperHandle) -> ServerSurvey? {
             let resolved = route.addresses()
             let servers = resolved.isEmpty ? state.withLock { $0.servers } : resolved
-            guard servers.count > 1 || servers != state.withLock({ $0.offered }) else { return }
-            let (ordered, offer) = choose(servers)
+            guard hasChoice(servers) || servers != state.withLock({ $0.offered }) else { return nil }
+            let survey = route.survey(servers.shuffled())
+            let offer = survey.offer
             let isNew = state.withLock { state in
-                state.servers = ordered
+                state.servers = servers
                 guard Set(state.offered) != Set(offer) || state.mayMeetStrangers else { return false }
                 state.offered = offer
                 switch state.phase {
@@ -236,14 +254,7 @@
                 }
             }
             if isNew { handle.setServers(offer) }
-        }
-
-        /// All servers in order, and those of them that answer.
-        private func choose(_ servers: [ServerAddress]) -> (ordered: [ServerAddress], alive: [ServerAddress]) {
-            let answers = ServerProbe.askAll(servers, within: route.probeLimit)
-            let ordered = ServerProbe.order(servers, answers)
-            let alive = ordered.prefix(answers.count { $0 != nil })
-            return (ordered, alive.isEmpty ? ordered : Array(alive))
+            return survey
         }
 
         /// The configured servers have changed. Keeps a connection to one of the new servers, which the library would
@@ -251,26 +262,25 @@
         func serversChanged() {
             queue.async { [self] in
                 let servers = route.addresses()
+                let admitted = servers + route.reserve
                 let handle = state.withLock { state -> ZooKeeperHandle? in
                     // If names cannot be resolved now, they are resolved again after the connection is lost.
                     guard !servers.isEmpty else { return nil }
                     state.servers = servers
                     state.mayMeetStrangers = true
-                    if case .connected = state.phase, let server = state.server, servers.contains(server) {
+                    if case .connected = state.phase, let server = state.server, admitted.contains(server) {
                         return nil
                     }
                     return state.handle
                 }
-                if let handle { move(handle) }
+                if let handle { move(handle) } else { followAnnouncement() }
             }
         }
 
         /// Makes the library connect to another server.
         private func move(_ handle: ZooKeeperHandle) {
-            let servers = state.withLock { $0.servers }
-            let (ordered, offer) = choose(servers)
+            let offer = route.survey(state.withLock { $0.servers }).offer
             let isWanted = state.withLock { state in
-                state.servers = ordered
                 state.offered = offer
                 state.mayMeetStrangers = false
                 return !state.phase.hasEnded
@@ -283,6 +293,7 @@
         func receive(_ event: HandleEvent) {
             switch event {
             case .connected(let identity, let negotiated, let server):
+                let reserve = route.reserve
                 let (waiters, generation, stray) = state.withLock {
                     state -> ([PendingReply<Bool>], Int?, ZooKeeperHandle?) in
                     if state.phase.hasEnded { return ([], nil, nil) }
@@ -300,7 +311,8 @@
                         state.ledger?.connect(granted: negotiated)
                     }
                     // The library used a server that was removed from the configuration in the meantime.
-                    let isStray = state.mayMeetStrangers && server.map { !state.servers.contains($0) } ?? false
+                    let isStray =
+                        state.mayMeetStrangers && server.map { !(state.servers + reserve).contains($0) } ?? false
                     defer { state.waiters = [] }
                     return (state.waiters, state.generation, isStray ? state.handle : nil)
                 }
@@ -309,6 +321,8 @@
                 askRole(generation)
                 for waiter in waiters { waiter.finish(.success(true)) }
                 signal(.connected)
+                if stray == nil { queue.async { self.followAnnouncement() } }
+                planMove(afterConnecting: true)
             case .disconnected:
                 let lost = state.withLock { state -> (ServerAddress?, Int)? in
                     guard case .connected = state.phase else { return nil }
@@ -319,13 +333,10 @@
                 signal(
                     .disconnected(
                         "the connection to ZooKeeper\(server.map { " at \(route.shown($0))" } ?? "") was lost"))
-                queue.async {
-                    // The list may contain only the servers that answered last time.
-                    if let handle = self.state.withLock({ $0.handle }) { self.offerServers(handle) }
-                }
-                watchOver(generation: generation)
+                reconnectInTurn(after: generation)
             case .expired: die(.expired)
             case .authenticationFailed: die(.authenticationFailed)
+            case .watch(EnsembleAnnouncement.path): followAnnouncement()
             case .watch(let path):
                 guard phase != .closed, paths.contains(path) else { return }
                 guard path == paths.path(KeyPaths.patient) else { return signal(.changed(nil)) }

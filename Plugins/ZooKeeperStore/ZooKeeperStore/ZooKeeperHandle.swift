@@ -42,6 +42,8 @@
         // The C handle is used only with this lock held, and is removed from it before it is freed.
         private let pointer = Mutex<CHandle?>(nil)
         private let token: UInt
+        /// Whether the reply to the latest request has come.
+        private let isLastAnswered = Mutex<@Sendable () -> Bool>({ true })
         // Allocated once and never changed; freed with the last reference, after the C handle.
         private let accessList: AccessListMemory
 
@@ -162,6 +164,9 @@
             return reply
         }
 
+        /// Whether no request would be lost with the connection. The server answers in order.
+        var isIdle: Bool { isLastAnswered.withLock { $0() } }
+
         private var context: UnsafeMutableRawPointer? { UnsafeMutableRawPointer(bitPattern: token) }
 
         @discardableResult
@@ -171,6 +176,7 @@
             let box = Unmanaged.passRetained(reply)
             let code = pointer.withLock { handle -> Int32? in
                 guard let handle else { return nil }
+                isLastAnswered.withLock { $0 = { reply.isFinished } }
                 return call(handle.raw, box.toOpaque())
             }
             guard code != ZooKeeperCode.ok.rawValue else { return reply }
@@ -197,6 +203,13 @@
                 zoo_set_servers(handle.raw, hosts)
                 // The library's thread is waiting for the closed socket; a request wakes it.
                 _ = zoo_aexists(handle.raw, "/", 0, { _, _, _ in }, nil)
+            }
+        }
+
+        /// Keeps the library from connecting until it gets servers again.
+        func withdrawServers() {
+            pointer.withLock { handle in
+                if let handle { zoo_set_servers(handle.raw, Self.nobody) }
             }
         }
 

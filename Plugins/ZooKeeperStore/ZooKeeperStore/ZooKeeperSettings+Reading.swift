@@ -26,6 +26,11 @@
                     "sync_limit", "needs tick_time as well: set it to the servers' tickTime in milliseconds")
             }
             settings.isBehindProxy = reader.bool("behind_proxy", default: false)
+            settings.followsReconfig = reader.bool("follow_reconfig", default: !settings.isBehindProxy)
+            if settings.followsReconfig, settings.isBehindProxy {
+                reader.warn("follow_reconfig", "has no effect with behind_proxy")
+                settings.followsReconfig = false
+            }
             let complaints = reader.finish()
             return (complaints.contains { $0.severity == .error } ? nil : settings, complaints)
         }

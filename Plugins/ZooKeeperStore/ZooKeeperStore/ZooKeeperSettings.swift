@@ -61,5 +61,9 @@
         var syncLimit: Int?
         /// The hosts are proxies, so the server behind each is unknown and is treated as a follower.
         var isBehindProxy = false
+        /// Whether the servers that the ensemble announces are used if the configured ones fail.
+        var followsReconfig = true
+        /// A session moves to a better server after one to three times this time. Only tests change it.
+        var settlingTime = Duration.seconds(20)
     }
 #endif

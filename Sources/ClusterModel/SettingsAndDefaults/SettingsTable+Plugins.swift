@@ -46,6 +46,9 @@ extension SettingsTable {
         SettingRow(
             "zookeeper.behind_proxy", .flag, default: false, effect: .agentRestart, ours: true,
             "The hosts are proxies, so every server is treated as a ZooKeeper follower."),
+        SettingRow(
+            "zookeeper.follow_reconfig", .flag, default: true, ours: true,
+            "If none of the hosts works, use the servers that the ensemble has announced. It is off with behind_proxy."),
     ]
 
     private static let sasl: [SettingRow] = [

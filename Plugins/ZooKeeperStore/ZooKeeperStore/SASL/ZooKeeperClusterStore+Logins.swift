@@ -9,7 +9,8 @@
         func loginFindings(within limit: Duration) async -> [StoreFinding] {
             guard let login = route.login else { return [] }
             return await blocking { [route] in
-                let addresses = route.addresses()
+                let configured = route.addresses()
+                let addresses = route.outdatedHosts() == nil ? configured : route.reserve
                 return addresses.compactMap { address -> StoreFinding? in
                     guard let target = route.target(behind: address) else { return nil }
                     let server = "\(target.name):\(target.server.port)"

@@ -1,0 +1,61 @@
+#if ZooKeeper
+    import ClusterModel
+    import Dispatch
+    import Synchronization
+    import SystemServices
+
+    /// What some servers have answered when all were probed at once.
+    struct ServerSurvey: Sendable {
+        let servers: [ServerAddress]
+        /// In the order of the servers.
+        let answers: [ServerProbe?]
+        /// How long the first answer took; nil if there was none.
+        let fastest: Duration?
+
+        private final class Replies: Sendable {
+            let ended = DispatchSemaphore(value: 0)
+            let probes = Mutex<[ServerAddress: ServerProbe]>([:])
+        }
+
+        /// Blocks. A silent server is awaited for the usual time. It gets longer only as far as the others are slow too.
+        init(_ servers: [ServerAddress], within usual: Duration, orUpTo longest: Duration) {
+            let began = SystemClock.now()
+            let replies = Replies()
+            for server in servers {
+                startBlocking {
+                    let probe = ServerProbe.ask(server, within: longest, tick: false)
+                    replies.probes.withLock { $0[server] = probe }
+                    replies.ended.signal()
+                }
+            }
+            var fastest: Duration?
+            for _ in servers {
+                let limit = fastest.map { max(usual, $0 * 2) } ?? longest
+                guard replies.ended.wait(timeout: .after(began + limit - SystemClock.now())) == .success else { break }
+                if fastest == nil, replies.probes.withLock({ !$0.isEmpty }) { fastest = SystemClock.now() - began }
+            }
+            self.servers = servers
+            self.fastest = fastest
+            answers = replies.probes.withLock { probes in servers.map { probes[$0] } }
+        }
+
+        /// All servers, the leader first and the silent ones last.
+        var ordered: [ServerAddress] { ServerProbe.order(servers, answers) }
+        /// Those that answer, in that order.
+        var alive: [ServerAddress] { Array(ordered.prefix(answers.count { $0 != nil })) }
+        /// Those that serve clients, in that order.
+        var serving: [ServerAddress] { Array(ordered.prefix(answers.count { $0?.role != nil })) }
+        /// What the library should try.
+        var offer: [ServerAddress] { alive.isEmpty ? ordered : alive }
+
+        func servers(as role: ServerRole) -> [ServerAddress] {
+            zip(servers, answers).filter { $0.1?.role == role }.map(\.0)
+        }
+    }
+
+    extension DispatchTime {
+        static func after(_ time: Duration) -> DispatchTime {
+            .now() + .nanoseconds(Int(max(time, .zero).nanosecondsClamped))
+        }
+    }
+#endif

@@ -1,0 +1,100 @@
+#if ZooKeeper
+    import ClusterModel
+    import Dispatch
+    import Synchronization
+
+    /// Which server a session uses, and how soon it reconnects.
+    ///
+    /// A proof through ZooKeeper's leader counts at once, and gives the longest lease (see ``ProofLedger``). So a member that
+    /// expects the lease uses that server. All others use a follower, and let those members reconnect first.
+    extension ZooKeeperConnection {
+        struct Placement {
+            /// Counts the planned moves. Only the last one is made.
+            var plans = 0
+            /// The connection that was left for a better server. If that server does not accept the next one, the session stays
+            /// where it is.
+            var left: Int?
+            /// The lost connection, while the library is kept from replacing it.
+            var waitsAfter: Int?
+        }
+
+        func expectationChanged() {
+            if route.expectsLease == true { queue.async { self.endWait() } }
+            planMove(afterConnecting: false)
+        }
+
+        // MARK: Moving
+
+        /// The move comes when an election among the servers or the members is long over, and at another time for each client.
+        func planMove(afterConnecting: Bool) {
+            guard route.expectsLease != nil, !settings.isBehindProxy else { return }
+            let plan = state.withLock { state -> Int? in
+                if afterConnecting, state.placement.left == state.generation - 1 { return nil }
+                state.placement.plans += 1
+                return state.placement.plans
+            }
+            guard let plan else { return }
+            queue.asyncAfter(deadline: .after(settings.settlingTime * Double.random(in: 1...3))) { [weak self] in
+                self?.moveToBetterServer(plan)
+            }
+        }
+
+        private func moveToBetterServer(_ plan: Int) {
+            let now = state.withLock { $0 }
+            let wanted: ServerRole = route.expectsLease == true ? .leader : .follower
+            guard now.placement.plans == plan, case .connected(let generation) = now.phase,
+                hasChoice(now.servers)
+            else { return }
+            guard now.isRoleKnown else {
+                askRole(generation)
+                return planMove(afterConnecting: false)
+            }
+            if now.role == wanted { return }
+            // A slow ensemble is no time to give up a connection.
+            let survey = route.survey(now.servers.shuffled(), within: route.probeLimit)
+            guard let target = survey.servers(as: wanted).first(where: route.admits) else {
+                // A silent server may be the better one.
+                if survey.serving.count < survey.servers.count { planMove(afterConnecting: false) }
+                return
+            }
+            let isCalm = state.withLock { state in
+                guard state.placement.plans == plan, state.handle?.isIdle == true else { return false }
+                state.placement.left = generation
+                state.offered = survey.serving
+                return true
+            }
+            guard isCalm else { return planMove(afterConnecting: false) }
+            leave(connection: generation, for: [target] + survey.serving.filter { $0 != target }.shuffled())
+        }
+
+        // MARK: Reconnecting
+
+        /// When ZooKeeper loses its leader, all servers drop all clients. Those that need no lease return at random times. The
+        /// library notices a silent server after two thirds of the lifetime, so the wait is a small part of the last third.
+        func reconnectInTurn(after generation: Int) {
+            let now = state.withLock { $0 }
+            guard route.expectsLease == false, hasChoice(now.servers), let handle = now.handle else {
+                return reconnect(after: generation)
+            }
+            let longest = min((now.ledger?.lifetime ?? asked) / 10, .seconds(3))
+            queue.async { [self] in
+                guard route.expectsLease == false, phase == .disconnected else { return reconnect(after: generation) }
+                state.withLock { $0.placement.waitsAfter = generation }
+                handle.withdrawServers()
+                queue.asyncAfter(deadline: .after(longest * Double.random(in: 0...1))) { self.endWait() }
+            }
+        }
+
+        private func endWait() {
+            guard let generation = state.withLock({ $0.placement.waitsAfter.take() }) else { return }
+            let offer = route.survey(state.withLock { $0.servers }.shuffled()).offer
+            let handle = state.withLock { state in
+                state.offered = offer
+                return state.handle
+            }
+            // Also if a connect was reported meanwhile: the library has dropped that connection.
+            handle?.setServers(route.expectsLease == true ? offer : offer.reversed())
+            watchOver(generation: generation)
+        }
+    }
+#endif
