@@ -321,7 +321,9 @@
             }
             let last = try #require(outcomes.last)
             guard case .unknown(let error) = last else { throw CaseFailure("\(last)") }
-            #expect(error.message.contains("space exceeded"))
+            #expect(error.code == .noSpace && error.message.contains("history") && error.message.contains("defrag"))
+            let findings = await store.findings(within: patience)
+            #expect(findings.contains { $0.grade == .error && $0.text.contains("space exceeded") }, "\(findings)")
             await store.close()
         }
     }

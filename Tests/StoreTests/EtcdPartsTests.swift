@@ -63,7 +63,7 @@
             ("etcdserver: request timed out", .undecided, false),
             ("etcdserver: leader changed", .unfit, false), ("etcdserver: server stopped", .unfit, false),
             ("etcdserver: no leader", .unfit, false),
-            ("etcdserver: mvcc: database space exceeded", .undecided, false),
+            ("etcdserver: mvcc: database space exceeded", .noSpace, false),
             ("raft proposal dropped", .unfit, true), ("anything else", .undecided, false), ("", .undecided, false),
         ]) func whatIsCertain(_ text: String, _ kind: Refusal.Kind, _ isCertain: Bool) {
             let refusal = Refusal(status: 500, code: 2, message: text)

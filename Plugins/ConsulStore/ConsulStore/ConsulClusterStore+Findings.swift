@@ -37,6 +37,10 @@
                             : "there are \(servers.count) Consul servers: if one fails, no member can be the leader",
                         remedy: "run three servers, or five"))
             }
+            let key = place.path("config")
+            let write = await submit(
+                TransactionPlan(impossibleWriteOf: key), "write to \(key)", within: deadline - SystemClock.now())
+            if case .notSent(let error) = write, error.isRefusal { found.append(StoreFinding(.error, error.message)) }
             return await found + [accessFinding(until: deadline)]
         }
 

@@ -9,7 +9,7 @@
 
         func commit(_ transaction: StoreTransaction, within limit: Duration) async -> CommitOutcome {
             let deadline = SystemClock.now() + limit
-            let purpose = "write to the cluster"
+            let purpose = "write to \(transaction.writes.first.map { place.path($0.key) } ?? place.root)"
             if client.isClosed { return .notSent(StoreError(.closed, "the store was closed")) }
             if let error = excess(of: transaction) { return .notSent(error) }
             if let compare = endedSession(in: transaction) { return .refused(compare) }

@@ -315,8 +315,7 @@
             guard let refusal else { return false }
             switch refusal.kind {
             case .tokenRefused, .notAuthorized, .certificateNamed, .authenticationOff, .leaseNotFound, .tooLarge,
-                .malformedRequest,
-                .compacted:
+                .noSpace, .malformedRequest, .compacted:
                 return true
             case .unfit, .unknownCall, .undecided: return false
             }

@@ -32,7 +32,7 @@
                     if let error = objection(request, session) { return .notSent(error) }
                     if request.isEmpty { return .committed(cluster.newest, [:]) }
                     let body = try request.body()
-                    switch await send(request, body, session, until: deadline) {
+                    switch await send(request, body, of: transaction, session, until: deadline) {
                     case .done(let outcome): return outcome
                     case .fenced(let found):
                         guard let session, session.adopt(fence: found) else {
@@ -72,7 +72,8 @@
         }
 
         private func send(
-            _ request: TransactionRequest, _ body: JSONValue, _ session: EtcdSession?, until deadline: Instant
+            _ request: TransactionRequest, _ body: JSONValue, of transaction: StoreTransaction, _ session: EtcdSession?,
+            until deadline: Instant
         ) async -> Sent {
             guard SystemClock.now() < deadline else {
                 return .done(.notSent(StoreError(.timedOut, "no time was left to send the transaction")))
@@ -90,7 +91,7 @@
                     return .done(.unknown(StoreError(.malformed, "\(endpoint) sent no usable answer to a transaction")))
                 }
             case .failure(let failure):
-                let error = failure.error("write to \(cluster.keys.name)")
+                let error = failure.error("write to \(cluster.keys.name)\(transaction.writes.first?.key ?? "")")
                 guard failure.isCertain else { return .done(.unknown(error)) }
                 if cluster.isClosed { return .done(.notSent(StoreError(.closed, "the etcd store was closed"))) }
                 // This was checked where the transaction would have been applied, so the lease no longer exists.

@@ -42,7 +42,19 @@
             // Unreachable servers may have used up the time.
             let end = max(deadline, SystemClock.now() + .seconds(2))
             if let access = await accessFinding(at: responding, until: end) { found.append(access) }
+            if !responding.isEmpty, let refusal = await writeRefusal(until: end) { found.append(refusal) }
             return found
+        }
+
+        /// etcd checks the permission and the space even for a write whose condition is false.
+        private func writeRefusal(until deadline: Instant) async -> StoreFinding? {
+            let write = cluster.keys.impossibleWrite(of: "config")
+            guard
+                case .failure(let failure) = await cluster.sequence(
+                    "/v3/kv/txn", write, until: deadline, isRepeatable: true)
+            else { return nil }
+            let error = failure.error("write to \(cluster.keys.name)config")
+            return error.isRefusal ? StoreFinding(.error, error.message) : nil
         }
 
         static func judge(_ version: String?, at endpoint: Endpoint) -> StoreFinding {

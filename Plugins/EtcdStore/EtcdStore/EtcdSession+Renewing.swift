@@ -61,8 +61,10 @@
                     }
                 case .failure(let failure):
                     if failure.refusal?.kind == .leaseNotFound { return .leaseGone }
-                    last = failure.error("update the session's fence")
-                    if failure.refusal?.kind == .notAuthorized || cluster.isClosed { return .failed(last) }
+                    last = failure.error("update the session's fence \(cluster.keys.name)\(key)")
+                    if failure.refusal?.kind == .notAuthorized || last.code == .noSpace || cluster.isClosed {
+                        return .failed(last)
+                    }
                     // Wait before the next attempt, because the servers may be electing a leader.
                     guard (try? await Task.sleep(for: .milliseconds(50))) != nil else { return .failed(last) }
                 }

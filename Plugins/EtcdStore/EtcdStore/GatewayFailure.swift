@@ -15,6 +15,8 @@
             case authenticationOff
             case leaseNotFound
             case tooLarge
+            /// The database has reached its quota, which raises the alarm NOSPACE.
+            case noSpace
             /// The requested revision has been compacted.
             case compacted
             /// This member cannot answer now; another one may.
@@ -60,6 +62,7 @@
             ("not capable", .unfit, true),
             // raft has not accepted it, because this member knows no leader.
             ("raft proposal dropped", .unfit, true),
+            ("database space exceeded", .noSpace, false),
             ("no leader", .unfit, false),
             ("not leader", .unfit, false),
             ("leader changed", .unfit, false),
@@ -149,6 +152,12 @@
                 case .authenticationOff: return StoreError(.misconfigured, text)
                 case .leaseNotFound: return StoreError(.sessionLost, text)
                 case .tooLarge: return StoreError(.tooLarge, text)
+                case .noSpace:
+                    return StoreError(
+                        .noSpace,
+                        text
+                            + "; run etcdctl compact, defrag and alarm disarm, and set auto-compaction-retention on the servers"
+                    )
                 case .unknownCall:
                     return StoreError(
                         .misconfigured,
