@@ -50,7 +50,7 @@ extension RuleTable {
 
         bootstrap.storeLost
         The store has lost the cluster's keys. This member knows that the cluster exists, so it does not bootstrap a new one.
-        Start the last primary. If you do want a new cluster, restart this agent.
+        Start the last primary, and check that this member's data directory is mounted. If you do want a new cluster, stop this agent, remove the file `grants` from `state_dir`, and start it again.
 
         clone.begin clone.withoutLeader
         This member initializes its data directory from another member or from a backup.

@@ -115,6 +115,12 @@ extension HAMachine {
 }
 
 extension World {
+    /// Whether the store itself has gone back to before the newest term that this member knows. If somebody has only removed the
+    /// cluster's keys, to create it again, the store's revision has gone on.
+    var hasStoreForgottenTerm: Bool {
+        rollback.loss.map { $0.found.revision.number < memory.newestFence.number } ?? false
+    }
+
     /// Adds the era that an acquisition must write for its number to be above all earlier ones.
     func addEra(to change: inout ClusterChange, _ view: ClusterView) {
         if let era = eraToWrite(view) { change.add(.putEra(era), if: .eraVersion(view.eraVersion)) }

@@ -29,6 +29,12 @@ enum BootstrapRules {
         // Our own last attempt outdated the view. Another one now would outdate the next view too, and so on.
         guard world.isViewFresh else { return .wait("bootstrap.reading", "reading the store again") }
         switch view.initialize {
+        case .absent where world.hasStoreForgottenTerm:
+            return Verdict(
+                "bootstrap.storeLost", .warning,
+                "the store has lost its data, but this member remembers the cluster: waiting for a member that has the database; "
+                    + "to create a new cluster instead, stop this agent, remove the file 'grants' from state_dir, and start it again"
+            )
         case .absent where world.rollback.loss?.before.systemIdentifier != nil:
             // The store was emptied, but the cluster exists. Its primary writes the keys again.
             return .wait(
