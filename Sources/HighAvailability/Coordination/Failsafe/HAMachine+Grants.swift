@@ -93,7 +93,7 @@ extension HAMachine {
         for (name, heard) in world.grants.heard where world.now >= heard.until { world.grants.hear(nil, from: name) }
         if let again = world.grants.retryAt, world.now >= again { persistGrant() }
         let nextQuestion = askGrantor()
-        if world.isNewestTermReleased {
+        if world.isNewestTermReleased || world.grants.lostSince != nil && world.isNewcomer {
             world.grants.outliveLost()
             if world.grants.record.holder.isEmpty { forgetGrant() }
         }

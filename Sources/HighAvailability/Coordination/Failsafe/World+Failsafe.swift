@@ -140,6 +140,15 @@ extension World {
         return released == memory.lastLedView?.leader?.fence && released == memory.newestFence
     }
 
+    /// Whether no leader can depend on a grant of this member, because the cluster is only being created, or because its leader
+    /// does not list this member. A leader adds a member only after it has given all grants back.
+    var isNewcomer: Bool {
+        guard let view, isViewFresh, rollback.loss == nil else { return false }
+        if case .inProgress = view.initialize { return dataDirectory == .empty }
+        guard view.leader != nil, let listed = view.failsafeList else { return false }
+        return listed.members[me] == nil
+    }
+
     /// How long a grant may last that was in the lost record.
     var longestLostGrant: Duration {
         // A leader asks for the length of its own lease. The store may have made that longer than `ttl`, and a leader
