@@ -12,7 +12,7 @@ public struct RemoveCommand: AsyncParsableCommand {
         abstract: "Delete all keys of a cluster from the store. PostgreSQL's data stays.",
         discussion: """
             Use it for a cluster that has been decommissioned. Stop all of its agents first: nothing is deleted while \
-            an agent has a session with the store.
+            an agent has a session with the store, or runs without one in failsafe mode.
 
             Example: matriarch remove -c /etc/matriarch/pg1.yml demo
             """)
@@ -35,10 +35,35 @@ public struct RemoveCommand: AsyncParsableCommand {
             throw CommandFailure(
                 "specify the store with an agent's configuration file (-c FILE) or with -d URL", status: 2)
         }
-        try await StoreOptions.with(place) { try await Self.remove(cluster, from: $0, format) }
+        try await StoreOptions.with(place) { try await remove(from: $0) }
     }
 
-    private static func remove(_ cluster: String, from opened: OpenedStore, _ format: OutputFormat) async throws {
+    /// In failsafe mode, the agents may have no keys of their own. Only the key `failsafe` has their addresses.
+    private func refuseIfListedMembersRespond(_ view: ClusterView) async throws {
+        guard let listed = view.failsafeList?.members.sorted(by: { $0.key < $1.key }) else { return }
+        let answers = try await ClusterAccess.with(connection, cluster: cluster) { access in
+            await access.api.get(
+                "/patroni", fromEach: listed.map { ServiceURL.apiBase(of: $0.value) }, within: ClusterAccess.patience)
+        }
+        var unknown: [String] = []
+        for (member, outcome) in zip(listed, answers) {
+            // The address may belong to another cluster by now.
+            if outcome?.answer?.json?["patroni"]?["scope"]?.string == cluster {
+                throw CommandFailure(
+                    "the agent of \(member.key.printable) still runs without a session, perhaps in failsafe mode: stop all agents, "
+                        + "and run the command again")
+            }
+            if case .unreachable(let why)? = outcome, !why.lowercased().contains("connection refused") {
+                unknown.append("\(member.key.printable) (\(why))")
+            }
+        }
+        if unknown.isEmpty { return }
+        CommandEnvironment.current.complain(
+            "warning: these members are unreachable, and may still run in failsafe mode: "
+                + unknown.joined(separator: ", "))
+    }
+
+    private func remove(from opened: OpenedStore) async throws {
         let environment = CommandEnvironment.current
         let patience = 10
         let snapshot = try await StoreOptions.read(opened, within: patience)
@@ -62,6 +87,7 @@ public struct RemoveCommand: AsyncParsableCommand {
                 "agents of this cluster still run (\(alive.sorted().joined(separator: ", "))): stop them, wait until "
                     + "their keys have expired (ttl), and run the command again")
         }
+        try await refuseIfListedMembersRespond(ClusterCodec.view(of: snapshot))
         try ask("Please confirm the cluster name to remove", expecting: cluster)
         try ask(
             "You are about to remove all keys of \(cluster) from the store, please type \"Yes I am aware\"",
@@ -83,7 +109,7 @@ public struct RemoveCommand: AsyncParsableCommand {
         }
     }
 
-    private static func ask(_ question: String, expecting answer: String) throws {
+    private func ask(_ question: String, expecting answer: String) throws {
         guard CommandEnvironment.current.ask(question + ": ")?.trimmed == answer else {
             throw CommandFailure("the answer is not \"\(answer)\": nothing was removed")
         }
