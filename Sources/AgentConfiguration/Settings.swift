@@ -70,6 +70,8 @@ public struct OperatorSettings: Sendable, Equatable {
     public var namespace = SettingsTable.text("namespace")
     public var control = ControlSettings()
     public var store: StoreSection
+    /// Nil unless the file is an agent's.
+    public var stateDirectory: String?
 }
 
 /// `host:port`. The host is as configured: a name, an address (IPv6 without brackets), or `*` or empty for all

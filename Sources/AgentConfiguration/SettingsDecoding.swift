@@ -36,8 +36,12 @@ struct SettingsDecoding {
         settings.name = reader.string("name")
         settings.namespace = decoding.namespace()
         settings.control = decoding.control(decoding.rest(required: false))
+        let usual = tree["postgresql"]?["data_dir"]?.text.map(stateDirectory(beside:))
+        settings.stateDirectory = tree["state_dir"]?.text ?? usual
         return (reader.complaints.containsError ? nil : settings, reader.complaints)
     }
+
+    private static func stateDirectory(beside data: String) -> String { withoutSlash(data) + ".matriarch" }
 
     func settings() -> Settings {
         var name = ""
@@ -61,7 +65,7 @@ struct SettingsDecoding {
         settings.tags = addingSite(to: tags())
         let directory = settings.postgresql.dataDirectory
         settings.stateDirectory = AbsolutePath.of(
-            reader.string("state_dir", default: Self.withoutSlash(directory) + ".matriarch"))
+            reader.string("state_dir", default: Self.stateDirectory(beside: directory)))
         if let section = reader.reader(for: "guard") {
             settings.guardProcess.executable = section.string("executable")
         }

@@ -52,6 +52,8 @@ public actor Agent {
     var next: StoreConnection?
     /// The second connection to the current store, while this leader changes its session.
     var second: StoreConnection?
+    /// The store's discovered servers, as `state_dir` has them.
+    var savedServers: [UInt8]?
     var isPreparing = false
     /// The record of a migration.
     var migration: MigrationFile?
@@ -144,7 +146,9 @@ public actor Agent {
         let beginning = try MigrationFile.beginning(setup.settings, state, logger)
         self.migration = beginning.file
         self.local.take(beginning.store)
-        self.current = StoreConnection(0, try Self.makeStore(beginning.store, setup, logger))
+        let savedServers = state.read(ClusterStore.serversFile)
+        self.savedServers = savedServers
+        self.current = StoreConnection(0, try Self.makeStore(beginning.store, setup, logger, knowing: savedServers))
         var hasUnopenedStore = false
         if let file = beginning.file, !file.isOver {
             do {
@@ -325,8 +329,9 @@ public actor Agent {
         start.completeSlots = state.completeSlots()
         start.twin = state.lines(of: .twin).first.flatMap { Timeline(text: $0) }
         start.isIncomplete = !state.lines(of: .incomplete).isEmpty
-        let stamp = StandbyStamp(await inForce.layout)
-        start.wasStandby = await blocking { stamp.showsPromotion }
+        let layout = await inForce.layout
+        start.wasStandby = await blocking { StandbyStamp(layout).showsPromotion }
+        start.lastUpstream = await blocking { WrittenUpstream(layout).map(UpstreamTarget.init(written:)) }
         let directory = setup.settings.postgresql.dataDirectory
         start.isServerReady = await blocking { PostmasterFile.read(dataDirectory: directory)?.status == .ready }
         start.isDemoted = state.demoting() != nil
@@ -369,6 +374,7 @@ public actor Agent {
         var status = machine.status
         noteData(status.systemIdentifier)
         for decision in reaction.decisions { log(decision) }
+        tellStoreOfLease()
         for effect in reaction.effects { perform(effect) }
         let yield = self.yield
         machineThread.setTimer(reaction.wakeAt) { yield(.wake) }

@@ -25,6 +25,9 @@ public struct ClusterStore: Sendable {
     /// The highest era seen so far. It increases when the store was restored or replaced.
     public var era: UInt32 { known.era.load(ordering: .relaxed) }
 
+    /// The file in `state_dir` with the servers that the store has discovered.
+    package static let serversFile = "store-servers"
+
     /// How often a read is repeated if its entries are of different revisions.
     static let cutAttempts = 5
 
@@ -56,29 +59,37 @@ public struct ClusterStore: Sendable {
         await exchange(change, as: name, session: session, within: limit).outcome
     }
 
+    /// How a change has ended.
+    public struct Exchange: Sendable {
+        public var outcome: ChangeOutcome
+        public var versions = WrittenVersions()
+        /// The store's error, if the outcome has one.
+        public var error: StoreError?
+    }
+
     /// Makes a change like ``commit(_:as:session:within:)``, and also returns the new versions, which saves a read.
     public func exchange(
         _ change: ClusterChange, as name: String, session: (any StoreSession)?, within limit: Duration
-    ) async -> (outcome: ChangeOutcome, versions: WrittenVersions) {
+    ) async -> Exchange {
         let transaction: StoreTransaction
         do {
             transaction = try ClusterCodec.transaction(
                 for: change, id: Self.nextTransaction(), name: name, session: session?.id, limits: store.limits)
         } catch {
-            return (.notSent(error.description), WrittenVersions())
+            return Exchange(outcome: .notSent(error.description))
         }
         switch await store.commit(transaction, within: limit) {
         case .committed(let revision, let versions):
             let written = WrittenVersions(
                 leader: versions[ClusterKey.leader], status: versions[ClusterKey.status],
                 sync: versions[ClusterKey.sync])
-            return (.committed(ClusterCodec.revision(revision, era: era)), written)
+            return Exchange(outcome: .committed(ClusterCodec.revision(revision, era: era)), versions: written)
         case .refused(let compare):
-            return (.refused(compare?.explanation ?? "the store refused the transaction"), WrittenVersions())
-        case .notSent(let error): return (.notSent(error.description), WrittenVersions())
+            return Exchange(outcome: .refused(compare?.explanation ?? "the store refused the transaction"))
+        case .notSent(let error): return Exchange(outcome: .notSent(error.description), error: error)
         case .unknown(let error):
             known.lastUnknown.withLock { $0 = transaction.id }
-            return (.unknown(error.description), WrittenVersions())
+            return Exchange(outcome: .unknown(error.description), error: error)
         }
     }
 

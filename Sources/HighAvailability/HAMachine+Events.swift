@@ -136,6 +136,7 @@ extension HAMachine {
     /// What the agent found when it started.
     private mutating func begin(_ start: InstanceStart) {
         world.lineage = Lineage(stored: start.marker, wasStandby: start.wasStandby)
+        if case .down = start.server { world.server.receiving.inherit(start.lastUpstream) }
         world.memory.remember(start.cachedConfiguration)
         world.store.rememberSession(start.hasSavedSession)
         world.bootstrap.resume(start.bootstrapVersion)

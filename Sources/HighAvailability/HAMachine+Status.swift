@@ -50,6 +50,7 @@ extension HAMachine {
         status.view = world.view
         status.storeLastSeen = world.store.lastSeen
         status.storeSilentSince = world.store.unwatchedSince
+        status.storeRefusal = world.store.refusals.text(at: world.now)
         status.leaderUntil = world.isMakingCluster ? nil : world.term?.deadlines.quit
         status.term = world.term?.fence ?? world.guardian.armedTerm
         status.isPaused = world.isPaused

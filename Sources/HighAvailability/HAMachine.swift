@@ -78,6 +78,7 @@ public struct HAMachine: Sendable {
         Rule(ask: UnverifiedTimeline.upstream),
         Rule(ask: RecoveryRules.standstill),
         Rule(ask: ReloadRules.reload),
+        Rule(ask: FailsafeRules.startWithoutStore),
 
         // The rules below decide from a view of the store, and under a name that no other member has.
         Rule(ask: StoreRules.noView),

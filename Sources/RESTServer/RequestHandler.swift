@@ -79,7 +79,7 @@ struct RequestHandler: Sendable {
             }
             var document = ClusterDocument.make(view: view, scope: status.scope)
             if status.isFailsafeActive { document["failsafe_mode_is_active"] = true }
-            return .json(.object(document))
+            return .json(.object(ClusterDocument.addingRefusal(of: status, to: document)))
         case "history":
             guard let view = await view() else { return .errorPage(502) }
             return .json(view.history?.storedValue() ?? [])

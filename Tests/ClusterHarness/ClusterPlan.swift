@@ -49,6 +49,8 @@ package struct ClusterPlan: Sendable, Hashable {
     package var hasProductionStore = false
     /// Whether the members know only the ensemble's followers, so that stopping its leader affects them indirectly.
     package var usesFollowersOnly = true
+    /// Whether ZooKeeper's servers can be replaced with `reconfig`.
+    package var allowsReconfig = false
     /// Whether every member and every server of the store has a network namespace of its own.
     package var hasNetwork = false
     /// Whether each member reaches the store's servers through proxies that can cut connections, without separate

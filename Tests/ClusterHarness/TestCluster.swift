@@ -145,12 +145,11 @@ package final class TestCluster {
         case .zooKeeper:
             // By itself it grants twenty ticks at most.
             let limit = plan.ttl > 10 ? ["maxSessionTimeout=\(plan.ttl * 1000)"] : []
-            servers =
-                try ZooKeeperEnsemble(
-                    plan.ensemble,
-                    options: .init(tick: 500, syncLimit: 10, extra: limit, isDurable: plan.hasProductionStore),
-                    hosts: hosts, at: place, realm: realm
-                ).servers
+            var options = ZooKeeperServer.Options(
+                tick: 500, syncLimit: 10, extra: limit, isDurable: plan.hasProductionStore)
+            options.allowsReconfig = plan.allowsReconfig
+            servers = try ZooKeeperEnsemble(plan.ensemble, options: options, hosts: hosts, at: place, realm: realm)
+                .servers
         case .etcd:
             var options = EtcdServer.Options()
             options.isDurable = plan.hasProductionStore

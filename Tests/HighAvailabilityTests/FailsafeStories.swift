@@ -30,26 +30,63 @@ struct FailsafeStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
-    @Test(arguments: [(SynchronousSettings.Mode.on, 2, true), (.quorum, 2, true), (.quorum, 1, false)])
-    func `a standby that restarts after the leader's member key has expired streams again, unless its vote counts`(
-        mode: SynchronousSettings.Mode, needed: Int, streams: Bool
+    @Test(arguments: [(SynchronousSettings.Mode.on, 2), (.quorum, 2), (.quorum, 1)], [false, true])
+    func `a standby that reboots in failsafe mode streams again`(
+        synchrony: (mode: SynchronousSettings.Mode, needed: Int), isStoreDown: Bool
     ) throws {
+        let (mode, needed) = synchrony
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(10)) { settings, _ in
             settings.bootstrapConfiguration?["failsafe_mode"] = true
             settings.bootstrapConfiguration?["synchronous_mode"] = mode == .on ? true : "quorum"
             settings.synchronous = SynchronousSettings(mode: mode, isStrict: false, count: needed)
         }
         try #require(cluster.store.sync?.value.standbys.count == 2, "\(cluster.story())")
-        cluster.cutStore(cluster[leader])
+        if isStoreDown { cluster.stopStore() } else { cluster.cutStore(cluster[leader]) }
         cluster.run(for: .seconds(40))
-        try #require(cluster.store.leader == nil && cluster.write() == leader, "\(cluster.story())")
+        try #require((isStoreDown || cluster.store.leader == nil) && cluster.write() == leader, "\(cluster.story())")
         let standby = cluster[others[0]]
         cluster.killHost(standby)
         cluster.startHost(standby)
         cluster.run(for: .seconds(30))
-        #expect(standby.postgres.isStreaming == streams, "\(cluster.story())")
+        #expect(standby.postgres.isStreaming, "\(cluster.story())")
         #expect(cluster.write() == leader, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
+    @Test func `a standby that had left the stream, as for a vote, does not return to it without the store`() throws {
+        let (cluster, leader, others) = try failsafeCluster(ttl: .seconds(10))
+        cluster.stopStore()
+        cluster.run(for: .seconds(20))
+        let standby = cluster[others[0]]
+        standby.postgres.run?.upstream = nil
+        cluster.killHost(standby)
+        cluster.startHost(standby)
+        cluster.run(for: .seconds(30))
+        #expect(cluster.primary == leader && standby.postgres.run == nil, "\(cluster.story())")
+    }
+
+    @Test func `a new cluster fails over during its first ttl`() throws {
+        let (cluster, leader, others) = try failsafeCluster(ttl: .seconds(120))
+        #expect(others.allSatisfy { cluster[$0].machine?.world.liveGrant == nil }, "\(cluster.story())")
+        cluster.killHost(cluster[leader])
+        cluster.store.deleteLeader()
+        let took = cluster.run(until: { others.contains($0.primary ?? "") }, within: .seconds(70))
+        #expect(took != nil && !others.contains { cluster.said($0, "failsafe.sitOut") }, "\(cluster.story())")
+    }
+
+    @Test func `a member without data that remembers the cluster creates no other in an emptied store`() throws {
+        let (cluster, leader, others) = try calmCluster(2, ttl: .seconds(10))
+        let identifier = cluster[leader].postgres.identifier
+        for name in cluster.names { cluster.killHost(cluster[name]) }
+        cluster.emptyStore()
+        cluster.run(for: .seconds(20))
+        cluster[others[0]].postgres.removeData()
+        cluster.startHost(cluster[others[0]])
+        cluster.run(for: .seconds(60))
+        #expect(cluster.primary == nil && cluster.said(others[0], "bootstrap.storeLost"), "\(cluster.story())")
+        cluster.startHost(cluster[leader])
+        #expect(cluster.run(until: { $0.isHealthy(2) }, within: .seconds(90)) != nil, "\(cluster.story())")
+        #expect(cluster.store.initialize?.value == identifier)
     }
 
     @Test func `the store is away for ten minutes: no member is demoted, disconnected or competes`() throws {

@@ -82,6 +82,14 @@ struct BadDayTests {
         #expect(await fake.run("explain", url) == 0)
         #expect(await fake.run("switchover", "--force", url) == 1)
         #expect(fake.complaints.contains("the member cannot read the store"), "\(fake.complaints)")
+        #expect([output, fake.complaints].allSatisfy { $0.contains("Writes without the store") }, "\(fake.complaints)")
+    }
+
+    @Test func `a store that refuses is not called unreachable`() async {
+        member(2, ["details": ["store_silent_ms": 40_000, "store_refusal": "cannot create /x: no quota"]])
+        let output = await list()
+        #expect(output.contains("The store refuses a request of pg2") && output.contains("/x: no quota"), "\(output)")
+        #expect(!output.contains("not reached"), "\(output)")
     }
 
     @Test func `statistics of the past week are left to doctor`() async {

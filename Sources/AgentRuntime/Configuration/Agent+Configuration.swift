@@ -173,6 +173,7 @@ extension Agent {
                 for warning in warnings { logger.warning("\(warning)") }
                 storeIsTaken = true
                 _ = await second?.store.reconfigure(newer.store.node)
+                saveDiscoveredServers()
             case .unsupported: break
             case .refused(let complaints):
                 let errors = complaints.filter { $0.severity == .error }

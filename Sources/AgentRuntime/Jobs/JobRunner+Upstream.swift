@@ -112,6 +112,14 @@ extension JobRunner {
     }
 }
 
+extension UpstreamTarget {
+    /// The files do not have the member's name.
+    init(written: WrittenUpstream) {
+        self.init(name: "\(written.address)", connURL: "postgres://\(written.address)/postgres", slot: written.slot)
+        login = written.login
+    }
+}
+
 extension ServerEndpoint {
     /// Reads a member's `conn_url`.
     init?(url text: String) {

@@ -10,16 +10,18 @@ import SystemServices
 
 extension Agent {
     static func makeStore(
-        _ section: StoreSection, _ setup: AgentSetup, _ logger: Logger
+        _ section: StoreSection, _ setup: AgentSetup, _ logger: Logger, knowing servers: [UInt8]? = nil
     ) throws -> any CoordinationStore {
         guard let factory = setup.registry.store(section: section.name) else {
             throw AgentError("no plugin supports the store section '\(section.name)'")
         }
-        return try factory.makeStore(
+        let store = try factory.makeStore(
             section.node,
             PluginContext(
                 root: setup.root, memberName: setup.settings.name, scope: setup.settings.scope,
                 stateDirectory: setup.settings.stateDirectory, retryTimeout: .seconds(10), logger: logger))
+        if let servers { store.restore(discoveredServers: servers) }
+        return store
     }
 
     /// Called on reload. A configuration that still names the old store is out of date; one that names the new store

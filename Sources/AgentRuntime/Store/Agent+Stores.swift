@@ -62,7 +62,7 @@ extension Agent {
                 switch outcome {
                 case .proven(let sent, let until): post(.renewed(id, .proven(sent: sent, notExpiredBefore: until)))
                 case .gone(let why): post(.renewed(id, .gone(why)))
-                case .unknown(let error): post(.renewed(id, .unknown(error.description)))
+                case .unknown(let error): post(.renewed(id, .unknown(error.description)).caused(by: error))
                 }
             }
         }
@@ -79,20 +79,21 @@ extension Agent {
                         post(.glimpse(id, try await cluster.glimpse(since: revision, within: limit)))
                     }
                 } catch {
-                    post(.viewFailed(id, error.description))
+                    post(.viewFailed(id, error.description).caused(by: error))
                 }
             }
         case .commit(let id, let change):
             let (name, limit) = (setup.settings.name, min(limit, machine.duties.commitLimit))
             let task = Task(executorPreference: storeThread) {
-                post(.committed(id, await cluster.commit(change, as: name, session: session, within: limit)))
+                let result = await cluster.exchange(change, as: name, session: session, within: limit)
+                post(.committed(id, result.outcome).caused(by: result.error))
             }
             self.change(link) { $0.lastCommit = task }
         case .exchange(let id, let change):
             let name = setup.settings.name
             let task = Task(executorPreference: storeThread) {
-                let (outcome, versions) = await cluster.exchange(change, as: name, session: session, within: limit)
-                post(.exchanged(id, outcome, versions))
+                let result = await cluster.exchange(change, as: name, session: session, within: limit)
+                post(.exchanged(id, result.outcome, result.versions).caused(by: result.error))
             }
             self.change(link) { $0.lastCommit = task }
         case .renew(let id, let holding, let limit): renew(id) { await $0.renew(holding: holding, within: limit) }
@@ -141,7 +142,7 @@ extension Agent {
                     id, session, link,
                     session.isResumed ? saved?.origin : nil, SessionOrigin(name: name, lifetime: lifetime))
             } catch {
-                self.yield(.store(link, .sessionFailed(id, error.description)))
+                self.yield(.store(link, .sessionFailed(id, error.description).caused(by: error)))
             }
         }
     }
@@ -243,7 +244,7 @@ extension Agent {
         guard link.store == current.id.store, link != current.id, second?.id != link else { return }
         endSecond(abandon: false)
         do {
-            let store = try Self.makeStore(local.store, setup, logger)
+            let store = try Self.makeStore(local.store, setup, logger, knowing: current.store.discoveredServers)
             second = StoreConnection(link, store, migration: current.migration, era: current.cluster.era)
             second?.listening = Task { [self] in await listen(to: store, link) }
         } catch {
@@ -305,6 +306,7 @@ extension Agent {
                 yield(.store(link, .sessionChanged(facts)))
             }
             yield(.store(link, event(for: signal)))
+            saveDiscoveredServers()
         }
     }
 
@@ -337,6 +339,7 @@ extension Agent {
         current = adopted
         next = nil
         recordMove()
+        saveDiscoveredServers()
         local.take(file.section)
         if let signal = adopted.lastSignal { yield(.store(adopted.id, event(for: signal))) }
         // The old store is no longer needed, but answers to running operations may still arrive.
@@ -364,6 +367,10 @@ extension Agent {
         }
         logger.warning("\(file.stale(local.store.name))")
     }
+}
+
+extension StoreEvent {
+    fileprivate func caused(by error: StoreError?) -> StoreEvent { error?.isRefusal == true ? .refused(self) : self }
 }
 
 extension StoreEffect {

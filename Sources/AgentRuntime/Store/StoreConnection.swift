@@ -26,6 +26,8 @@ struct StoreConnection: Sendable {
     var listening: Task<Void, Never>?
     /// Whether it is connected, according to its last signal.
     var lastSignal: StoreSignal?
+    /// What the store was last told.
+    var expectsLease: Bool?
 
     init(_ id: StoreLinkID, _ store: any CoordinationStore, migration: MigrationFile? = nil, era: UInt32 = 0) {
         self.id = id

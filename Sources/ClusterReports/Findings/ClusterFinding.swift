@@ -22,6 +22,7 @@ package struct ClusterFinding: Hashable, Sendable {
     /// Scripts may rely on these names.
     package enum Code: String, CaseIterable, Sendable {
         case store, failsafe, invalidKey = "invalid_key"
+        case storeRefuses = "store_refuses"
         case noLeader = "no_leader"
         case secondPrimary = "second_primary"
         case missing, unreachable

@@ -9,8 +9,26 @@ extension ClusterReport {
     /// The members that have not reached the store for longer than a reconnection takes.
     private var cutFromStore: [(member: Member, silence: Duration)] {
         members.compactMap { member in
-            guard let silence = member.status?.details?.storeSilence, silence >= .seconds(2) else { return nil }
+            guard let silence = member.status?.details?.storeSilence, silence >= .seconds(2),
+                member.status?.details?.storeRefusal == nil
+            else { return nil }
             return (member, silence)
+        }
+    }
+
+    /// The store's own words have the key and the remedy.
+    private var refusalFindings: [ClusterFinding] {
+        var refusals = members.compactMap { member in
+            member.status?.details?.storeRefusal.map { (member: member.name, text: $0) }
+        }
+        if let refusalAtSource, !refusals.contains(where: { $0.member == refusalAtSource.member }) {
+            refusals.append(refusalAtSource)
+        }
+        return refusals.map { name, text in
+            ClusterFinding(
+                .storeRefuses, of: name, isOutdated ? .critical : .warning,
+                "The store refuses a request of \(name.printable)\(isOutdated ? ", and the table may be out of date" : "")\n  \(text.printable)"
+            )
         }
     }
 
@@ -33,12 +51,15 @@ extension ClusterReport {
                     .unreachable, .warning, "No member responds: the table shows the data in the store",
                     remedy: "check the agents, and that this host can reach their REST API"))
         }
+        let refusals = refusalFindings
+        found += refusals
         let repair = "start the store's servers until a majority of them is up, or repair the network to them"
         if isFailsafeActive {
-            let text = "Failsafe mode: active (the store is unreachable; the table may be out of date)"
-            return found + [ClusterFinding(.failsafe, .warning, text, remedy: repair)]
+            let cause = refusals.isEmpty ? "is unreachable" : "refuses requests"
+            let text = "Failsafe mode: active (the store \(cause); the table may be out of date)"
+            return found + [ClusterFinding(.failsafe, .warning, text, remedy: refusals.isEmpty ? repair : nil)]
         }
-        guard lacksStore else {
+        guard lacksStore, refusals.isEmpty else {
             return found
                 + cutFromStore.map { member, silence in
                     ClusterFinding(
@@ -57,8 +78,13 @@ extension ClusterReport {
                 : "The leader stops accepting writes before its lease expires"
         let text =
             "The store \(age ?? "is unreachable"), and the table may be out of date. \(effect)" + quote(latest?.member)
-        return found + [ClusterFinding(.store, .critical, text, remedy: repair)]
+        return found + [
+            ClusterFinding(.store, .critical, text, remedy: isPaused ? repair : "\(repair). \(Self.withoutStore)")
+        ]
     }
+
+    package static let withoutStore =
+        "If that takes too long, see \"Writes without the store\" in docs/tasks/outages.md"
 
     var leaderFindings: [ClusterFinding] {
         var found: [ClusterFinding] = []

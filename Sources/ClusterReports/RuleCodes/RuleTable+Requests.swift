@@ -105,8 +105,15 @@ extension RuleTable {
         The agent waits for a response from the store.
         If this persists, run `matriarch doctor`.
 
+        store.refuses
+        The store responds, but refuses a request because of a missing permission, a quota or a lack of space. The agent repeats the request. A failover may be impossible meanwhile.
+        Do what the message says. `matriarch doctor` tests the permissions, and shows ZooKeeper's quotas.
+
+        store.accepts
+        The store has accepted the request that it had refused.
+
         store.unreachable
-        The store is unreachable, or refuses this member's requests.
+        The store is unreachable.
         Run `matriarch doctor`, which tests the connection and reports the cause.
 
         store.readOnly

@@ -23,6 +23,8 @@ public struct AgentStatus: Sendable {
     public var storeLastSeen: WallTime?
     /// Since when the store could not notify the agent of changes; nil if it can. Then the view is up to date.
     public var storeSilentSince: Instant?
+    /// A request that the store refuses, with the key and the remedy.
+    public var storeRefusal: String?
     /// Until then the leader key is certainly ours.
     public var leaderUntil: Instant?
     /// The term we hold, or held last.

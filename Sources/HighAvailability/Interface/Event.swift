@@ -163,6 +163,8 @@ public struct InstanceStart: Hashable, Sendable {
     public var twin: Timeline?
     /// Whether an agent has last seen this data as this member's standby, although it has no `standby.signal`.
     public var wasStandby = false
+    /// The server from which a stopped standby would stream if it were started with its present files.
+    public var lastUpstream: UpstreamTarget?
     /// Whether `postmaster.pid` says that the running server has begun to accept connections.
     public var isServerReady = false
     /// Whether pg_rewind was interrupted: the data is a mixture of two servers'.

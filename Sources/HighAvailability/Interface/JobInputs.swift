@@ -125,4 +125,11 @@ extension HAMachine {
     package var jobInputs: JobInputs { JobInputs(world) }
     package var duties: Duties { Duties(world) }
     package var identity: MemberIdentity { world.identity }
+
+    /// Whether this member holds the lease, or may need it without delay.
+    package var expectsLease: Bool {
+        if !world.lease.isNone { return true }
+        let isElectionNear = world.view?.leader == nil || world.election.isUnderWay || world.isCandidate
+        return isElectionNear || world.mayTakeOver && world.isSynchronous
+    }
 }

@@ -67,6 +67,8 @@ public enum StoreEvent: Hashable, Sendable {
     case renewed(EffectID, RenewalOutcome)
     case released(EffectID, ChangeOutcome)
     case expiredLeader(EffectID, ChangeOutcome)
+    /// One of the failures above, which is due to a missing permission, a quota or a lack of space.
+    indirect case refused(StoreEvent)
 
     /// Keys have changed.
     case changed
@@ -83,6 +85,7 @@ public enum StoreEvent: Hashable, Sendable {
             .viewFailed(let id, _), .committed(let id, _), .renewed(let id, _), .released(let id, _),
             .expiredLeader(let id, _), .exchanged(let id, _, _):
             id
+        case .refused(let failure): failure.effect
         case .changed, .connected, .disconnected, .sessionLost, .sessionChanged: nil
         }
     }

@@ -99,6 +99,8 @@ package struct ClusterReport: Sendable {
     package var isFailsafeActive: Bool
     /// The store is unreachable, and this is what a member last knew.
     package var isOutdated: Bool
+    /// What the store refuses to the member that has answered. It is not among the members if its own key is refused.
+    package var refusalAtSource: (member: String, text: String)?
     package var scheduledSwitchover: Switchover?
     package var zones: [Zone]
     /// In asynchronous mode, the only members that may lead, if logical replication clients wait for them.
@@ -146,6 +148,11 @@ package struct ClusterReport: Sendable {
         isPaused = object["pause"]?.bool ?? false
         isFailsafeActive = object["failsafe_mode_is_active"]?.bool ?? false
         isOutdated = own?["outdated"]?.bool == true
+        if let member = own?["store_refusal"]?["member"]?.string,
+            let text = ReportedHealth.line(own?["store_refusal"]?["text"])
+        {
+            refusalAtSource = (member, text)
+        }
         scheduledSwitchover = object["scheduled_switchover"]?.object.map {
             Switchover(
                 at: $0["at"]?.string ?? "", from: $0["from"]?.string, to: $0["to"]?.string, site: $0["site"]?.string)
@@ -228,7 +235,16 @@ public enum ClusterDocument {
     package static func outdated(_ status: AgentStatus) -> JSONObject {
         let own: JSONValue = ["name": .string(status.name), "role": "replica", "state": .string(status.state.rawValue)]
         let document = status.view.map { make(view: $0) } ?? ["members": [own]]
-        return document.merging(["scope": .string(status.scope), Member.ownField: ["outdated": true]])
+        return addingRefusal(of: status, to: document).merging([
+            "scope": .string(status.scope), Member.ownField: ["outdated": true],
+        ])
+    }
+
+    package static func addingRefusal(of status: AgentStatus, to document: JSONObject) -> JSONObject {
+        guard let text = status.storeRefusal else { return document }
+        return document.merging([
+            Member.ownField: ["store_refusal": ["member": .string(status.name), "text": .string(text)]]
+        ])
     }
 
     /// The role for people. It follows from the leader key and `/sync`, and is never stored.

@@ -19,6 +19,7 @@ package struct MemberDetails: Sendable {
     package let storeSilence: Duration?
     /// The same for each member that does not respond.
     package let silentMembers: [String: Duration]
+    package let storeRefusal: String?
     /// Empty if PostgreSQL is not running, and in older releases.
     package let parameters: [ServerParameter]
 
@@ -36,6 +37,7 @@ package struct MemberDetails: Sendable {
         archiveEnd = json["archive"]?["end"]?.string.flatMap { LSN(text: $0) }
         parameters = ServerParameter.all(in: json["parameters"])
         storeSilence = Duration(reported: json["store_silent_ms"])
+        storeRefusal = ReportedHealth.line(json["store_refusal"])
         let silent = json["silent_ms"]?.object?.members ?? []
         silentMembers = silent.reduce(into: [:]) { $0[$1.key] = Duration(reported: $1.value) }
     }
@@ -51,6 +53,7 @@ package struct MemberDetails: Sendable {
                 ["path": .string($0.path), "free_bytes": .integer(Int64(clamping: $0.bytes))]
             } ?? .null,
             "store_silent_ms": status.storeSilentSince.map { .integer((now - $0).milliseconds) } ?? .null,
+            "store_refusal": status.storeRefusal.map(JSONValue.string) ?? .null,
             "silent_ms": .object(JSONObject(silent.map { ($0.key, .integer((now - $0.value).milliseconds)) })),
             "slots": .array(
                 (sample?.slots ?? []).map { slot in

@@ -60,9 +60,32 @@ struct ClusterAccess: Sendable {
     /// Asks all known addresses at once; the first successful `GET /cluster` wins.
     /// - Parameter mayBeOutdated: whether a member that cannot reach the store may answer with what it last knew.
     func report(mayBeOutdated: Bool = false) async throws -> ClusterReport {
-        let path = mayBeOutdated ? "/cluster?outdated=true" : "/cluster"
+        let heard = await askMembers(mayBeOutdated ? "/cluster?outdated=true" : "/cluster")
+        let report: ClusterReport
+        do {
+            report = try await stored(insteadOf: heard)
+        } catch  where !mayBeOutdated {
+            throw await lackOfStore() ?? error
+        }
+        return try checked(report)
+    }
+
+    /// Nil unless a member says that it cannot use the store. While it waits for the store, it seems not to respond.
+    private func lackOfStore() async -> CommandFailure? {
+        guard case .success(let known) = await askMembers("/cluster?outdated=true"),
+            known.isOutdated || known.isFailsafeActive
+        else { return nil }
+        let fact = "this command needs the store, and the member cannot read the store"
+        if let refusal = known.refusalAtSource { return CommandFailure("\(fact): \(refusal.text.printable)") }
+        return CommandFailure(
+            "\(fact) (\(known.source ?? "")).\nRepair the store, or the network to it. "
+                + (known.isFailsafeActive ? "Failsafe mode keeps the primary up meanwhile" : ClusterReport.withoutStore)
+        )
+    }
+
+    private func askMembers(_ path: String) async -> Result<ClusterReport, CommandFailure> {
         typealias Heard = Result<ClusterReport, CommandFailure>
-        let heard = await withTaskGroup(of: Heard.self) { group -> Heard in
+        return await withTaskGroup(of: Heard.self) { group -> Heard in
             for base in configuration.bases {
                 group.addTask {
                     switch await api.get(path, from: base, within: Self.patience) {
@@ -93,7 +116,7 @@ struct ClusterAccess: Sendable {
                 }
             }
             if let outdated { return .success(outdated) }
-            if !mayBeOutdated, complaints.contains(where: { $0.hasSuffix(Self.lacksStore) }) {
+            if path == "/cluster", complaints.contains(where: { $0.hasSuffix(Self.lacksStore) }) {
                 return .failure(CommandFailure(complaints.sorted().joined(separator: "; ") + "; see `matriarch list`"))
             }
             return .failure(
@@ -101,7 +124,9 @@ struct ClusterAccess: Sendable {
                     "no member's REST API responded (\(complaints.sorted().joined(separator: "; "))); "
                         + "give the address of another member with --url http://host:port"))
         }
-        let report = try await stored(insteadOf: heard)
+    }
+
+    private func checked(_ report: ClusterReport) throws -> ClusterReport {
         if let wanted = configuration.scope, let scope = report.scope, wanted != scope {
             throw CommandFailure(
                 "the member that answered belongs to cluster '\(scope)', but the configuration is for '\(wanted)'"
@@ -187,6 +212,7 @@ struct ClusterAccess: Sendable {
             }
         }
         if let refusal { return refusal }
+        if ["/config", "/history"].contains(path), let failure = await lackOfStore() { throw failure }
         throw CommandFailure(
             complaints.isEmpty
                 ? "the cluster has no members" : "no member responded: \(complaints.joined(separator: "; "))")

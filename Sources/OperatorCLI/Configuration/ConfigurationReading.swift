@@ -1,10 +1,14 @@
 package import AgentConfiguration
 import ChildProcesses
 import ClusterModel
+import ClusterStore
 import ConfigurationTree
+import Dispatch
 import Glibc
 import Logging
 package import PluginInterfaces
+import Synchronization
+import SystemServices
 
 /// Reads configurations for commands. Less strict than the agent, because a command needs little of them.
 package enum ConfigurationReading {
@@ -174,12 +178,27 @@ package enum ConfigurationReading {
             if place.mustExist, try factory.isMissing(settings.store.node) {
                 throw CommandFailure("the store of \(path) does not exist yet")
             }
-            return OpenedStore(
-                store: try factory.makeStore(settings.store.node, context), section: settings.store.name, scope: scope,
-                root: root)
+            let store = try factory.makeStore(settings.store.node, context)
+            if let servers = settings.stateDirectory.flatMap(discoveredServers) {
+                store.restore(discoveredServers: servers)
+            }
+            return OpenedStore(store: store, section: settings.store.name, scope: scope, root: root)
         } catch {
             throw CommandFailure("\(error)")
         }
+    }
+
+    /// What this host's agent has saved, if this user may read it. A disk that hangs must not hold up the command.
+    private static func discoveredServers(in stateDirectory: String) -> [UInt8]? {
+        let bytes = Mutex<[UInt8]?>(nil)
+        let done = DispatchSemaphore(value: 0)
+        startBlocking {
+            let read = SystemFiles.read(stateDirectory + "/" + ClusterStore.serversFile, limit: 1 << 16)
+            bytes.withLock { $0 = read }
+            done.signal()
+        }
+        _ = done.wait(timeout: .now() + .seconds(1))
+        return bytes.withLock { $0 }
     }
 
     /// The process's environment.

@@ -83,7 +83,16 @@ public struct ConnectionTarget: Hashable, Sendable {
 
     /// The server that a connection string names; nil if there is none that can be compared.
     static func upstream(in text: String) -> PostgresSample.Upstream? {
-        guard !text.isEmpty, let options = PQconninfoParse(text, nil) else { return nil }
+        let values = values(in: text)
+        guard let host = values["host"] ?? values["hostaddr"], let port = Int(values["port"] ?? "5432") else {
+            return nil
+        }
+        return PostgresSample.Upstream(host: host, port: port)
+    }
+
+    /// The options of a connection string; empty if it is invalid.
+    static func values(in text: String) -> [String: String] {
+        guard !text.isEmpty, let options = PQconninfoParse(text, nil) else { return [:] }
         defer { PQconninfoFree(options) }
         var values: [String: String] = [:]
         var option = options
@@ -91,10 +100,7 @@ public struct ConnectionTarget: Hashable, Sendable {
             if let value = option.pointee.val { values[String(cString: keyword)] = String(cString: value) }
             option += 1
         }
-        guard let host = values["host"] ?? values["hostaddr"], let port = Int(values["port"] ?? "5432") else {
-            return nil
-        }
-        return PostgresSample.Upstream(host: host, port: port)
+        return values
     }
 
     /// This server as the source of a base backup.

@@ -18,8 +18,11 @@ public struct StandbyStamp: Sendable {
         let isRecovering = ["standby.signal", "recovery.signal", "backup_label"].contains {
             Files.exists(directory + "/" + $0)
         }
-        return !isRecovering && (try? Files.readText(path)) == text
+        return !isRecovering && isOwn
     }
+
+    /// Whether this member has written it. Blocks.
+    var isOwn: Bool { (try? Files.readText(path)) == text }
 
     /// A failure is no reason not to start or to follow.
     func write(mode: UInt32) {

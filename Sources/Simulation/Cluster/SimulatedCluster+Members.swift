@@ -55,6 +55,7 @@ extension SimulatedCluster {
             hasSavedSession: resume, bootstrapVersion: node.bootstrapVersion, grants: grantFile(node),
             migration: record(of: node), slotNames: node.slotNames)
         begin.twin = node.twin
+        begin.lastUpstream = node.postgres.writtenUpstream
         begin.isServerReady =
             node.postgres.run?.isReady == true || node.sickness == .recoveryHangs
             || node.postgres.run?.hasCrashedBackend == true

@@ -317,6 +317,14 @@ package struct ModelPostgres {
         standbySlots = other.standbySlots
     }
 
+    /// The upstream in the files of a stopped standby.
+    var writtenUpstream: UpstreamTarget? {
+        guard run == nil, let lastRun, !lastRun.isPrimary, let name = lastRun.upstream else { return nil }
+        var target = UpstreamTarget(name: name, connURL: "postgres://\(name)/postgres", slot: lastRun.slot)
+        target.login = lastRun.login
+        return target
+    }
+
     /// Changes the files with which an operator would start it.
     mutating func followWhileDown(_ upstream: UpstreamTarget?) {
         _ = lastRun?.follow(upstream)

@@ -48,6 +48,20 @@ enum FailsafeRules {
             until: world.earliest(heard.grant.until, world.jobs.nextAt))
     }
 
+    /// This agent has started during an outage of the store, and the leader asks it for grants. The standby goes on where it has
+    /// stopped, as it would without an agent. One that had left the stream stays down, because it may have voted.
+    static func startWithoutStore(_ world: World) -> Verdict? {
+        guard world.view == nil, world.lease.isNone, world.control != nil, lastUpstream(world) != nil,
+            let grant = world.namedGrant, world.grants.holderURL != nil
+        else { return nil }
+        return world.later(world.jobs.nextAt) ?? followMeanwhile(world, grant.holder, [Fact("holder", grant.holder)])
+    }
+
+    private static func lastUpstream(_ world: World) -> UpstreamTarget? {
+        guard !world.settings.tags.isNoStream, !world.isStandbyCluster, world.namedGrant != nil else { return nil }
+        return world.server.receiving.inherited
+    }
+
     /// Meanwhile a server that is down can serve reads, and stream from the leader that has the grant. That leader's commits
     /// may be waiting for it.
     private static func followMeanwhile(_ world: World, _ holder: String, _ facts: [Fact]) -> Verdict? {
@@ -59,7 +73,7 @@ enum FailsafeRules {
             guard control.isStandby, !world.isTwin(on: world.timeline(of: control)) else { return nil }
             return Verdict(
                 "failsafe.follow", .action, "starting as a standby while the leader is running in failsafe mode", facts,
-                .startJob(.start(.standby(target))))
+                .startJob(.start(.standby(target ?? lastUpstream(world)))))
         }
         guard let target, world.isRunningStandby, world.server.receiving.upstream == .some(nil), !world.isVoteNeeded,
             world.namedGrant?.holder == holder, !world.mayBeTwin, world.dataTimeline.map(world.isTwin(on:)) == false

@@ -3,6 +3,8 @@ import ClusterModel
 /// What the current store answers and reports, and the session with it.
 extension HAMachine {
     mutating func handle(_ event: StoreEvent, from link: StoreLinkID) {
+        if link == world.store.id { noteRefusal(in: event) }
+        if case .refused(let failure) = event { return handle(failure, from: link) }
         if case .exchanged(let id, let outcome, let versions) = event {
             if link == world.store.id, !world.store.isOutdated(event), outcome.isCommitted {
                 if acquiredAsCandidate(id, versions) { return }
@@ -56,7 +58,7 @@ extension HAMachine {
             // A read that was sent before the store last answered says nothing new.
             if world.store.reads.sentAt >= world.store.lastSeenAt { trouble(why) }
         case .committed(let id, let outcome): committed(id, outcome)
-        case .exchanged: break
+        case .exchanged, .refused: break
         case .renewed(let id, let outcome): renewed(id, outcome)
         case .released(_, let outcome): released(outcome)
         case .expiredLeader(let id, let outcome): expiredLeader(id, outcome)

@@ -19,7 +19,7 @@ enum SessionRules {
         if let job = world.job?.job, !job.onlyWritesSettings { return "\(job.name) is under way" }
         if world.failsafe.lastRound > 0 { return "failsafe mode is active" }
         if world.rollback.loss != nil { return "the store has lost data, which is still being restored" }
-        if let trouble = world.store.trouble { return "the store does not respond: \(trouble)" }
+        if let trouble = world.store.trouble { return "\(world.store.condition): \(trouble)" }
         if world.settings.requiresGuard, world.guardian.armedTerm != term.fence {
             return "the guard does not enforce the lease yet"
         }

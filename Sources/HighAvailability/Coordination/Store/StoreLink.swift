@@ -81,8 +81,10 @@ package struct StoreLink: Hashable, Sendable {
     /// The commits in flight.
     package private(set) var commits: [EffectID: CommitPurpose] = [:]
 
-    /// Why the store does not answer; nil if it does.
+    /// Why the store cannot be used; nil if it can.
     private(set) var trouble: String?
+    private var isTroubleRefusal = false
+    var refusals = StoreRefusals()
     private(set) var lastSeen: WallTime?
     private(set) var lastSeenAt: Instant = .distantPast
     /// Since when the store could not notify this member of changes; nil if it can.
@@ -221,13 +223,22 @@ package struct StoreLink: Hashable, Sendable {
         lastSeen = moment.wall
         lastSeenAt = moment.now
         if trouble != nil { reads.forgetFailures() }
-        return trouble != nil
+        return isSilent
     }
 
-    /// Notes that the store does not answer. Returns whether that is news.
+    /// Notes that the store cannot be used. Returns whether it has just stopped answering.
     mutating func failed(_ why: String) -> Bool {
-        defer { trouble = why }
-        return trouble == nil
+        let wasSilent = isSilent
+        trouble = why
+        isTroubleRefusal = refusals.contains(why)
+        return isSilent && !wasSilent
+    }
+
+    private var isSilent: Bool { trouble != nil && !isTroubleRefusal }
+
+    /// For a message about what cannot be done without the store.
+    var condition: String {
+        trouble != nil && isTroubleRefusal ? "the store refuses a request" : "the store does not respond"
     }
 
     mutating func noteWatch(at now: Instant) {
@@ -304,6 +315,7 @@ package struct StoreLink: Hashable, Sendable {
         begunAfter = last
         reads.startOver(at: now)
         commits = [:]
+        refusals = StoreRefusals()
         isSessionDoubted = false
         trouble = nil
         guard let next else { return }

@@ -16,7 +16,7 @@ enum StoreRules {
         guard case .identifier = view.initialize else { return nil }
         if let later = world.later(max(world.jobs.nextAt, world.store.lastSeenAt + .seconds(1))) { return later }
         return Verdict(
-            "store.readOnly", .action, "the store does not respond: starting as a standby, to serve reads",
+            "store.readOnly", .action, "\(world.store.condition): starting as a standby, to serve reads",
             [Fact("timeline", control.timeline), Fact("trouble", world.store.trouble)],
             .startJob(.start(.standby(StandbyClusterRules.upstreamAtStart(world, control))))
         )

@@ -60,7 +60,7 @@ enum TakeoverRules {
         guard world.isRunningStandby, world.job == nil, !world.lacksSettings else {
             return "PostgreSQL on this member is not ready to be promoted"
         }
-        guard world.store.facts != nil, world.store.trouble == nil else { return "the store does not respond" }
+        guard world.store.facts != nil, world.store.trouble == nil else { return world.store.condition }
         guard world.isViewFresh else { return "the store has to be read again first" }
         return world.ownObjections.first { !$0.concernsPosition }.map { "this member cannot be promoted: \($0.text)" }
     }

@@ -55,7 +55,7 @@ extension HAMachine {
             }
         case .renewed(let id, let outcome): renewedNext(id, outcome)
         case .sessionChanged(let facts): world.migrations.running?.next.changed(facts)
-        case .glimpse, .exchanged, .released, .expiredLeader, .changed, .connected, .disconnected: break
+        case .glimpse, .exchanged, .released, .expiredLeader, .refused, .changed, .connected, .disconnected: break
         }
     }
 

@@ -13,7 +13,7 @@ enum CutOverRules {
         guard let cutOver = world.restore.cutOver, let view = world.view else { return unsettled(world) }
         if cutOver.phase == .committing { return .wait("restore.commit", committing) }
         if let fence = cutOver.term, world.term?.fence != fence { return abandon("\(world.me) has lost the lease") }
-        if let why = world.store.trouble { return abandon("the store does not respond: \(why)") }
+        if let why = world.store.trouble { return abandon("\(world.store.condition): \(why)") }
         guard world.isViewFresh, !world.store.isCommitting(.request), !world.store.isCommitting(.failover) else {
             // A running PostgreSQL needs the other rules meanwhile. One that was stopped must stay down.
             return cutOver.hasStoppedServer ? waitWhileDown(world, cutOver) : nil

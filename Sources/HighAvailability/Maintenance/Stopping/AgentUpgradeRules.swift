@@ -34,7 +34,7 @@ enum AgentUpgradeRules {
         }
         if world.failsafe.isActive || world.namedGrant != nil { return "the cluster is running in failsafe mode" }
         guard world.view != nil, world.store.facts != nil, world.store.trouble == nil else {
-            return "the store does not respond"
+            return world.store.condition
         }
         guard let deadlines = world.term?.deadlines else { return nil }
         let needed = max(leastLease, deadlines.granted / 3)

@@ -27,6 +27,7 @@ extension HAMachine {
         if let areUsed = world.server.startSettings.begin(job) { emit(.useLastSettings(areUsed)) }
         noteNames(for: job)
         world.bypass.jobBegins(job)
+        world.server.receiving.jobBegins(job)
         if job.replacesMembersData { noteIncomplete(true) }
         emit(.startJob(id, job))
     }

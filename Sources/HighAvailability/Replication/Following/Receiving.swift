@@ -16,6 +16,9 @@ package struct Receiving: Hashable, Sendable {
     /// A member that lacks the WAL which this standby needs, although the tag `replicatefrom` names it.
     private var avoided: String?
     private var avoidedUnder: Fence?
+    /// The upstream in the files that an earlier instance has left, until a job replaces them. A standby removes it from its
+    /// files before it votes.
+    private(set) var inherited: UpstreamTarget?
     var calls = ReceiverCalls()
     var catchUp = CatchUp()
     var check = UpstreamCheck()
@@ -26,6 +29,14 @@ package struct Receiving: Hashable, Sendable {
     package mutating func follow(_ upstream: UpstreamTarget?, at now: Instant) {
         self.upstream = .some(upstream)
         upstreamSince = now
+    }
+
+    mutating func inherit(_ upstream: UpstreamTarget?) {
+        inherited = upstream
+    }
+
+    mutating func jobBegins(_ job: Job) {
+        if job != .start(.standby(inherited)) { inherited = nil }
     }
 
     /// Streams from the leader instead of this member, until another one leads.
