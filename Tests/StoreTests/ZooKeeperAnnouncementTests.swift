@@ -56,6 +56,27 @@
             }
         }
 
+        /// The first server is configured and announced, the second only announced, and the third only configured. Each letter
+        /// says whether it serves, is electing, is down, or belongs to a new ensemble.
+        @Test(arguments: [
+            ("sss", [1]), ("dss", [2]), ("ess", [2, 1]), ("ees", [1]), ("des", [2]), ("dds", [3]), ("dsn", [2]),
+            ("ddn", [1, 2]),
+        ])
+        func `a retired host is the last resort`(states: String, wanted: [Int]) {
+            let answers: [Character: ServerProbe] = [
+                "s": ServerProbe(role: .follower, newest: 100), "e": ServerProbe(role: nil),
+                "n": ServerProbe(role: .leader, newest: 5),
+            ]
+            let all = (1...3).map { ServerAddress(host: "zk", port: $0) }
+            let choice = ServerChoice(
+                configured: [all[0]], announced: [all[0], all[1]], retired: [all[2]], announcedBy: 100)
+            let best = choice.best { servers in
+                ServerSurvey(
+                    servers: servers, answers: servers.map { answers[Array(states)[$0.port - 1]] }, fastest: nil)
+            }
+            #expect(best.offer.map(\.port) == wanted)
+        }
+
         @Test func `the first announcement must list a configured server`() throws {
             let route = try route("127.0.0.1:1")
             let strangers = announcement("127.0.0.1:8:9;3", "127.0.0.1:8:9;4")

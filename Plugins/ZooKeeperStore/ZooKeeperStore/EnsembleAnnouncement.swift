@@ -26,6 +26,8 @@
         }
 
         private let servers: [Server]
+        /// The transaction that has made this configuration.
+        let version: UInt64
         private let value: [UInt8]
 
         /// Nil for an ensemble without `reconfig`, which has the version 0, and for anything unreadable.
@@ -41,6 +43,7 @@
             }
             guard version > 0, !servers.isEmpty else { return nil }
             self.servers = servers
+            self.version = version
             self.value = value
         }
 

@@ -232,7 +232,7 @@
                                 in: .nanoseconds(limit.nanosecondsClamped)
                             ) { [weak self] in
                                 self?.state.withLock { $0.gates[target]?.handshakeLimit.timedOut(after: limit) }
-                                self?.note("no TLS handshake within \(limit)", target)
+                                self?.note("no TLS handshake within \(limit.milliseconds) ms", target)
                                 ready.fail(SettingProblem(key: "use_ssl", message: "timed out"))
                                 upstream.close(mode: .all, promise: nil)
                             }

@@ -23,6 +23,8 @@
             var announcement: EnsembleAnnouncement?
             /// The addresses to connect to for the announced servers.
             var reserve: [ServerAddress] = []
+            /// Those of the configured servers that are not announced.
+            var retired: Set<ServerAddress> = []
             var surveyLimit = GrowingLimit()
             var longestLimit = Duration.zero
             var expectsLease: Bool?
@@ -66,6 +68,7 @@
                 if Set(state.servers) != Set(settings.servers) || !settings.followsReconfig { state.announcement = nil }
                 // They are resolved again, so that none is left without TLS.
                 state.reserve = []
+                state.retired = []
                 state.followsReconfig = settings.followsReconfig
                 state.servers = settings.servers
                 state.connectTimeout = settings.connectTimeout
@@ -173,8 +176,13 @@
                 if let forwarder { forwarder.entrance(to: target) } else { target.server }
             }
             let reserve = announced.compactMap(entrance)
-            state.withLock { if $0.forwarder === forwarder { $0.reserve = reserve } }
-            return configured.isEmpty ? reserve : configured.compactMap(entrance)
+            let addresses = configured.compactMap(entrance)
+            state.withLock { state in
+                guard state.forwarder === forwarder else { return }
+                state.reserve = reserve
+                state.retired = reserve.isEmpty ? [] : Set(addresses).subtracting(reserve)
+            }
+            return addresses.isEmpty ? reserve : addresses
         }
 
         private static func resolve(_ servers: [ServerAddress]) -> [Forwarder.Target] {
@@ -207,20 +215,19 @@
             }
         }
 
-        /// Probes the configured servers, and the announced ones only if none of those serves. An owner may want clients to
-        /// stay on the servers that they were given. Blocks.
+        /// Finds the servers to use now. Blocks.
         ///
         /// - Parameter limit: nil for one that grows while all servers are slow.
         func survey(_ configured: [ServerAddress], within limit: Duration? = nil) -> ServerSurvey {
             let usual = limit ?? probeLimit
             let longest = limit ?? state.withLock { $0.surveyLimit.value(usually: usual, atMost: $0.longestLimit) }
             let began = SystemClock.now()
-            var survey = ServerSurvey(configured, within: usual, orUpTo: longest)
-            let reserve = reserve
-            if survey.serving.isEmpty, !reserve.allSatisfy(configured.contains) {
-                let announced = ServerSurvey(reserve.shuffled(), within: usual, orUpTo: longest)
-                if !announced.serving.isEmpty || survey.alive.isEmpty && !announced.alive.isEmpty { survey = announced }
+            let choice = state.withLock { state in
+                ServerChoice(
+                    configured: configured.filter { !state.retired.contains($0) }, announced: state.reserve.shuffled(),
+                    retired: configured.filter(state.retired.contains), announcedBy: state.announcement?.version ?? 0)
             }
+            let survey = choice.best { ServerSurvey($0, within: usual, orUpTo: longest) }
             state.withLock { state in
                 if let fastest = survey.fastest {
                     state.surveyLimit.succeeded(after: fastest)

@@ -11,7 +11,9 @@
         let answers: [ServerProbe?]
         /// How long the first answer took; nil if there was none.
         let fastest: Duration?
+    }
 
+    extension ServerSurvey {
         private final class Replies: Sendable {
             let ended = DispatchSemaphore(value: 0)
             let probes = Mutex<[ServerAddress: ServerProbe]>([:])

@@ -57,14 +57,16 @@
                 if survey.serving.count < survey.servers.count { planMove(afterConnecting: false) }
                 return
             }
-            let isCalm = state.withLock { state in
-                guard state.placement.plans == plan, state.handle?.isIdle == true else { return false }
+            let isWanted = state.withLock { state in
+                guard state.placement.plans == plan else { return false }
                 state.placement.left = generation
                 state.offered = survey.serving
                 return true
             }
-            guard isCalm else { return planMove(afterConnecting: false) }
-            leave(connection: generation, for: [target] + survey.serving.filter { $0 != target }.shuffled())
+            let servers = [target] + survey.serving.filter { $0 != target }.shuffled()
+            if isWanted, !leave(connection: generation, for: servers, onlyIfIdle: true) {
+                planMove(afterConnecting: false)
+            }
         }
 
         // MARK: Reconnecting

@@ -1,5 +1,6 @@
 #if ZooKeeper
     import Dispatch
+    import Glibc
     import SystemServices
     import ClusterModel
     import PluginInterfaces
@@ -106,9 +107,14 @@
                 return state.offered
             }
             guard servers.contains(where: route.admits) else { return }
-            // Requests without an answer would be lost. The server answers in order.
-            _ = await live.handle.exists(paths.base, watch: false).wait(until: SystemClock.now() + .milliseconds(200))
-            queue.async { live.handle.setServers(servers) }
+            let deadline = SystemClock.now() + .milliseconds(200)
+            await blocking { [self] in
+                while phase == .connected(live.generation),
+                    !leave(connection: live.generation, for: servers, onlyIfIdle: SystemClock.now() < deadline)
+                {
+                    usleep(500)
+                }
+            }
         }
 
         /// A request timed out. If only this server does not answer, uses another one.
@@ -132,12 +138,14 @@
             }
         }
 
-        /// Drops a connection on purpose. The library tries the servers in this order.
-        func leave(connection generation: Int, for servers: [ServerAddress]) {
-            guard let handle = state.withLock({ $0.phase == .connected(generation) ? $0.handle : nil }) else { return }
+        /// Drops a connection on purpose, and returns whether it has. The library tries the servers in this order.
+        @discardableResult
+        func leave(connection generation: Int, for servers: [ServerAddress], onlyIfIdle: Bool = false) -> Bool {
+            let handle = state.withLock { $0.phase == .connected(generation) ? $0.handle : nil }
             let before = SystemClock.now()
-            handle.setServers(servers)
+            guard handle?.setServers(servers, onlyIfIdle: onlyIfIdle) == true else { return false }
             state.withLock { $0.ledger?.drop(connection: generation, during: before...SystemClock.now()) }
+            return true
         }
 
         // MARK: Use

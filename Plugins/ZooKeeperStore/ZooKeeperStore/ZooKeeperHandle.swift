@@ -164,9 +164,6 @@
             return reply
         }
 
-        /// Whether no request would be lost with the connection. The server answers in order.
-        var isIdle: Bool { isLastAnswered.withLock { $0() } }
-
         private var context: UnsafeMutableRawPointer? { UnsafeMutableRawPointer(bitPattern: token) }
 
         @discardableResult
@@ -195,14 +192,20 @@
         /// This needs two calls: the library (measured with 3.8.0) treats lists of the same length as equal if their
         /// addresses are, whatever the ports, and then keeps a connection that it should drop. Passing a completely
         /// different list first avoids this.
-        func setServers(_ servers: [ServerAddress]) {
+        ///
+        /// - Parameter onlyIfIdle: do nothing, and return false, while a request has no reply. The library would take the first
+        ///   reply on the next connection for a protocol error, and drop that connection too.
+        @discardableResult
+        func setServers(_ servers: [ServerAddress], onlyIfIdle: Bool = false) -> Bool {
             let hosts = servers.map(\.description).joined(separator: ",")
-            pointer.withLock { handle in
-                guard let handle else { return }
+            return pointer.withLock { handle in
+                // The server answers in order.
+                guard let handle, !onlyIfIdle || isLastAnswered.withLock({ $0() }) else { return false }
                 zoo_set_servers(handle.raw, Self.nobody)
                 zoo_set_servers(handle.raw, hosts)
                 // The library's thread is waiting for the closed socket; a request wakes it.
                 _ = zoo_aexists(handle.raw, "/", 0, { _, _, _ in }, nil)
+                return true
             }
         }
 
