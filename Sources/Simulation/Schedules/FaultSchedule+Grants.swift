@@ -38,6 +38,17 @@ extension FaultSchedule {
             cluster.start(standby, resume: true)
             stage.wait(40_000)
         },
+        grant("the standby forgets it while the leader key is still there") { stage in
+            let (cluster, standby) = (stage.cluster, stage.others[0])
+            cluster.cutStore(stage.old)
+            stage.wait("the standby grants", within: .seconds(30)) { _ in standby.grants?.holder == stage.old.name }
+            stage.wait(Int(cluster.ttl.milliseconds) / 3)
+            cluster.killAgent(standby)
+            standby.grants = nil
+            cluster.cut(standby, from: [stage.old], oneWay: false)
+            cluster.start(standby, resume: true)
+            stage.wait(60_000)
+        },
         grant("a standby that was not asked returns, and is cut off") { stage in
             let (cluster, standby) = (stage.cluster, stage.others[0])
             stage.stopAgent(standby)

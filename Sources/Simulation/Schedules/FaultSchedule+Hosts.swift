@@ -287,9 +287,11 @@ extension FaultSchedule {
         let (cluster, second) = (stage.cluster, stage.others[0])
         cluster.killHost(stage.old)
         stage.waitForService(otherThan: stage.old, within: 40_000)
-        cluster.cut(second, from: [stage.old], oneWay: false)
         stage.old.postgres.rewindEnd = .failed("it failed")
         cluster.startHost(stage.old)
+        // No rewind begins without the history of the leader's server.
+        stage.wait("it begins to rewind", within: .seconds(30)) { $0.said(stage.old.name, "rejoin.rewind") }
+        cluster.cut(second, from: [stage.old], oneWay: false)
         stage.wait("it gives up rewinding", within: .seconds(30)) { $0.said(stage.old.name, "rejoin.giveUpRewind") }
         cluster.killHost(second)
         stage.wait(35_000)
@@ -357,6 +359,12 @@ extension FaultSchedule {
         name: "host: ttl is far too long, and is corrected", members: 2, mode: .off, hasFailsafe: true, placings: 1
     ) { stage in
         let cluster = stage.cluster
+        // How long a member waits that has lost its record must not grow with the mistake.
+        let standby = stage.others[0]
+        cluster.killAgent(standby)
+        standby.grants = nil
+        cluster.start(standby, resume: true)
+        stage.wait(5000)
         // The members answer a request for grants before the store has moved the key.
         cluster.storeDelay = .milliseconds(20)
         cluster.begin(Fault(.mistakenTTL, at: .zero, lasts: .seconds(20), target: 0))
