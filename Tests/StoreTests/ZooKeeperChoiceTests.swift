@@ -51,6 +51,30 @@
                 await store.close()
             }
 
+            @Test func `a session that is closed while reads are under way ends at once`() async throws {
+                let server = try await SharedZooKeeper.shared.server()
+                let observer = openZooKeeper([server.address], root: "/service/closing/")
+                for number in 1...20 {
+                    let store = openZooKeeper([server.address], root: "/service/closing/")
+                    let session = try await store.openSession(
+                        SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
+                    let key = StoreWrite.create("members/pg\(number)", [], .session(session.id))
+                    #expect(
+                        await store.commit(
+                            StoreTransaction(id: TransactionID(1), compares: [], writes: [key]), within: patience
+                        ).isCommitted)
+                    let live = try await store.connection().ready(until: SystemClock.now() + patience)
+                    for _ in 1...50 { _ = live.handle.exists("/service/closing", watch: false) }
+                    await session.close(abandon: false)
+                    await store.close()
+                }
+                let areGone = await eventually(within: patience) {
+                    (try? await observer.read(.all, .linearizable, within: patience))?.entries.isEmpty == true
+                }
+                #expect(areGone)
+                await observer.close()
+            }
+
             @Test func `the limits of the handshake and of the probe grow with a slow server`() async throws {
                 let certificates = try TestCertificates()
                 let pair = try certificates.make("server")

@@ -178,7 +178,8 @@
             let reserve = announced.compactMap(entrance)
             let addresses = configured.compactMap(entrance)
             state.withLock { state in
-                guard state.forwarder === forwarder else { return }
+                // A failure of DNS does not make a retired host a member again.
+                guard state.forwarder === forwarder, !reserve.isEmpty || state.announcement == nil else { return }
                 state.reserve = reserve
                 state.retired = reserve.isEmpty ? [] : Set(addresses).subtracting(reserve)
             }
@@ -245,6 +246,7 @@
         var announced: [ServerAddress] { state.withLock { $0.addresses(of: $0.announcement) } }
         /// The addresses to connect to, as ``addresses()`` has last resolved them.
         var reserve: [ServerAddress] { state.withLock { $0.reserve } }
+        var retired: Set<ServerAddress> { state.withLock { $0.retired } }
         var savedAnnouncement: [UInt8]? { state.withLock { $0.announcement?.saved(for: $0.servers) } }
 
         func restore(announcement saved: [UInt8]) {

@@ -98,13 +98,14 @@
         /// Connects again, because this confirms the session sooner than further proofs through this follower. Not more
         /// often than three times in a lifetime: that is about how long a connect confirms enough.
         func connectAgain(_ live: Live) async {
+            let retired = route.retired
             let servers = state.withLock { state -> [ServerAddress] in
                 let now = SystemClock.now()
                 guard state.phase == .connected(live.generation), let ledger = state.ledger,
                     now - state.lastMove > ledger.lifetime / 3
                 else { return [] }
                 state.lastMove = now
-                return state.offered
+                return state.offered.filter { !retired.contains($0) }
             }
             guard servers.contains(where: route.admits) else { return }
             let deadline = SystemClock.now() + .milliseconds(200)
@@ -196,6 +197,13 @@
             }
             let why =
                 state.trouble ?? route.trouble ?? (refusal == nil ? "no server answers" : "a server does not answer")
+            if !route.retired.isEmpty {
+                let announced = route.announced.map(\.description).joined(separator: ", ")
+                return StoreError(
+                    .unreachable,
+                    "cannot reach ZooKeeper at \(announced), which the ensemble has announced: \(why); check that it runs, "
+                        + "or correct zookeeper.hosts, or turn zookeeper.follow_reconfig off")
+            }
             return StoreError(
                 .unreachable,
                 "cannot reach ZooKeeper at \(route.hosts): \(why); check that it runs, and zookeeper.hosts"

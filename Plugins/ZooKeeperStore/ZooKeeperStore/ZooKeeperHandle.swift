@@ -4,6 +4,7 @@
     import ConfigurationTree
     import Dispatch
     import Glibc
+    import PluginInterfaces
     import Synchronization
 
     /// One operation of a ZooKeeper transaction.
@@ -222,6 +223,10 @@
         /// With `abandon`, the server is not notified, so the session exists until it is resumed or expires.
         func close(abandon: Bool) {
             guard let handle = takePointer() else { return }
+            // The library takes any reply for that to its last request, and resets the connection. The server may then miss the
+            // end of the session.
+            let deadline = SystemClock.now() + .milliseconds(500)
+            while !abandon, !isLastAnswered.withLock({ $0() }), SystemClock.now() < deadline { usleep(1000) }
             Self.dispose(handle, token: token, abandon: abandon)
         }
 
