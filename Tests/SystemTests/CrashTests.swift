@@ -6,6 +6,35 @@ import Testing
 
 /// Faults whose remedy must not cost a copy of the database, or every promotion.
 @Suite(.serialized) struct CrashTests {
+    /// The files are those of a standby whose new primary was lost after it had sent so many bytes.
+    @Test(.timeLimit(.minutes(30)), arguments: [0, 131_072])
+    func `a standby that has received only the beginning of a new timeline's segment is promoted`(received: Int)
+        async throws
+    {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 2
+        try await TestCluster.with(plan) { cluster in
+            let leader = try cluster.leader()
+            let standby = try #require(cluster.members.first { $0 !== leader })
+            _ = try cluster.query(leader, "create table orders as select generate_series(1, 20000)")
+            let end = try cluster.query(leader, "select pg_current_wal_flush_lsn()")
+            let parent = try cluster.query(leader, "select pg_walfile_name('\(end)')")
+            try cluster.waitUntilReplayed(from: leader, by: standby)
+            try cluster.killAll(cluster.members)
+            let child = "00000002" + parent.dropFirst(8)
+            let script = """
+                cd \(standby.dataDirectory)/pg_wal && printf '1\\t\(end)\\tno recovery target specified\\n' >00000002.history &&
+                head -c \(received) \(parent) >\(child) && truncate -r \(parent) \(child)
+                """
+            let made = try CommandResult.run(
+                ["/bin/sh", "-c", script], account: cluster.environment.account, directory: standby.directory)
+            try check(made.status == 0, made.output)
+            try cluster.start(standby)
+            try waitUntil("it accepts writes", within: 90) { try cluster.isWritable(standby) }
+            try check(try cluster.query(standby, "select count(*) from orders") == "20000", "rows are lost")
+        }
+    }
+
     @Test(.timeLimit(.minutes(30)))
     func `a rewind that the leader's crash interrupts is repeated`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)

@@ -29,6 +29,7 @@ extension JobRunner {
                 try await files.prepareStart(
                     as: .standby(try standbySettings(upstream)), synchronousStandbyNames: standbyNames))
             try await TimelineNumbers.takeBack(dataDirectory: layout.dataDirectory)
+            try await removeUnreachedSegments()
             await copyLogicalSlots()
             server = postmaster(.replica)
             isStandby = true

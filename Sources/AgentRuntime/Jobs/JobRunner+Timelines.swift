@@ -39,6 +39,17 @@ extension JobRunner {
         }
     }
 
+    func removeUnreachedSegments() async throws(PostgresError) {
+        let removed = try await blocking { [layout] () throws(PostgresError) in
+            try TimelineAncestry.removeUnreachedSegments(dataDirectory: layout.dataDirectory)
+        }
+        for name in removed {
+            logger.warning(
+                "removed the WAL segment \(name), which ends before its timeline begins and hides the previous timeline's"
+            )
+        }
+    }
+
     /// Fetches what the WAL receiver would fetch a moment too late.
     private func fetchHistories(of leader: UpstreamTarget, after own: Timeline, through last: Timeline)
         async throws(PostgresError)

@@ -77,7 +77,7 @@ public struct DivergedWAL: Hashable, Sendable {
     }
 
     /// Whether a page was written for this place. PostgreSQL reuses old segments under new names, with their content.
-    private static func hasPage(_ path: String, at offset: UInt64, of start: LSN) -> Bool {
+    static func hasPage(_ path: String, at offset: UInt64, of start: LSN) -> Bool {
         // In an unknown format, every page may have been.
         if WALFormat.isUnknown(file: path) { return true }
         // The page's address is behind its magic number, flags and timeline.

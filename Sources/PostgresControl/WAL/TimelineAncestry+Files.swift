@@ -1,4 +1,5 @@
 public import ClusterModel
+import Glibc
 
 extension TimelineAncestry {
     /// Ends the reason in the history file of a timeline that an in-place restore has created. Descendants inherit the line.
@@ -40,6 +41,36 @@ extension TimelineAncestry {
             try UnarchivedWAL.markArchived(name, dataDirectory: dataDirectory)
             try Files.copyTree(Files.resolved(path), to: "\(dataDirectory)/pg_wal/\(name)")
         }
+    }
+
+    /// Removes the first segment of each later timeline if a stopped standby has received less of it than it has in the parent's
+    /// file. Returns their names. Blocks.
+    ///
+    /// A standby streams that segment from its beginning. If the new primary is lost before the switchpoint has arrived, the file has
+    /// no WAL of its own, but hides the parent's. PostgreSQL can then neither be promoted nor become consistent again.
+    package static func removeUnreachedSegments(dataDirectory: String) throws(PostgresError) -> [String] {
+        guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory), geometry.walBlockSize > 0
+        else { return [] }
+        let size = UInt64(geometry.walSegmentSize)
+        let directory = dataDirectory + "/pg_wal/"
+        var removed: [String] = []
+        for name in try Files.list(directory) ?? [] {
+            guard let segment = WALSegment(named: name, size: size), segment.name == name,
+                segment.timeline > max(control.timeline, control.minimumRecoveryTimeline),
+                let fork = (try? read(dataDirectory: dataDirectory, timeline: segment.timeline))?.ancestry.steps.last,
+                segment.start < fork.switchpoint, fork.switchpoint < segment.end
+            else { continue }
+            let lastShared = fork.switchpoint.bytes(aheadOf: segment.start) - 1
+            let page = lastShared - lastShared % UInt64(geometry.walBlockSize)
+            let parent = WALSegment(segment.start, fork.timeline, size: size).name
+            // A file that cannot be read proves nothing.
+            guard Files.read(directory + name, at: Int64(page), count: 16) != nil,
+                !DivergedWAL.hasPage(directory + name, at: page, of: segment.start),
+                DivergedWAL.hasPage(directory + parent, at: page, of: segment.start), unlink(directory + name) == 0
+            else { continue }
+            removed.append(name)
+        }
+        return removed
     }
 
     /// The history of the timeline that some data has reached. It has no ancestors if the file is missing.
