@@ -13,9 +13,10 @@ struct Cost: Sendable {
     var cause: String
     var isJustified: Bool
 
+    /// `primary.crashLoop` is none of them, because it concerns only a server that is already down.
     private static let rules: [String: Kind] = [
         "rejoin.clone": .copy, "standbyLeader.clone": .copy, "primary.giveWay": .kill, "primary.hangs": .kill,
-        "primary.crashLoop": .kill, "promote.stuck": .kill, "promote.repeat": .kill, "stall.giveWay": .kill,
+        "promote.stuck": .kill, "promote.repeat": .kill, "stall.giveWay": .kill,
         "stall.ordered": .kill,
     ]
 
