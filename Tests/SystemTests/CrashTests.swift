@@ -7,8 +7,10 @@ import Testing
 /// Faults whose remedy must not cost a copy of the database, or every promotion.
 @Suite(.serialized) struct CrashTests {
     /// The files are those of a standby whose new primary was lost after it had sent so many bytes.
-    @Test(.timeLimit(.minutes(30)), arguments: [0, 131_072])
-    func `a standby that has received only the beginning of a new timeline's segment is promoted`(received: Int)
+    @Test(.timeLimit(.minutes(30)), arguments: [(0, 2), (131_072, 3)])
+    func `a standby that has received only the beginning of a new timeline's segment is promoted`(
+        received: Int, timeline: Int
+    )
         async throws
     {
         var plan = ClusterPlan(.embedded)
@@ -21,9 +23,11 @@ import Testing
             let parent = try cluster.query(leader, "select pg_walfile_name('\(end)')")
             try cluster.waitUntilReplayed(from: leader, by: standby)
             try cluster.killAll(cluster.members)
-            let child = "00000002" + parent.dropFirst(8)
+            let child = "0000000\(timeline)" + parent.dropFirst(8)
             let script = """
-                cd \(standby.dataDirectory)/pg_wal && printf '1\\t\(end)\\tno recovery target specified\\n' >00000002.history &&
+                cd \(standby.dataDirectory)/pg_wal && for child in $(seq 2 \(timeline)); do
+                    printf '%s\\t\(end)\\tno recovery target specified\\n' $(seq $((child - 1))) >0000000$child.history
+                done &&
                 head -c \(received) \(parent) >\(child) && truncate -r \(parent) \(child)
                 """
             let made = try CommandResult.run(

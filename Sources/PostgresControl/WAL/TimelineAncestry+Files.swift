@@ -43,11 +43,11 @@ extension TimelineAncestry {
         }
     }
 
-    /// Removes the first segment of each later timeline if a stopped standby has received less of it than it has in the parent's
+    /// Removes the first segment of each later timeline if a stopped standby has received less of it than it has in an ancestor's
     /// file. Returns their names. Blocks.
     ///
     /// A standby streams that segment from its beginning. If the new primary is lost before the switchpoint has arrived, the file has
-    /// no WAL of its own, but hides the parent's. PostgreSQL can then neither be promoted nor become consistent again.
+    /// no WAL of its own, but hides the ancestor's. PostgreSQL then never becomes consistent again, or is promoted without that WAL.
     package static func removeUnreachedSegments(dataDirectory: String) throws(PostgresError) -> [String] {
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory), geometry.walBlockSize > 0
         else { return [] }
@@ -57,18 +57,20 @@ extension TimelineAncestry {
         for name in try Files.list(directory) ?? [] {
             guard let segment = WALSegment(named: name, size: size), segment.name == name,
                 segment.timeline > max(control.timeline, control.minimumRecoveryTimeline),
-                let fork = (try? read(dataDirectory: dataDirectory, timeline: segment.timeline))?.ancestry.steps.last,
-                segment.start < fork.switchpoint, fork.switchpoint < segment.end
+                let steps = (try? read(dataDirectory: dataDirectory, timeline: segment.timeline))?.ancestry.steps,
+                let fork = steps.last?.switchpoint, segment.start < fork, fork < segment.end
             else { continue }
-            let lastShared = fork.switchpoint.bytes(aheadOf: segment.start) - 1
-            let page = lastShared - lastShared % UInt64(geometry.walBlockSize)
-            let parent = WALSegment(segment.start, fork.timeline, size: size).name
-            // A file that cannot be read proves nothing.
-            guard Files.read(directory + name, at: Int64(page), count: 16) != nil,
-                !DivergedWAL.hasPage(directory + name, at: page, of: segment.start),
-                DivergedWAL.hasPage(directory + parent, at: page, of: segment.start), unlink(directory + name) == 0
-            else { continue }
-            removed.append(name)
+            // The parent may have no WAL of its own, and so no file.
+            let hidesAncestor = steps.filter { $0.switchpoint > segment.start }.contains { step in
+                let lastShared = min(step.switchpoint, fork).bytes(aheadOf: segment.start) - 1
+                let page = lastShared - lastShared % UInt64(geometry.walBlockSize)
+                let ancestor = WALSegment(segment.start, step.timeline, size: size).name
+                // A file that cannot be read proves nothing.
+                return Files.read(directory + name, at: Int64(page), count: 16) != nil
+                    && !DivergedWAL.hasPage(directory + name, at: page, of: segment.start)
+                    && DivergedWAL.hasPage(directory + ancestor, at: page, of: segment.start)
+            }
+            if hidesAncestor, unlink(directory + name) == 0 { removed.append(name) }
         }
         return removed
     }
