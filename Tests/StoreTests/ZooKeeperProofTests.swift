@@ -47,6 +47,15 @@
             #expect(idle.expiry(.follower) == at(35_000))
             #expect(idle.promise(.follower) == nil && idle.needsConnect(.follower))
             #expect(!idle.needsConnect(.follower, roundTrip: .seconds(3)))
+            for (back, isUrgent) in [(8000, false), (16_000, true), (23_000, false)] as [(Int64, Bool)] {
+                var slow = ProofLedger(
+                    granted: .seconds(30), asked: .seconds(30), tick: nil, syncLimit: nil, openedAt: at(0))
+                slow.acknowledge(sent: at(0))
+                #expect(slow.promise(.leader) == at(30_000))
+                slow.connect(granted: .seconds(30))
+                slow.acknowledge(sent: at(0) + .milliseconds(back))
+                #expect(slow.needsConnect(.follower, roundTrip: .seconds(3)) == isUrgent)
+            }
             idle.connect(granted: .seconds(30))
             idle.acknowledge(sent: at(25_100))
             #expect(idle.promise(.follower) == at(55_000))

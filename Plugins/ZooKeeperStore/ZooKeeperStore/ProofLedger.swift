@@ -266,10 +266,15 @@
         ///
         /// - Parameter roundTrip: how long the latest proof took. A connect with TLS or a login takes several times as long.
         func needsConnect(_ role: ServerRole, roundTrip: Duration = .zero) -> Bool {
-            guard let latest, let expiry = expiry(role), gap * 2 > max(.milliseconds(500), roundTrip * 5) else {
+            guard let latest, let expiry = expiry(role), gap * 2 > .milliseconds(500), !isEnough(expiry, latest, role)
+            else {
                 return false
             }
-            return !isEnough(expiry, latest, role)
+            if roundTrip * 5 < gap * 2 { return true }
+            // A slow server is left only if a running lease would not last for two more proofs, but may for a connect.
+            guard isLeasePromised, let promised else { return false }
+            let left = promised - latest - roundTrip - stopTime
+            return left < interval(role) * 2 && left > roundTrip
         }
 
         /// The latest proof that is followed by two others, each a gap apart, up to the given one.
