@@ -39,6 +39,7 @@ extension Catalogue {
     ) { run in
         let hosts = try run.cluster.members.map { ($0.name, try run.cluster.everything($0)) }
         run.begin(hosts.map(\.0))
+        let began = wallNow()
         let end = clockNow() + 60
         var number = 0
         while clockNow() < end {
@@ -54,7 +55,7 @@ extension Catalogue {
         run.end()
         try run.waitForService(after: clockNow(), within: 30)
         try check(try run.cluster.leader() === run.leader, "another member leads")
-        let ended = try run.cluster.explain().filter { $0.rule == "takeover.end" }
+        let ended = try run.cluster.explain(since: began).filter { $0.rule == "takeover.end" }
         try check(ended.isEmpty, "a term was ended \(ended.count) times")
         run.note("\(number) pauses")
     }
