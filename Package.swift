@@ -265,6 +265,14 @@ let package = Package(
                 "ConfigurationTree", "HighAvailability", "PluginInterfaces", logging,
             ],
             path: "Tests/CrashTestAgent", swiftSettings: strict),
+        // The idle members of many clusters, for Tests/Benchmarks/fleet.py.
+        .executableTarget(
+            name: "fleet-members",
+            dependencies: [
+                "ClusterModel", "ClusterStore", "ConfigurationTree", "HighAvailability", "PluginInterfaces",
+                "ZooKeeperStore", logging,
+            ],
+            path: "Tests/Benchmarks/FleetMembers", swiftSettings: strict),
         tests("FaultTests", ["fault-campaign", "ClusterHarness", "ClusterModel", "TestServers"]),
 
         // What `StoreConformance` needs of the rest: a proxy that simulates a bad network, and waiting.
