@@ -160,7 +160,7 @@ import Testing
         #expect(
             both.output.hasPrefix("The cluster would have no leader.\nNo commit would be acknowledged any more."),
             "\(both.output)")
-        #expect(both.output.contains("  pg3  following a different leader because I am not allowed"), "\(both.output)")
+        #expect(both.output.contains("  pg3  not taking part in the election, because of the tag"), "\(both.output)")
     }
 
     @Test func aMemberThatDoesNotAnswerCountsAsLost() async {
