@@ -22,7 +22,7 @@ fired = set()
 
 def blocks(page, language):
     """A page's blocks of code, except those below a comment that says why they are not run."""
-    return re.findall(rf"(?<!-->\n)```{language}\n(.*?)```", manual.page(page), re.S)
+    return re.findall(rf"(?<!-->\n)(?<!-->\n   )```{language}\n(.*?)```", manual.page(page), re.S)
 
 
 def follow(script, host=MEMBERS[0]):
