@@ -40,6 +40,37 @@ import Testing
     }
 
     @Test(.timeLimit(.minutes(30)))
+    func `a rewind waits for the new primary's first checkpoint, whatever its member key says`() async throws {
+        var plan = ClusterPlan(.embedded, ttl: 10)
+        plan.members = 2
+        try await TestCluster.with(plan) { cluster in
+            let old = try cluster.leader()
+            let new = try #require(cluster.members.first { $0 !== old })
+            try cluster.waitUntilReplayed(from: old, by: new)
+            let checkpointer = try cluster.postgresProcess(new, "checkpointer")
+            kill(checkpointer, SIGSTOP)
+            defer { kill(checkpointer, SIGCONT) }
+            try cluster.killAll(old)
+            try waitUntil("it accepts writes", within: 120) { try cluster.isWritable(new) }
+            // The next agent does not know of the promotion.
+            try cluster.killAgent(new)
+            try cluster.start(new)
+            let began = wallNow()
+            try cluster.start(old)
+            try waitUntil("the first attempt ends", within: 120, every: 0.5) {
+                try cluster.explain(since: began).contains {
+                    ["job.done", "job.failed"].contains($0.rule) && $0.text.contains("rewind")
+                }
+            }
+            kill(checkpointer, SIGCONT)
+            try cluster.waitUntilHealthy(within: 120)
+            try check(
+                try !cluster.explain(since: began).contains { $0.rule == "rejoin.clone" }, "the member was copied")
+            try cluster.audit()
+        }
+    }
+
+    @Test(.timeLimit(.minutes(30)))
     func `a rewind that the leader's crash interrupts is repeated`() async throws {
         var plan = ClusterPlan(.embedded, ttl: 10)
         plan.members = 2

@@ -126,6 +126,12 @@ public struct RemoteServer: Hashable, Sendable {
         await ask(Self.segmentExists, [position.description], SystemClock.now() + time).map { $0 == "t" }
     }
 
+    /// The timeline of its last checkpoint; nil if it does not tell.
+    package func checkpointTimeline(within time: Duration) async -> Timeline? {
+        let answer = await ask("SELECT timeline_id FROM pg_control_checkpoint()", [], SystemClock.now() + time)
+        return answer.flatMap { UInt32($0) }.map { Timeline($0) }
+    }
+
     private static let segmentExists = """
         WITH size AS (SELECT setting::numeric AS bytes FROM pg_settings WHERE name = 'wal_segment_size'),
           segment AS (SELECT div($1::pg_lsn - '0/0'::pg_lsn, bytes) AS number, div(4294967296, bytes) AS each FROM size),

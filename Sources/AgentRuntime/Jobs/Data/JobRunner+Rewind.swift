@@ -32,6 +32,9 @@ extension JobRunner {
                 return .noSource("\(source.name) is still in recovery")
             }
             if major < 14 { return .needsClone("before PostgreSQL 14, pg_rewind needs a primary as its source") }
+        } else if major < 16, await !waitForCheckpoint(at: endpoint, on: facts.timeline) {
+            if Task.isCancelled { return .cancelled }
+            return .noSource("\(source.name) has not completed the first checkpoint after its promotion")
         }
         let directory = DataDirectory(layout.dataDirectory)
         if let obstacle = try await blocking({ () throws(PostgresError) in
@@ -111,6 +114,20 @@ extension JobRunner {
         } catch {
             return .damaged("the rewound data cannot be examined: \(error)")
         }
+    }
+
+    /// Before PostgreSQL 16, pg_rewind takes the source's timeline from its last checkpoint. The leader's member key reports a
+    /// missing checkpoint too, but only a moment after the promotion, and not after a restart of its agent.
+    private func waitForCheckpoint(at endpoint: ServerEndpoint, on timeline: Timeline) async -> Bool {
+        let source = RemoteServer(endpoint: endpoint, layout: layout)
+        let deadline = SystemClock.now() + .seconds(10)
+        while let last = await source.checkpointTimeline(within: .seconds(5)), last < timeline {
+            progress(["step": "waiting for a checkpoint of the source"])
+            guard SystemClock.now() < deadline, (try? await Task.sleep(for: .milliseconds(200))) != nil else {
+                return false
+            }
+        }
+        return true
     }
 
     /// Whether everything is there that recovery needs.
