@@ -26,12 +26,15 @@ extension Agent {
     /// Returns why it has failed, without the arguments.
     private func runBackup(_ program: String, _ words: [String], within limit: Duration) async -> String? {
         let directory = inForce.layout.dataDirectory
-        // Without a final slash, so that `{datadir}.scheduled-rehearsal` is not inside it.
         let values = [
-            ("datadir", DataDirectory(directory).path), ("scope", local.scope), ("name", local.name),
+            ("datadir", directory), ("scope", local.scope), ("name", local.name),
             ("config", setup.configurationPath ?? ""),
         ]
-        let arguments = words.map { word in values.reduce(word) { $0.replacing("{\($1.0)}", with: $1.1) } }
+        let arguments = words.map { word in
+            // `{datadir}.scheduled-rehearsal` is next to the directory, also if data_dir ends with a slash.
+            let word = word.replacing("{datadir}.scheduled-", with: DataDirectory(directory).path + ".scheduled-")
+            return values.reduce(word) { $0.replacing("{\($1.0)}", with: $1.1) }
+        }
         var command = PluginCommand(program, arguments, environment: ["PGDATA": directory], deadline: limit)
         if program == "matriarch" {
             // This very program, with the agent's settings that are not in the file.
