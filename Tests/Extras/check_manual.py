@@ -161,6 +161,8 @@ def alerts():
     WAL.chmod(0)
     for _ in range(12):
         sql("insert into orders values (1); select pg_switch_wal()")
+    # PostgreSQL keeps the WAL since its last checkpoint anyway, so that does not count for a slot.
+    sql("checkpoint")
     fires("ReplicaLags", "SlotHoldsWAL", "ArchiveBehind")
     WAL.chmod(0o700)
     shell(f"{manual.BIN}/pg_ctl stop -D {manual.DATA}", replicas[0])
