@@ -112,8 +112,8 @@ package enum Objection: Hashable, Comparable, Sendable {
         case .noFailover:
             return Verdict(
                 "race.noFailover", .action,
-                "not taking part in the election, because of the tag nofailover or failover_priority; after it, "
-                    + "following a different leader because I am not allowed to promote")
+                "not taking part in the election, because of the tag nofailover or failover_priority "
+                    + "(following a different leader because I am not allowed to promote)")
         case .noGuard: return stays("race.noGuard")
         case .beforeRestore: return stays("restore.waitPrimary")
         case .twin: return stays("race.twin")
