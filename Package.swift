@@ -172,6 +172,7 @@ let package = Package(
             providers: [.apt(["libzookeeper-mt-dev"])]),
         .systemLibrary(
             name: "CKerberos", path: "Plugins/ZooKeeperStore/CKerberos", providers: [.apt(["libkrb5-dev"])]),
+        .target(name: "CZooKeeperLock", path: "Plugins/ZooKeeperStore/CZooKeeperLock"),
         .systemLibrary(
             name: "CSQLite", path: "Plugins/EmbeddedStore/CSQLite", pkgConfig: "sqlite3",
             providers: [.apt(["libsqlite3-dev"])]),
@@ -179,6 +180,7 @@ let package = Package(
             "ZooKeeperStore",
             [
                 .target(name: "CZooKeeper", condition: .when(traits: ["ZooKeeper"])),
+                .target(name: "CZooKeeperLock", condition: .when(traits: ["ZooKeeper"])),
                 .target(name: "CKerberos", condition: .when(traits: ["ZooKeeper"])), nioCore, nioPosix, nioSSL, nioTLS,
             ]),
         plugin("ConsulStore", ["NetworkClients", httpClient, nioCore, nioHTTP, nioPosix, nioSSL]),

@@ -64,6 +64,8 @@ if [[ -z $programs ]]; then
         for library in "${!STATIC[@]}"; do ln -s "$("$clang" -print-file-name="$library")" "$work/static/"; done
         "$clang" -O2 -fPIC -fno-builtin -c "$HERE/hypot.c" -o "$scratch/hypot.o"
         build+=(-Xlinker --wrap=hypot -Xlinker --wrap=hypotf -Xlinker "$scratch/hypot.o")
+        # See Plugins/ZooKeeperStore/CZooKeeperLock.
+        build+=(-Xlinker --wrap=zookeeper_interest -Xlinker --wrap=zookeeper_process)
         # The linker must find the archives before the shared libraries, and no option of SwiftPM puts a directory first.
         export CCC_OVERRIDE_OPTIONS="# ^-L$work/static ^-Qunused-arguments"
     fi

@@ -28,7 +28,11 @@
         }
         private let state: Mutex<State>
         /// Called when a host did not answer in time, or answered that it cannot serve requests.
-        let onSilence = Mutex<(@Sendable () -> Void)?>(nil)
+        let onSilence = Mutex(Listener())
+
+        struct Listener {
+            var call: (@Sendable () -> Void)?
+        }
 
         /// The HTTP client with its open connections. A reload replaces it; the old one ends with its last call.
         private final class Way: Sendable {
@@ -89,7 +93,7 @@
                 switch await Self.send(call, by: way, to: way.endpoints[index], within: left) {
                 case .success(let answer):
                     // For example without a leader: then a waiting query learns nothing either.
-                    if answer.status >= 500, !call.isWatch { onSilence.withLock { $0 }?() }
+                    if answer.status >= 500, !call.isWatch { onSilence.withLock { $0 }.call?() }
                     guard ConsulRefusals.isCutOff(answer) else { return .success(answer) }
                     var told = answer
                     told.endpoint = way.endpoints[index]
@@ -102,7 +106,7 @@
                     // A call that was cancelled says nothing about its host.
                     if reason.error.code == .closed || Task.isCancelled { return .failure(reason) }
                     leave(index, of: way)
-                    if reason.error.code == .timedOut, !call.isWatch { onSilence.withLock { $0 }?() }
+                    if reason.error.code == .timedOut, !call.isWatch { onSilence.withLock { $0 }.call?() }
                     if reason.stage == .unknown { return .failure(reason) }
                 }
             }
@@ -127,7 +131,7 @@
                 // A server that is cut off from the others answers too, with an empty name.
                 if (try? JSONValue.parse(answer.body))?.string?.isEmpty != false { continue }
                 state.withLock { if $0.way === way, $0.current == current { $0.current = index } }
-                onSilence.withLock { $0 }?()
+                onSilence.withLock { $0 }.call?()
                 return
             }
         }

@@ -50,7 +50,7 @@
                     client: client, refusals: refusals, settings: $0, scope: scope, memberName: memberName,
                     logger: logger)
             }
-            client.onSilence.withLock { $0 = { [weak watch] in watch?.doubt() } }
+            client.onSilence.withLock { $0.call = { [weak watch] in watch?.doubt() } }
         }
 
         func checkServer(within limit: Duration) async { await client.checkHost(within: limit) }

@@ -28,7 +28,11 @@
         let logger: Logger
         let state: Mutex<State>
         /// Called when an endpoint did not answer although another one did.
-        let onSilence = Mutex<(@Sendable (Endpoint) -> Void)?>(nil)
+        let onSilence = Mutex(Listener())
+
+        struct Listener {
+            var call: (@Sendable (Endpoint) -> Void)?
+        }
 
         init(_ settings: EtcdSettings, keys: EtcdKeys, http: GatewayClient, logger: Logger) {
             self.keys = keys
@@ -241,7 +245,7 @@
         /// An endpoint let a request time out.
         func fellSilent(_ endpoint: Endpoint) {
             failed(endpoint)
-            onSilence.withLock { $0 }?(endpoint)
+            onSilence.withLock { $0 }.call?(endpoint)
         }
 
         /// Sends a request to the endpoints one after the other, because it must not run twice. Uses the next one only

@@ -23,7 +23,7 @@
                 settings, keys: keys, http: try GatewayClient(settings), logger: logger)
             let mailbox = SignalMailbox()
             let watch = WatchKeeper(cluster) { mailbox.post($0) }
-            cluster.onSilence.withLock { $0 = { [weak watch] endpoint in watch?.suspect(endpoint) } }
+            cluster.onSilence.withLock { $0.call = { [weak watch] endpoint in watch?.suspect(endpoint) } }
             self.cluster = cluster
             self.mailbox = mailbox
             self.watch = watch

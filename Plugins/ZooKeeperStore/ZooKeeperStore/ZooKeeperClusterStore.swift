@@ -37,7 +37,7 @@
             route = try ServerRoute(settings, logger: logger)
             self.paths = paths
             self.logger = logger
-            ZooKeeperHandle.messages.withLock { $0 = { logger.debug("zookeeper client: \($0)") } }
+            ZooKeeperHandle.logger.withLock { $0 = logger }
         }
 
         /// Below the servers' limit for a request (jute.maxbuffer, by default 1048575 bytes).

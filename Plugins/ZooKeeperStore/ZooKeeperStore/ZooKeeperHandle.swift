@@ -1,9 +1,11 @@
 #if ZooKeeper
     import CZooKeeper
+    import CZooKeeperLock
     import ClusterModel
     import ConfigurationTree
     import Dispatch
     import Glibc
+    import Logging
     import PluginInterfaces
     import Synchronization
 
@@ -43,8 +45,11 @@
         // The C handle is used only with this lock held, and is removed from it before it is freed.
         private let pointer = Mutex<CHandle?>(nil)
         private let token: UInt
-        /// Whether the reply to the latest request has come.
-        private let isLastAnswered = Mutex<@Sendable () -> Bool>({ true })
+        private let lastRequest = Mutex(Request(isAnswered: { true }))
+
+        private struct Request {
+            var isAnswered: @Sendable () -> Bool
+        }
         // Allocated once and never changed; freed with the last reference, after the C handle.
         private let accessList: AccessListMemory
 
@@ -174,7 +179,7 @@
             let box = Unmanaged.passRetained(reply)
             let code = pointer.withLock { handle -> Int32? in
                 guard let handle else { return nil }
-                isLastAnswered.withLock { $0 = { reply.isFinished } }
+                lastRequest.withLock { $0 = Request(isAnswered: { reply.isFinished }) }
                 return call(handle.raw, box.toOpaque())
             }
             guard code != ZooKeeperCode.ok.rawValue else { return reply }
@@ -201,9 +206,8 @@
             let hosts = servers.map(\.description).joined(separator: ",")
             return pointer.withLock { handle in
                 // The server answers in order.
-                guard let handle, !onlyIfIdle || isLastAnswered.withLock({ $0() }) else { return false }
-                zoo_set_servers(handle.raw, Self.nobody)
-                zoo_set_servers(handle.raw, hosts)
+                guard let handle, !onlyIfIdle || lastRequest.withLock({ $0.isAnswered() }) else { return false }
+                handle.setServers(Self.nobody, hosts)
                 // The library's thread is waiting for the closed socket; a request wakes it.
                 _ = zoo_aexists(handle.raw, "/", 0, { _, _, _ in }, nil)
                 return true
@@ -213,7 +217,7 @@
         /// Keeps the library from connecting until it gets servers again.
         func withdrawServers() {
             pointer.withLock { handle in
-                if let handle { zoo_set_servers(handle.raw, Self.nobody) }
+                if let handle { handle.setServers(Self.nobody) }
             }
         }
 
@@ -226,7 +230,7 @@
             // The library takes any reply for that to its last request, and resets the connection. The server may then miss the
             // end of the session.
             let deadline = SystemClock.now() + .milliseconds(500)
-            while !abandon, !isLastAnswered.withLock({ $0() }), SystemClock.now() < deadline { usleep(1000) }
+            while !abandon, !lastRequest.withLock({ $0.isAnswered() }), SystemClock.now() < deadline { usleep(1000) }
             Self.dispose(handle, token: token, abandon: abandon)
         }
 
@@ -239,7 +243,7 @@
             if abandon {
                 // Closing a connected handle would end the session. If the list of servers does not contain the
                 // connected one, the library drops the connection at once, and closing then sends nothing.
-                zoo_set_servers(handle.raw, nobody)
+                handle.setServers(nobody)
             }
             listeners.withLock { $0.table[token] = nil }
             zookeeper_close(handle.raw)
@@ -350,17 +354,17 @@
 
         // MARK: Library-wide
 
-        /// Receives the library's own messages, for the latest store's logger. They are passed to a queue, so that the
+        /// The latest store's logger receives the library's own messages. They are passed to a queue, so that the
         /// library's threads do not log.
-        static let messages = Mutex<(@Sendable (String) -> Void)?>(nil)
+        static let logger = Mutex<Logger?>(nil)
         private static let messageQueue = DispatchQueue(label: "zookeeper.messages")
 
         private static let logCallback: log_callback_fn = { message in
-            guard let message else { return }
-            let text = String(cString: message)
-            ZooKeeperHandle.messageQueue.async {
-                ZooKeeperHandle.messages.withLock { $0 }?(text)
+            guard let message, let logger = ZooKeeperHandle.logger.withLock({ $0 }), logger.logLevel <= .debug else {
+                return
             }
+            let text = String(cString: message)
+            ZooKeeperHandle.messageQueue.async { logger.debug("zookeeper client: \(text)") }
         }
 
         private static let prepareLibrary: Void = {
@@ -373,6 +377,12 @@
     /// Passes the C handle between threads; whoever has taken it from the lock is its only user.
     private struct CHandle: @unchecked Sendable {
         let raw: OpaquePointer
+
+        func setServers(_ lists: String...) {
+            matriarch_zookeeper_lock(UnsafeRawPointer(raw))
+            defer { matriarch_zookeeper_unlock(UnsafeRawPointer(raw)) }
+            for list in lists { zoo_set_servers(raw, list) }
+        }
     }
 
     extension NodeStat {
