@@ -59,7 +59,7 @@ class Server:
             "clientPortAddress=127.0.0.1", "maxClientCnxns=0", "admin.enableServer=false", *peers]))
         jars = "/usr/share/java/slf4j-nop.jar:/usr/share/java/zookeeper.jar"
         self.process = start(stack, [
-            "java", "-Xmx512m", "-XX:+UseSerialGC", "-cp", jars,
+            "java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", jars,
             "org.apache.zookeeper.server.quorum.QuorumPeerMain", directory / "zoo.cfg"], directory / "log")
 
     def status(self):
@@ -89,9 +89,12 @@ class Fleet:
         return next(server for server in self.servers if server.status().get("Mode") == "leader")
 
     def times(self, event, since=0):
-        """When the members have printed a line that begins so."""
-        lines = self.log.read_text().split("\n")[:-1]
-        return sorted(at for line in lines if line.startswith(event) and (at := int(line.split()[2]) / 1e6) > since)
+        """When each member has first reported this event."""
+        firsts = {}
+        for kind, member, microseconds in map(str.split, self.log.read_text().split("\n")[:-1]):
+            if kind == event and int(microseconds) / 1e6 > since:
+                firsts.setdefault(member, int(microseconds) / 1e6)
+        return sorted(firsts.values())
 
     def grow(self, size):
         client = KazooClient(self.hosts)
@@ -105,7 +108,8 @@ class Fleet:
                 for key, value in KEYS.items():
                     transaction.create(f"/service/{scope}/{key}", value.encode())
             transaction.commit()
-            start(self.stack, [*self.command, self.hosts, self.kind, MEMBER_KEY, *scopes], self.log)
+            # Real clients do not take the servers' processors.
+            start(self.stack, ["chrt", "--idle", "0", *self.command, self.hosts, self.kind, MEMBER_KEY, *scopes], self.log)
             self.size += len(scopes)
             wait(f"{self.size} clusters run", lambda: len(self.times("ready")) == 3 * self.size, 120)
         client.stop()
@@ -128,8 +132,7 @@ class Fleet:
         killed = time.time()
         # The new leader gives each session its whole lifetime again.
         time.sleep(TTL + 15)
-        # The later ones are moves to a better server.
-        returns = self.times("connected", killed)[:3 * self.size]
+        returns = self.times("connected", killed)
         if len(returns) < 3 * self.size:
             raise TimeoutError(f"only {len(returns)} sessions have returned")
         peak = max(bisect.bisect(returns, at + 0.5) - index for index, at in enumerate(returns))

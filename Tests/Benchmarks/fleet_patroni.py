@@ -19,7 +19,7 @@ def run(hosts, member_key, scope, name):
     leads = name == "pg1"
 
     def report(event):
-        os.write(1, f"{event} {'leader' if leads else 'standby'} {time.time_ns() // 1000}\n".encode())
+        os.write(1, f"{event} {scope}/{name} {time.time_ns() // 1000}\n".encode())
 
     store = ZooKeeper({"hosts": hosts, "scope": scope, "name": name, "ttl": 30, "loop_wait": LOOP_WAIT,
                        "retry_timeout": 10}, get_mpp({}))

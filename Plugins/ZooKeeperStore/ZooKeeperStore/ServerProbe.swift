@@ -79,6 +79,11 @@
             return probe
         }
 
+        /// Asks one server only for its tickTime. Blocks.
+        static func tick(of server: ServerAddress, within limit: Duration) -> Duration? {
+            exchange("conf", with: server, until: SystemClock.now() + limit).flatMap(tick(in:))
+        }
+
         /// The order in which to use servers: the leader first, then those that serve clients, then those without an
         /// answer.
         static func order(_ servers: [ServerAddress], _ answers: [ServerProbe?]) -> [ServerAddress] {

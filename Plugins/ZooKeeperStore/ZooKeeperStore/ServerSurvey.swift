@@ -49,6 +49,8 @@
         var serving: [ServerAddress] { Array(ordered.prefix(answers.count { $0?.role != nil })) }
         /// What the library should try.
         var offer: [ServerAddress] { alive.isEmpty ? ordered : alive }
+        /// Whether most servers run, but none has a leader.
+        var showsElection: Bool { serving.isEmpty && alive.count * 2 > servers.count }
 
         func servers(as role: ServerRole) -> [ServerAddress] {
             zip(servers, answers).filter { $0.1?.role == role }.map(\.0)

@@ -3,10 +3,10 @@
     import Dispatch
     import Synchronization
 
-    /// Which server a session uses, and how soon it reconnects.
+    /// Which server a session uses.
     ///
     /// A proof through ZooKeeper's leader counts at once, and gives the longest lease (see ``ProofLedger``). So a member that
-    /// expects the lease uses that server. All others use a follower, and let those members reconnect first.
+    /// expects the lease uses that server. All others use a follower.
     extension ZooKeeperConnection {
         struct Placement {
             /// Counts the planned moves. Only the last one is made.
@@ -14,12 +14,10 @@
             /// The connection that was left for a better server. If that server does not accept the next one, the session stays
             /// where it is.
             var left: Int?
-            /// The lost connection, while the library is kept from replacing it.
-            var waitsAfter: Int?
         }
 
         func expectationChanged() {
-            if route.expectsLease == true { queue.async { self.endWait() } }
+            if route.expectsLease == true { queue.async { self.hurry() } }
             planMove(afterConnecting: false)
         }
 
@@ -67,36 +65,6 @@
             if isWanted, !leave(connection: generation, for: servers, onlyIfIdle: true) {
                 planMove(afterConnecting: false)
             }
-        }
-
-        // MARK: Reconnecting
-
-        /// When ZooKeeper loses its leader, all servers drop all clients. Those that need no lease return at random times. The
-        /// library notices a silent server after two thirds of the lifetime, so the wait is a small part of the last third.
-        func reconnectInTurn(after generation: Int) {
-            let now = state.withLock { $0 }
-            guard route.expectsLease == false, hasChoice(now.servers), let handle = now.handle else {
-                return reconnect(after: generation)
-            }
-            let longest = min((now.ledger?.lifetime ?? asked) / 10, .seconds(3))
-            queue.async { [self] in
-                guard route.expectsLease == false, phase == .disconnected else { return reconnect(after: generation) }
-                state.withLock { $0.placement.waitsAfter = generation }
-                handle.withdrawServers()
-                queue.asyncAfter(deadline: .after(longest * Double.random(in: 0...1))) { self.endWait() }
-            }
-        }
-
-        private func endWait() {
-            guard let generation = state.withLock({ $0.placement.waitsAfter.take() }) else { return }
-            let offer = route.survey(state.withLock { $0.servers }.shuffled()).offer
-            let handle = state.withLock { state in
-                state.offered = offer
-                return state.handle
-            }
-            // Also if a connect was reported meanwhile: the library has dropped that connection.
-            handle?.setServers(route.expectsLease == true ? offer : offer.reversed())
-            watchOver(generation: generation)
         }
     }
 #endif

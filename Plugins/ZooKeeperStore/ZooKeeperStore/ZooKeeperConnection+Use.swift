@@ -56,11 +56,11 @@
         /// Asks for the tickTime, if the servers allow that command. While an administrator changes it, each server may
         /// have another one, and the leader's counts. Blocks.
         private func askTick(_ server: ServerAddress, _ role: ServerRole, _ generation: Int, within limit: Duration) {
-            guard var tick = ServerProbe.ask(server, within: limit, tick: true)?.tick else { return }
+            guard var tick = ServerProbe.tick(of: server, within: limit) else { return }
             var isLeaders = role != .follower
             if !isLeaders {
                 if let leader = route.survey(state.withLock { $0.servers }, within: limit).servers(as: .leader).first,
-                    let told = ServerProbe.ask(leader, within: limit, tick: true)?.tick
+                    let told = ServerProbe.tick(of: leader, within: limit)
                 {
                     tick = told
                     isLeaders = true
@@ -142,7 +142,13 @@
         /// Drops a connection on purpose, and returns whether it has. The library tries the servers in this order.
         @discardableResult
         func leave(connection generation: Int, for servers: [ServerAddress], onlyIfIdle: Bool = false) -> Bool {
-            let handle = state.withLock { $0.phase == .connected(generation) ? $0.handle : nil }
+            phase == .connected(generation) && connectAnew(to: servers, onlyIfIdle: onlyIfIdle)
+        }
+
+        /// The same for any connection or attempt. The first proof on the next connection then counts from now.
+        @discardableResult
+        func connectAnew(to servers: [ServerAddress], onlyIfIdle: Bool = false) -> Bool {
+            let (handle, generation) = state.withLock { ($0.handle, $0.generation) }
             let before = SystemClock.now()
             guard handle?.setServers(servers, onlyIfIdle: onlyIfIdle) == true else { return false }
             state.withLock { $0.ledger?.drop(connection: generation, during: before...SystemClock.now()) }

@@ -46,6 +46,8 @@
             var isProbing = false
             var roleLimit = GrowingLimit()
             var placement = Placement()
+            /// Set while the library is kept from connecting.
+            var turn: Turn?
             var announcementRead: Task<Void, Never>?
             var lastSuspicion = Instant.distantPast
             var lastMove = Instant.distantPast
@@ -172,40 +174,37 @@
         /// Whether there is more than one server, counting the announced ones.
         func hasChoice(_ configured: [ServerAddress]) -> Bool { Set(configured + route.reserve).count > 1 }
 
-        /// Looks for a server after a connection was lost.
+        /// Looks for a server after a connection was lost. Runs on the queue.
         func reconnect(after generation: Int) {
-            queue.async {
-                // The list may contain only the servers that answered last time.
-                if let handle = self.state.withLock({ $0.handle }) { self.offerServers(handle) }
-            }
-            watchOver(generation: generation)
+            guard !phase.hasEnded else { return }
+            // The list may contain only the servers that answered last time.
+            let survey = offerServers()
+            if let survey, waitsForElection(survey, after: generation) { return }
+            watchOver(generation: generation, probeTook: survey?.fastest)
         }
 
         /// While disconnected, ensures that the library does not wait for a server that accepts connections but never
         /// answers. A server that is starting may ignore one connection and serve all later ones (ZOOKEEPER-5051).
         ///
         /// - Parameter missed: how many checks have found a working server, and this handle unconnected.
-        func watchOver(generation: Int, missed: Int = 0) {
-            let delay = max(route.connectTimeout, .milliseconds(100))
+        func watchOver(generation: Int, missed: Int = 0, probeTook: Duration? = nil) {
+            let attempt = generation > 0 ? pace?.forAttempt(probeTook: probeTook ?? .zero) : nil
+            let delay = max(route.connectTimeout, .milliseconds(100), attempt ?? .zero)
             queue.asyncAfter(deadline: .after(delay)) { [weak self] in
                 guard let self else { return }
-                let handle = state.withLock { state -> ZooKeeperHandle? in
-                    guard state.generation == generation else { return nil }
-                    switch state.phase {
-                    case .opening, .disconnected: return state.handle
-                    case .connected, .dead, .closed: return nil
-                    }
+                let isWaiting = state.withLock {
+                    $0.generation == generation && [.opening, .disconnected].contains($0.phase)
                 }
-                guard let handle else { return }
-                let answers = (offerServers(handle) ?? route.survey(state.withLock { $0.servers })).answers
-                guard !noteSetBack(answers) else { return }
-                let isWorking = answers.contains { $0?.role != nil }
+                guard isWaiting else { return }
+                let survey = offerServers() ?? route.survey(state.withLock { $0.servers })
+                guard !noteSetBack(survey.answers), !waitsForElection(survey, after: generation) else { return }
+                let isWorking = !survey.serving.isEmpty
                 // Only one attempt is given up, so that a slow server is reached too.
                 if isWorking, missed == 1 {
                     let offered = state.withLock { $0.generation == generation ? $0.offered : nil }
-                    if let offered { handle.setServers(offered) }
+                    if let offered { connectAnew(to: offered) }
                 }
-                watchOver(generation: generation, missed: missed + (isWorking ? 1 : 0))
+                watchOver(generation: generation, missed: missed + (isWorking ? 1 : 0), probeTook: survey.fastest)
             }
         }
 
@@ -236,7 +235,7 @@
         /// Passes the servers that answer to the library, the leader first; all of them if none answers.
         /// Returns their answers, unless there was nothing to choose.
         @discardableResult
-        private func offerServers(_ handle: ZooKeeperHandle) -> ServerSurvey? {
+        func offerServers() -> ServerSurvey? {
             let resolved = route.addresses()
             let servers = resolved.isEmpty ? state.withLock { $0.servers } : resolved
             guard hasChoice(servers) || servers != state.withLock({ $0.offered }) else { return nil }
@@ -253,7 +252,7 @@
                 case .connected, .dead, .closed: return false
                 }
             }
-            if isNew { handle.setServers(offer) }
+            if isNew { connectAnew(to: offer) }
             return survey
         }
 
@@ -268,6 +267,7 @@
                     guard !servers.isEmpty else { return nil }
                     state.servers = servers
                     state.mayMeetStrangers = true
+                    state.turn?.election = nil
                     if case .connected = state.phase, let server = state.server, admitted.contains(server) {
                         return nil
                     }
@@ -318,7 +318,13 @@
                 }
                 guard let generation else { return }
                 if let stray { queue.async { self.move(stray) } }
-                askRole(generation)
+                if generation == 1 || route.expectsLease != false || negotiated < wanted {
+                    askRole(generation)
+                } else {
+                    // When the other clients are back. A renewal asks sooner.
+                    let delay = settings.settlingTime * Double.random(in: 0.5...1)
+                    queue.asyncAfter(deadline: .after(delay)) { [weak self] in self?.askRole(generation) }
+                }
                 for waiter in waiters { waiter.finish(.success(true)) }
                 signal(.connected)
                 if stray == nil { queue.async { self.followAnnouncement() } }

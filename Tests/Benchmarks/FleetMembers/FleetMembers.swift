@@ -14,7 +14,7 @@ struct FleetMembers {
             for scope in arguments.dropFirst(4) {
                 for name in ["pg1", "pg2", "pg3"] {
                     let member = IdleMember(
-                        store: try makeStore(hosts: arguments[1], scope: scope, name: name), name: name,
+                        store: try makeStore(hosts: arguments[1], scope: scope, name: name), scope: scope, name: name,
                         leads: name == "pg1",
                         mayTakeOver: arguments[2] == "takeovers")
                     group.addTask { try await member.run(memberKey: Array(arguments[3].utf8)) }

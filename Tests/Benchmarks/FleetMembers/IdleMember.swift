@@ -8,6 +8,7 @@ import PluginInterfaces
 /// Makes the requests of an idle agent, and prints what happens to its session.
 struct IdleMember {
     let store: any CoordinationStore
+    let scope: String
     let name: String
     let leads: Bool
     let mayTakeOver: Bool
@@ -84,7 +85,7 @@ struct IdleMember {
     }
 
     private func report(_ event: String) {
-        print("\(event) \(leads ? "leader" : "standby") \(SystemClock.wallTime().microseconds)")
+        print("\(event) \(scope)/\(name) \(SystemClock.wallTime().microseconds)")
         fflush(nil)
     }
 }
