@@ -11,8 +11,11 @@ struct EnvironmentConfiguration {
     static let prefixes = ["PATRONI_", "MATRIARCH_"]
     /// The variable that contains a whole configuration, without prefix.
     static let whole = "CONFIGURATION"
-    /// What commands read for themselves.
-    private static let ofCommands: Set<String> = ["MATRIARCH_CONFIG_FILE", "MATRIARCH_URL"]
+    /// What commands read for themselves, and what they inherit if one of the agent's scripts runs them.
+    private static let ofCommands: Set<String> = [
+        "MATRIARCH_CONFIG_FILE", "MATRIARCH_URL", "MATRIARCH_CALLBACK", "MATRIARCH_DATA_DIR", "MATRIARCH_EVENT_ID",
+        "MATRIARCH_FENCE", "MATRIARCH_ROLE",
+    ]
 
     /// Reads `PATRONI_*` and `MATRIARCH_*`; if both are set, `MATRIARCH_*` wins. An empty value counts as unset.
     static func read(_ environment: [String: String], stores: [String]) -> EnvironmentConfiguration {

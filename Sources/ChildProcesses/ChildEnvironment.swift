@@ -1,5 +1,6 @@
 // The preconcurrency import is for `environ`: the agent never changes its own environment after the start.
 @preconcurrency import Glibc
+import Synchronization
 
 /// The environment of child processes: the agent's, without the agent's own settings.
 public enum ChildEnvironment {
@@ -16,9 +17,30 @@ public enum ChildEnvironment {
         }
     }
 
-    /// This process's environment, sanitized.
+    /// This process's environment, without the agent's settings.
     public static func inherited() -> [String: String] {
-        sanitized(ofThisProcess())
+        forChild(ofThisProcess())
+    }
+
+    /// The variables that have one of the agent's prefixes, but are known to be the site's own, such as `PATRONI_VIP`.
+    private static let siteNames = Mutex<Set<String>>([])
+
+    /// Removes the settings from this process's environment. From then on, children get the other variables with their prefixes.
+    package static func removeSettings(_ names: some Sequence<String>) {
+        for name in names { unsetenv(name) }
+        siteNames.withLock { $0 = Set(ofThisProcess().keys.filter(isOfSite)) }
+    }
+
+    /// For a variable that is no setting. It may be a misspelled one, or one of another release of Patroni.
+    static func isOfSite(_ name: String) -> Bool {
+        ["PATRONI_", "KUBERNETES_"].contains(where: name.hasPrefix)
+            && !["PASSWORD", "_TOKEN", "_AUTH_DATA"].contains(where: name.uppercased().hasSuffix)
+    }
+
+    static func forChild(_ environment: [String: String]) -> [String: String] {
+        var result = sanitized(environment)
+        for name in siteNames.withLock({ $0 }) { result[name] = environment[name] }
+        return result
     }
 
     /// A name that starts with a digit is rejected when a child is started, and would prevent all children.

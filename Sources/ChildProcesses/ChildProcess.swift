@@ -14,7 +14,8 @@ import Synchronization
 ///    period SIGKILL. The call returns when the group has ended, or if a process cannot be killed (because of a dead
 ///    disk).
 /// 3. The child is reaped, and its pipes are closed. Background processes that a script leaves after a normal end keep
-///    running. They have no parent then: an agent that runs as process 1, or as a subreaper, must reap them (`waitid`
+///    running, and can write output even after the agent has exited.
+///    They have no parent then: an agent that runs as process 1, or as a subreaper, must reap them (`waitid`
 ///    with WNOWAIT, skipping its own children).
 /// 4. If the agent is killed, a program that runs on a leash ends soon with its whole group. Any other one ends by SIGPIPE when
 ///    it writes output.
@@ -78,7 +79,7 @@ public enum ChildProcess {
         _ leash: String?, _ waitsUntilGone: Bool, _ logger: Logger?,
         deliver: @escaping @Sendable (StreamKind, ArraySlice<UInt8>) -> Void
     ) async -> CommandEnd {
-        var full = ChildEnvironment.sanitized(environment)
+        var full = ChildEnvironment.forChild(environment)
         for (name, value) in command.environment { full[name] = value }
         let search = ExecutableSearch.find(
             command.executable, workingDirectory: workingDirectory, path: full["PATH"])

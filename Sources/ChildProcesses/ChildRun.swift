@@ -118,7 +118,10 @@ final class ChildRun: Sendable {
         }
         await escalation?.value
         let reason = state.withLock { $0.stopping }
-        for ticket in tickets { await loop.settle(ticket, mayLinger: reason == nil) }
+        for ticket in tickets {
+            guard let pipe = await loop.settle(ticket) else { continue }
+            if reason == nil { await BackgroundOutput.current.drain(pipe) } else { Pipe.close(pipe) }
+        }
         return reason ?? end
     }
 

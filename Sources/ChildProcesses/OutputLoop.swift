@@ -6,14 +6,9 @@ import SystemServices
 ///
 /// Uses one thread and poll(2) instead of Dispatch sources: libdispatch crashed when a source was cancelled while its
 /// pipe was being closed, and there are hundreds of pipes here.
-///
-/// A pipe may outlive its child if a background process keeps it open. The loop then keeps reading and drops the data,
-/// because a daemon that writes to a closed pipe would die.
 final class OutputLoop: Sendable {
     typealias Delivery = @Sendable (ArraySlice<UInt8>) -> Void
 
-    /// The number of pipes kept open for background processes; beyond it, the oldest one is closed.
-    static let lingeringLimit = 16
     /// The shared loop; nil if no pipe or thread could be created.
     static let shared = OutputLoop()
 
@@ -24,7 +19,7 @@ final class OutputLoop: Sendable {
 
     private enum Request: Sendable {
         case read(UInt64, Int32, Delivery)
-        case settle(UInt64, mayLinger: Bool, CheckedContinuation<Void, Never>)
+        case settle(UInt64, CheckedContinuation<Int32?, Never>)
     }
 
     private struct Mailbox {
@@ -35,12 +30,10 @@ final class OutputLoop: Sendable {
     private struct Entry {
         let number: UInt64
         let descriptor: Int32
-        /// Nil after the child has ended: the data is dropped.
-        var deliver: Delivery?
+        let deliver: Delivery
     }
 
     private let mailbox = Mutex(Mailbox())
-    private let lingering = Mutex(0)
     private let bell = Bell()
 
     private init?() {
@@ -73,16 +66,13 @@ final class OutputLoop: Sendable {
 
     /// Call this after the child's end: delivers the remaining data, and nothing after it returns.
     ///
-    /// Then closes the pipe, or keeps draining it if another process has it open and `mayLinger` is true.
-    func settle(_ ticket: Ticket, mayLinger: Bool) async {
+    /// Closes the pipe, or returns it to the caller if another process still has it open.
+    func settle(_ ticket: Ticket) async -> Int32? {
         await withCheckedContinuation { waiter in
-            mailbox.withLock { $0.requests.append(.settle(ticket.number, mayLinger: mayLinger, waiter)) }
+            mailbox.withLock { $0.requests.append(.settle(ticket.number, waiter)) }
             bell.ring()
         }
     }
-
-    /// The number of pipes kept open for background processes.
-    var lingeringCount: Int { lingering.withLock { $0 } }
 
     // MARK: On the loop's thread
 
@@ -105,8 +95,6 @@ final class OutputLoop: Sendable {
                 }
                 for request in requests { serve(request, &entries, &buffer) }
             }
-            let count = entries.count { $0.deliver == nil }
-            lingering.withLock { $0 = count }
         }
     }
 
@@ -114,21 +102,12 @@ final class OutputLoop: Sendable {
         switch request {
         case .read(let number, let descriptor, let deliver):
             entries.append(Entry(number: number, descriptor: descriptor, deliver: deliver))
-        case .settle(let number, let mayLinger, let waiter):
-            defer { waiter.resume() }
-            guard let index = entries.firstIndex(where: { $0.number == number }) else { return }
+        case .settle(let number, let waiter):
             // More than a pipe can hold, but limited, because another process may keep writing.
-            guard empty(&entries, index, rounds: 32, &buffer) else { return }
-            guard mayLinger else {
-                close(entries.remove(at: index).descriptor)
-                return
-            }
-            entries[index].deliver = nil
-            if entries.count(where: { $0.deliver == nil }) > Self.lingeringLimit,
-                let oldest = entries.firstIndex(where: { $0.deliver == nil })
-            {
-                close(entries.remove(at: oldest).descriptor)
-            }
+            guard let index = entries.firstIndex(where: { $0.number == number }),
+                empty(&entries, index, rounds: 32, &buffer)
+            else { return waiter.resume(returning: nil) }
+            waiter.resume(returning: entries.remove(at: index).descriptor)
         }
     }
 
@@ -138,7 +117,7 @@ final class OutputLoop: Sendable {
         for _ in 0..<rounds {
             let count = Glibc.read(entries[index].descriptor, &buffer, buffer.count)
             if count > 0 {
-                entries[index].deliver?(buffer[..<count])
+                entries[index].deliver(buffer[..<count])
             } else if count < 0, errno == EAGAIN || errno == EINTR {
                 return true
             } else {

@@ -1,6 +1,7 @@
 import AgentConfiguration
 import AgentRuntime
 import ArgumentParser
+import ChildProcesses
 import ClusterModel
 import ConfigurationTree
 import Glibc
@@ -53,7 +54,8 @@ struct RunCommand: AsyncParsableCommand {
             throw ExitCode(1)
         }
         // The guard inherits the environment as it is now.
-        for name in loaded.consumedEnvironment + ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"] { unsetenv(name) }
+        ChildEnvironment.removeSettings(
+            loaded.consumedEnvironment.union(["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]))
         let (logger, sink) = AgentLog.start(settings.log)
         FaultReport.install(line: sink.lastLine)
         // Only a new cluster uses `bootstrap.dcs`: the agent reports problems in it when it uses it.

@@ -88,7 +88,9 @@ struct CallbackBacklogTests {
     }
 
     @Test func `what an earlier instance left does not say that this member leads, unless it still does`() {
-        let left = backlog(event("a", .onRoleChange, .primary), event("b", .onStop, .primary))
+        var left = backlog(event("a", .onRoleChange, .primary))
+        _ = left.begin(.role, at: Self.now)
+        _ = left.add(event("b", .onStop, .primary), isWanted: true, at: Self.now)
         var still = restarted(left)
         #expect(!still.canBegin(.role))
         #expect(still.add(event("c", .onStart, .primary), isWanted: true, at: Self.now) == [])
@@ -103,6 +105,33 @@ struct CallbackBacklogTests {
         var silent = restarted(left)
         #expect(silent.omitClaims(at: Self.now).count == 1)
         #expect(drain(&silent) == ["b"])
+    }
+
+    @Test(arguments: [true, false])
+    func `only waiting claims are dropped when the member stops leading`(hasOnStop: Bool) {
+        var backlog = backlog(event("a"), event("b", .onRoleChange, .primary), event("r", .onReload, .primary))
+        let omitted = backlog.add(event("c", .onStop, .primary), isWanted: hasOnStop, at: Self.now)
+        #expect(omitted.map(\.event.id) == ["b", "r"])
+        #expect(backlog.report.last.map(\.outcome) == [.outdated, .outdated])
+        _ = backlog.add(event("d"), isWanted: true, at: Self.now)
+        #expect(drain(&backlog) == (hasOnStop ? ["a", "c", "d"] : ["a", "d"]))
+    }
+
+    @Test func `a script that has only on_role_change hears of a promotion that a stop has interrupted`() {
+        var backlog = backlog(event("a", .onRoleChange, .primary))
+        _ = backlog.add(event("b", .onStop, .primary), isWanted: false, at: Self.now)
+        #expect(drain(&backlog) == [])
+        _ = backlog.add(event("c", .onStart, .primary), isWanted: false, at: Self.now)
+        #expect(backlog.begin(.role, at: Self.now) == event("cp", .onRoleChange, .primary))
+    }
+
+    @Test func `a running claim that is outdated does not keep the next event waiting`() {
+        var backlog = backlog(event("a", .onRoleChange, .primary))
+        _ = backlog.begin(.role, at: Self.now)
+        #expect(!backlog.isOutdated(.role))
+        _ = backlog.add(event("b"), isWanted: true, at: Self.now)
+        #expect(backlog.isOutdated(.role))
+        #expect(backlog.deadline(in: .role, patience: .seconds(10)) == Self.now + .seconds(1))
     }
 
     @Test func `a promotion is still told if the next instance needs long to know its role`() {

@@ -214,7 +214,14 @@ struct ChildProcessTests {
         #expect(lines.all.count == count, "no line after the return")
         try scratch.write("stop", "")
         #expect(await eventually(within: .seconds(60)) { scratch.read("done") != nil && !isAlive(background) })
-        #expect(await eventually(within: .seconds(60)) { OutputLoop.shared?.lingeringCount == 0 })
+    }
+
+    @Test(arguments: [
+        ("PATRONI_VIP", true), ("KUBERNETES_SERVICE_HOST", true), ("PATRONI_SUPERUSER_PASSWORD_FILE", true),
+        ("PATRONI_admin_PASSWORD", false), ("PATRONI_DNS_TOKEN", false), ("MATRIARCH_EVENT_ID", false),
+    ])
+    func `a variable that is no setting reaches scripts, unless it may be a secret`(name: String, isPassed: Bool) {
+        #expect(ChildEnvironment.isOfSite(name) == isPassed)
     }
 
     @Test("The reason is reported if nothing was started")

@@ -40,7 +40,7 @@ enum CallbackCrash {
         add(.onStart, .primary, 0)
         for number in first..<max(first, count + 1) {
             while queue.report.waiting.count >= 20 { try await Task.sleep(for: .milliseconds(2)) }
-            add(.onRoleChange, number % 2 == 0 ? .replica : .primary, number)
+            add(.onRoleChange, number % 2 == 0 ? .replica : .demoted, number)
         }
         queue.close()
         await told.value

@@ -18,6 +18,8 @@ struct CallbackBacklog: Sendable {
         var isInherited: Bool { addedAt == nil }
         /// Nil while it waits.
         var run: CallbackReport.Run?
+        /// Whether it says that this member leads, and that has ended since it began to run.
+        var isOutdated = false
     }
 
     /// An event that is not told.
@@ -42,6 +44,8 @@ struct CallbackBacklog: Sendable {
     private(set) var newest: CallbackEvent?
     /// Whether this instance of the agent has said which role this member has.
     private(set) var knowsRole = false
+    /// Whether scripts have missed a promotion because PostgreSQL stopped. It is told if PostgreSQL starts as the leader again.
+    private var owesPromotion = false
     /// Increases with each change of what is on disk.
     private(set) var version = 0
     private var last: [CallbackReport.Run] = []
@@ -52,22 +56,30 @@ struct CallbackBacklog: Sendable {
     var inheritedIDs: Set<String> { Set(entries.filter(\.isInherited).map(\.event.id)) }
     /// Whether an event waits for the one that runs.
     func hasNewer(in lane: Lane) -> Bool { entries.count { $0.event.lane == lane } > 1 }
+    /// Whether the event that runs must not be started or repeated.
+    func isOutdated(_ lane: Lane) -> Bool { entries.first { $0.event.lane == lane }?.isOutdated == true }
 
     /// When the event that runs must end, so that no event waits longer than `patience`; nil if none waits.
     ///
-    /// Even if many wait, each gets a second: most scripts need less.
+    /// Even if many wait, each gets a second: most scripts need less. An outdated one gets no more.
     func deadline(in lane: Lane, patience: Duration) -> Instant? {
         let events = entries.filter { $0.event.lane == lane }
         guard events.count > 1, let start = events[0].run?.startedAt else { return nil }
+        let earliest = start + min(patience, .seconds(1))
+        if events[0].isOutdated { return earliest }
         let since = events.dropFirst().lazy.compactMap(\.addedAt).first ?? start
-        return max(since + patience, start + min(patience, .seconds(1)))
+        return max(since + patience, earliest)
     }
 
     /// - Parameter isWanted: whether any callback is configured for the event's action.
     mutating func add(_ event: CallbackEvent, isWanted: Bool, at now: Instant) -> [Omission] {
         var omitted: [Omission] = []
         if event.lane == .role {
-            if !knowsRole, !event.saysLeader { omitted = omitClaims(at: now, isFollower: true) }
+            if event.saysLeader {
+                resumeLeading(with: event, at: now)
+            } else {
+                omitted = endLeading(with: event, at: now)
+            }
             knowsRole = true
         }
         guard isWanted else { return omitted }
@@ -88,14 +100,30 @@ struct CallbackBacklog: Sendable {
         return omitted
     }
 
-    /// Omits the inherited events that say that this member leads: all of them if it follows now, otherwise those that
-    /// a later event takes back.
-    ///
-    /// A host may come back a day later. A script that took the virtual address then would take it from the new leader.
-    mutating func omitClaims(at now: Instant, isFollower: Bool = false) -> [Omission] {
+    /// Takes back all events that say that this member leads. A script that took the virtual address now would take it from the
+    /// next leader.
+    private mutating func endLeading(with event: CallbackEvent, at now: Instant) -> [Omission] {
+        let hasPromotion = entries.contains { $0.event.saysLeader && $0.event.action == .onRoleChange }
+        owesPromotion = event.action == .onStop && (owesPromotion || hasPromotion)
+        for index in entries.indices where entries[index].event.saysLeader { entries[index].isOutdated = true }
+        return omit(.outdated, at: now) { backlog, index in backlog.entries[index].isOutdated }
+    }
+
+    private mutating func resumeLeading(with event: CallbackEvent, at now: Instant) {
+        defer { owesPromotion = false }
+        guard owesPromotion, event.action != .onRoleChange else { return }
+        var promotion = event
+        promotion.id += "p"
+        promotion.action = .onRoleChange
+        entries.append(Entry(event: promotion, addedAt: now))
+        version += 1
+    }
+
+    /// Omits the inherited events that say that this member leads, if a later one takes that back.
+    mutating func omitClaims(at now: Instant) -> [Omission] {
         omit(.outdated, at: now) { backlog, index in
             backlog.entries[index].isInherited && backlog.entries[index].event.saysLeader
-                && (isFollower || backlog.entries[index...].contains { !$0.event.saysLeader })
+                && backlog.entries[index...].contains { !$0.event.saysLeader }
         }
     }
 

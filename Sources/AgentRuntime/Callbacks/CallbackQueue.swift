@@ -49,17 +49,19 @@ package final class CallbackQueue: Sendable {
     /// How long a script waits for the disk if its member may have to give up an address before the next leader takes it.
     private let yieldingLimit: Duration
     private let directory: StateDirectory
+    private let dataDirectory: String?
     private let logger: Logger
     private let disk = DispatchQueue(label: "matriarch.callbacks")
     private let state: Mutex<State>
 
     /// Reads what an earlier instance left. Its lock on the state directory must be held.
     package init(
-        stateDirectory: String, logger: Logger, endLimit: Duration = .seconds(20),
+        stateDirectory: String, dataDirectory: String? = nil, logger: Logger, endLimit: Duration = .seconds(20),
         yieldingLimit: Duration = .milliseconds(100)
     ) {
         (self.endLimit, self.yieldingLimit) = (endLimit, yieldingLimit)
         directory = StateDirectory(path: stateDirectory)
+        self.dataDirectory = dataDirectory
         self.logger = logger
         let path = "\(stateDirectory)/\(Self.file)"
         let backlog = CallbackBacklog(directory.read(Self.file) ?? []) { count in
@@ -123,7 +125,7 @@ package final class CallbackQueue: Sendable {
         for omission in omitted {
             let why =
                 omission.outcome == .outdated
-                ? "the event occurred before the agent restarted, and this member is no longer the leader"
+                ? "this member has stopped leading since"
                 : "\(CallbackBacklog.limit) newer events are waiting"
             logger.warning("callback \(omission.event.words) was not run: \(why)")
         }
@@ -173,9 +175,12 @@ package final class CallbackQueue: Sendable {
             }
             await save(within: event.action == .onStop || event.role == .replica ? yieldingLimit : Self.saveLimit)
             let output = CallbackOutput(event.action.rawValue, logger)
-            let end = await run(event, output)
-            // Ended because the agent stops: the next instance tells it again.
-            if Task.isCancelled, end.outcome != .succeeded { return }
+            let end =
+                state.withLock { $0.backlog.isOutdated(lane) } ? End(outcome: .outdated) : await run(event, output)
+            if Task.isCancelled, end.outcome != .succeeded {
+                return logger.warning(
+                    "callback \(event.words) was terminated because the agent exits; the next agent repeats it")
+            }
             if let failure = end.failure { logger.warning("callback \(event.words) failed: \(failure)") }
             change { state in
                 state.backlog.end(
@@ -200,15 +205,7 @@ package final class CallbackQueue: Sendable {
         }
         let lane = event.lane
         let hasEnded: @Sendable (State) -> Bool = { _ in output.hasEnded }
-        _ = await wait { hasEnded($0) || $0.backlog.hasNewer(in: lane) }
-        let patience = state.withLock { state in
-            let patience = state.settings.newerEventWaits
-            return state.backlog.deadline(in: lane, patience: patience).map { $0 - SystemClock.now() } ?? patience
-        }
-        if await wait(within: patience, until: { hasEnded($0) || $0.isClosed }) {
-            // The agent stops soon, and the scripts must hear of it.
-            _ = await wait(within: min(patience, .seconds(2)), until: hasEnded)
-        }
+        await waitForTurnOfNext(in: lane, unless: hasEnded)
         let isOvertaken = !Task.isCancelled && !output.hasEnded
         handling.cancel()
         // In a task of its own, because one that is cancelled cannot wait.
@@ -221,6 +218,22 @@ package final class CallbackQueue: Sendable {
             return End(outcome: .ended, failure: "it was terminated because a newer event was waiting")
         }
         return end
+    }
+
+    private func waitForTurnOfNext(in lane: CallbackBacklog.Lane, unless hasEnded: @escaping @Sendable (State) -> Bool)
+        async
+    {
+        let deadline: @Sendable (State) -> Instant? = {
+            $0.backlog.deadline(in: lane, patience: $0.settings.newerEventWaits)
+        }
+        // The deadline changes if the running event or a waiting one becomes outdated.
+        while !state.withLock({ hasEnded($0) }) {
+            let known = state.withLock { deadline($0) }
+            guard
+                await wait(
+                    within: known.map { $0 - SystemClock.now() }, until: { hasEnded($0) || deadline($0) != known })
+            else { return }
+        }
     }
 
     /// Runs the handlers side by side, so that none waits for another.
@@ -246,7 +259,10 @@ package final class CallbackQueue: Sendable {
             guard let failure else { break }
             if attempt < retries, !output.hasTimedOut {
                 let pause = Duration.seconds(1 << min(attempt, 5))
-                if await !wait(within: pause, until: { $0.backlog.hasNewer(in: event.lane) }), !Task.isCancelled {
+                if await !wait(
+                    within: pause, until: { $0.backlog.hasNewer(in: event.lane) || $0.backlog.isOutdated(event.lane) }),
+                    !Task.isCancelled
+                {
                     logger.info("repeating the callback \(event.words): \(failure)")
                     await endProcesses(Self.handlerMark, [mark])
                     continue
@@ -263,10 +279,12 @@ package final class CallbackQueue: Sendable {
         var command = command
         command.environment[Self.mark] = event.id
         command.environment[Self.handlerMark] = mark
-        let end = await ChildProcess.run(
-            command, environment: state.withLock(\.environment), grace: .seconds(1),
-            onLine: { _, line in output.add(line) },
-            logger: logger)
+        command.environment["MATRIARCH_DATA_DIR"] = dataDirectory
+        let end = await BackgroundOutput.$current.withValue(.passedOn) {
+            await ChildProcess.run(
+                command, environment: state.withLock(\.environment), grace: .seconds(1),
+                onLine: { _, line in output.add(line) }, logger: logger)
+        }
         if end == .timedOut { output.timedOut() }
         switch end {
         case .exited, .notStarted: break
