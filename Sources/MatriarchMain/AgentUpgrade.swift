@@ -18,8 +18,11 @@ final class AgentUpgrade: Sendable {
     static let socketVariable = "_MATRIARCH_LISTENER"
     /// How long requests on connections that are already accepted have to finish.
     private static let drainTime: Duration = .milliseconds(100)
-    /// How long the new agent delays requests while it does not know its role. Less than load balancers wait for a response.
-    private static let longestDelay: Duration = .seconds(3)
+    /// How long the new agent delays requests while it does not know its role. A load balancer gives up on a delayed check later
+    /// than on a failed one.
+    private static let longestDelay: Duration = .seconds(15)
+    /// The same on a standby, whose answers the leader may need in failsafe mode.
+    private static let longestDelayOfStandby: Duration = .seconds(3)
 
     private let agent: Agent
     private let serviceManager: ServiceManager?
@@ -107,9 +110,15 @@ final class AgentUpgrade: Sendable {
 
     /// A load balancer would close its sessions if the new agent reported that the member is neither primary nor standby.
     func waitUntilRoleIsKnown() async {
+        await waitForRole(within: Self.longestDelayOfStandby)
+        if agent.status.sample?.isInRecovery == true { return }
+        await waitForRole(within: Self.longestDelay - Self.longestDelayOfStandby)
+    }
+
+    private func waitForRole(within limit: Duration) async {
         let changes = agent.statusChanges()
         if agent.status.knowsRole { return }
-        _ = await cancelling(after: Self.longestDelay) { [agent] in
+        _ = await cancelling(after: limit) { [agent] in
             for await _ in changes where agent.status.knowsRole { return }
         }
     }

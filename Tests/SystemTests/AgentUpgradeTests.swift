@@ -52,6 +52,34 @@ struct InstalledPrograms {
 
 /// `matriarch upgrade agent` between two agents of this release.
 @Suite(.serialized) struct AgentUpgradeTests {
+    @Test(.timeLimit(.minutes(30)))
+    func `the leader's new agent fails no health check while a busy server keeps it waiting`() async throws {
+        var plan = ClusterPlan(.embedded, ttl: 60)
+        plan.members = 1
+        try await TestCluster.with(plan, starts: false) { cluster in
+            let programs = try InstalledPrograms(cluster, release: cluster.environment.programs)
+            let leader = cluster.members[0]
+            try cluster.start(leader, of: programs.directory)
+            try cluster.waitUntilHealthy(within: 90)
+            let postmaster = try cluster.pid(leader, .postmaster)
+            let path = "\(programs.directory)/matriarch"
+            unlink(path)
+            try writeFile(
+                path,
+                """
+                #!/bin/sh
+                if [ "$1" = run ]; then kill -STOP \(postmaster); (sleep 6; kill -CONT \(postmaster)) & touch \(leader.directory)/new; fi
+                exec \(cluster.environment.programs)/matriarch "$@"
+                """)
+            chmod(path, 0o755)
+            let accepted = try LocalHTTP.call("POST", port: leader.restPort, "/upgrade-agent", within: 60)
+            try check(accepted.status == 202, accepted.body)
+            try waitUntil("the new program runs", within: 60) { readText("\(leader.directory)/new") != nil }
+            let answer = try LocalHTTP.call("GET", port: leader.restPort, "/primary", within: 60)
+            try check(answer.status == 200, answer.body)
+        }
+    }
+
     @Test(.timeLimit(.minutes(30)), arguments: StoreKind.interchangeable)
     func `new agents take over without a restart, and a broken one causes a failover`(store: StoreKind) async throws {
         var plan = ClusterPlan(store, ttl: store == .consul ? 20 : 10)
