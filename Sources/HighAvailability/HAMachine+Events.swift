@@ -116,7 +116,9 @@ extension HAMachine {
         case .upstreamExamined(let id, let answer):
             upstreamExamined(id, answer)
             world.leaderHistory.answered(id, answer, world.moment)
-        case .serverAsked(let id, let isThere): world.leaderHealth.probeAnswered(id, isThere: isThere, at: world.now)
+        case .serverAsked(let id, let isThere):
+            world.leaderHealth.probeAnswered(id, isThere: isThere, at: world.now)
+            if isThere { world.isolation.probeAnswered(id, at: world.now) }
         case .slotsChanged(let id, let failure): slotsChanged(id, failure)
         case .logicalSlotsChanged(let id, let failure):
             logicalSlotsChanged(id, failure)

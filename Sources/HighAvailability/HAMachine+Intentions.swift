@@ -11,6 +11,7 @@ extension HAMachine {
         case .release, .endTerm, .giveWay, .stepDown, .switchOver, .suspendTerm, .giveUpKey:
             carryOutLease(intention)
         case .replaceStalled(let way): replaceStalled(way)
+        case .stopIsolated: stopIsolated()
         case .returnToZone(let candidate): returnToZone(candidate)
         case .nameCandidate(let candidate): nameCandidate(candidate)
         case .startJob, .cancelJob, .abandonJob, .leaveOut, .retryCommands, .refuseRestart, .copySlots, .stopServer:

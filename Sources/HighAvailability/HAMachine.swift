@@ -60,6 +60,7 @@ public struct HAMachine: Sendable {
         Rule(ask: LeaseRules.formerName),
         Rule(ask: StandbyClusterRules.promotedByHand),
         Rule(ask: DemotionRules.writableWithoutLease),
+        Rule(ask: Isolation.letGo),
         Rule(ask: MissingPrimary.giveWay),
 
         // One job at a time. The rules below may start one, because they are not asked while one runs.
@@ -154,7 +155,7 @@ public struct HAMachine: Sendable {
         var deadlines = [keepSession()]
         keepCandidacy()
         // A term that has expired ends before grants are requested for it.
-        deadlines += [keepLease(), keepFailsafe(), keepLeaderHealth(), keepZones()]
+        deadlines += [keepLease(), keepFailsafe(), keepLeaderHealth(), keepIsolation(), keepZones()]
         return world.earliest(deadlines)
     }
 

@@ -26,6 +26,7 @@ package struct World: Sendable {
     @Shared package internal(set) var restore = RestoreState()
     @Shared var sites = Sites()
     var zoneReturn = ZoneReturn()
+    var isolation = Isolation()
     var missingPrimary = MissingPrimary()
 
     // This member's PostgreSQL.

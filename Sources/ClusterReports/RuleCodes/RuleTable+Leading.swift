@@ -323,6 +323,13 @@ extension RuleTable {
         takeover.waits takeover.refused
         The leader is unreachable, but the standbys do not delete its leader key. The message gives the reason.
 
+        takeover.isolated takeover.stopping takeover.unknown
+        This leader has reached neither the store nor a standby for longer than `takeover_after`, so it may have been replaced. It stops
+        PostgreSQL, so that clients do not read stale data. Check the network.
+
+        takeover.none
+        The leader that had stopped PostgreSQL still holds the lease, and starts PostgreSQL again.
+
         takeover.would
         With `takeover_after: 1s`, the standbys would have replaced the leader now.
         """

@@ -18,6 +18,8 @@ package enum Intention: Hashable, Sendable {
     case giveWay
     /// This member cannot lead: it ends its term for this reason, and lets the others go first.
     case stepDown(String)
+    /// This leader may have been replaced: it stops PostgreSQL, and keeps its term.
+    case stopIsolated
     /// This leader's PostgreSQL is stalled: another member leads.
     case replaceStalled(StallRules.Way)
     /// Asks for a switchover from this leader to any other member.

@@ -390,7 +390,7 @@ extension SimulatedCluster {
         }
     }
 
-    func join(_ node: SimulatedMember) {
+    package func join(_ node: SimulatedMember) {
         node.isolated = []
         node.deafTo = []
         for other in all where other !== node { other.isolated.remove(node.name); other.deafTo.remove(node.name) }

@@ -14,7 +14,8 @@ extension HAMachine {
         guard let term = world.term else { return keepInheritedTerm() }
         // During a migration no member is asked: it is not settled which store is lost, and which lease the grants
         // replace.
-        guard !term.isFrozen, !world.isPaused, world.isFailsafeOn, world.server.mayAcknowledge, world.migration == nil
+        guard !term.isFrozen, !world.isPaused, world.isFailsafeOn,
+            world.server.mayAcknowledge || world.isolation.isStopped, world.migration == nil
         else {
             world.failsafe.cancelRound()
             return nil

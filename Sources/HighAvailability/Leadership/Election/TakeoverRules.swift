@@ -145,12 +145,21 @@ public enum TakeoverReadiness {
             found.append("no guard would stop \(member.name)")
         }
         guard !view.sync.standbys.isEmpty else { return found }
-        let (standbys, eligibility) = (running.filter { $0.name != view.leader?.name }, Eligibility(view: view))
-        guard let heir = standbys.first(where: eligibility.admits) else {
-            return found + ["no synchronous standby can be promoted"]
+        return found + [lackOfStandbys(view, settings)].compactMap(\.self)
+    }
+
+    /// Whether the standbys could depose the present leader.
+    static func mayReplaceLeader(_ view: ClusterView, _ settings: SynchronousSettings) -> Bool {
+        obstacles(in: view, view.sync).isEmpty && lackOfStandbys(view, settings) == nil
+            && view.leader.flatMap { view.member($0.name) }?.guardCoverage == .guarded
+    }
+
+    private static func lackOfStandbys(_ view: ClusterView, _ settings: SynchronousSettings) -> String? {
+        let standbys = view.members.filter { $0.state == .running && $0.name != view.leader?.name }
+        guard let heir = standbys.first(where: Eligibility(view: view).admits) else {
+            return "no synchronous standby can be promoted"
         }
-        let others = standbys.map(\.name).filter { $0 != heir.name }
-        return found + [shortage(of: others, view, settings)].compactMap(\.self)
+        return shortage(of: standbys.map(\.name).filter { $0 != heir.name }, view, settings)
     }
 }
 

@@ -66,7 +66,7 @@ extension World {
 
     fileprivate var isPrimaryMissing: Bool {
         guard term != nil, !isRunningPrimary, !isStandbyLeader, !isPaused, handover == nil, !isMakingCluster,
-            !isPrimaryUnseen, !(isRecoveringFromCrash && server.mayAcknowledge)
+            !isolation.isStopped, !isPrimaryUnseen, !(isRecoveringFromCrash && server.mayAcknowledge)
         else { return false }
         switch job?.job {
         // These have limits of their own.
