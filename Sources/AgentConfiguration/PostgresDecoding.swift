@@ -236,6 +236,10 @@ struct PostgresDecoding {
         }
         hook("pre_promote", &settings.prePromote)
         hook("pre_switchover", &settings.preSwitchover)
+        hook("hold_clients", &settings.holdClients)
+        hook("release_clients", &settings.releaseClients)
+        settings.releaseClientsAfter = reader.duration(
+            "release_clients_after", in: .seconds(1) ... .seconds(3600), default: settings.releaseClientsAfter)
         hook("before_stop", &settings.beforeStop)
     }
 

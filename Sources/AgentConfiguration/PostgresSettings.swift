@@ -67,6 +67,9 @@ public struct PostgresSettings: Sendable, Equatable {
     /// The hooks that the agent waits for.
     public var prePromote = Hook(timeout: SettingsTable.duration("postgresql.pre_promote_timeout"))
     public var preSwitchover = Hook(timeout: SettingsTable.duration("postgresql.pre_switchover_timeout"))
+    public var holdClients = Hook(timeout: SettingsTable.duration("postgresql.hold_clients_timeout"))
+    public var releaseClients = Hook(timeout: SettingsTable.duration("postgresql.release_clients_timeout"))
+    public var releaseClientsAfter = SettingsTable.duration("postgresql.release_clients_after")
     public var beforeStop = Hook(timeout: SettingsTable.duration("postgresql.before_stop_timeout"))
 
     public init() {}

@@ -63,8 +63,9 @@ extension Agent {
         case .answerGrant(let id, let answer):
             shared.answer(id, answer)
         case .askHooks(let id, let fence, let candidate, let isLeaving):
-            let runner = self.runner
-            Task {
+            var runner = self.runner
+            runner.holdClients = { await self.holdClients() }
+            Task { [runner] in
                 let refusal = await runner.askHooks(fence, candidate: candidate, isLeaving: isLeaving)
                 self.hasAskedHooks = refusal == nil || isLeaving
                 yield(.hooksAnswered(id, refusal: refusal))
@@ -299,7 +300,9 @@ extension Agent {
         runner.shutdownWaits = { yield(.shutdownWaits(id, $0)) }
         runner.isSuccessorReceiving = { await self.machine.duties.isSuccessorReceiving }
         runner.finishArchiving = { await self.finishArchiving(startsArchiver: $0) }
-        runner.hasAskedHooks = hasAskedHooks
+        let duties = machine.duties
+        runner.skipsHooks = hasAskedHooks || duties.isStopUrgent
+        if duties.isStopPlanned { runner.holdClients = { await self.holdClients() } }
         runner.monitor = monitor
         hasAskedHooks = false
         // No other member archives the backlog then, and one of the standbys may lead a remote cluster.

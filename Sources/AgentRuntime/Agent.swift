@@ -97,6 +97,7 @@ public actor Agent {
     var loopLine = LoopLine()
     /// Whether `before_stop` has run for the stop that comes next.
     var hasAskedHooks = false
+    var clientHold = ClientHold()
     /// The command of a recovery that the machine was last told of.
     var recoveryCall: RecoveryCall?
     /// The WAL file that a recovery was last seen to replay.
@@ -127,7 +128,8 @@ public actor Agent {
         self.yield = yield
         self.lock = try state.open()
         try Self.takeRecords(state, setup, logger)
-        self.callbacks = CallbackQueue(stateDirectory: state.path, logger: logger)
+        self.callbacks = CallbackQueue(
+            stateDirectory: state.path, dataDirectory: setup.settings.postgresql.dataDirectory, logger: logger)
         do throws(PostgresError) {
             // Before anyone looks at the data: an earlier agent may have been killed while it made a copy.
             if state.hasCopy {
@@ -186,9 +188,9 @@ public actor Agent {
         self.cached = cached
     }
 
-    private let cached: JSONObject?
+    let cached: JSONObject?
     /// The store of a prepared migration could not be opened, so this member cannot move along.
-    private let hasUnopenedStore: Bool
+    let hasUnopenedStore: Bool
 
     static func handlers(
         _ effective: EffectiveConfiguration, _ setup: AgentSetup
@@ -219,152 +221,9 @@ public actor Agent {
         return (DynamicSettings(), [])
     }
 
-    // MARK: - Life
-
-    /// Runs until the state machine decides that the agent exits. Returns the exit status and the reason.
-    public func run() async -> (code: Int32, text: String) {
-        await loadCatalog()
-        let told = Task { [callbacks] in await callbacks.run() }
-        let runner = self.runner
-        cleaning = Task {
-            do throws(PostgresError) {
-                try await runner.undoCopy()
-            } catch {
-                runner.logger.warning("cannot undo an unfinished copy: \(error)")
-            }
-        }
-        let version = catalog?.majorVersion
-        listenToNext()
-        restartOwnCheck()
-        let tasks = Task { [self] in
-            await withDiscardingTaskGroup { group in
-                group.addTask { await self.link.run { facts in await self.began(facts, version) } }
-                group.addTask { await self.listen(to: self.current.store, 0) }
-                group.addTask { await self.link.tellPostures() }
-                group.addTask { await self.keepHouse() }
-                group.addTask(executorPreference: machineTasks) { await self.watchDisks() }
-                group.addTask(executorPreference: machineTasks) { await self.watchHealth() }
-                group.addTask(executorPreference: machineTasks) { await self.watchArchive() }
-                group.addTask(executorPreference: machineTasks) { await self.watchWAL() }
-                group.addTask(executorPreference: machineTasks) { await self.watchRecovery() }
-                group.addTask(executorPreference: machineTasks) { await self.logEachLoop() }
-                // Not before the machine runs: the disk may not answer.
-                group.addTask { await self.warnOfTrust() }
-            }
-        }
-        await withTaskExecutorPreference(machineTasks) {
-            while exit == nil {
-                for event in await events.next() where exit == nil { handle(event) }
-            }
-        }
-        // Before the tasks end, because they hold the connection to the guard.
-        if !machine.duties.isServerUp, exit?.code == 0 {
-            await finish("the guard", within: .seconds(5)) { [link] in await link.leave() }
-        }
-        tasks.cancel()
-        ownCheck?.cancel()
-        for task in followers.values { task.cancel() }
-        for task in jobTasks.values { task.cancel() }
-        shared.close()
-        callbacks.close()
-        // A hanging script does not keep the agent from exiting. The next agent runs the callbacks that are left.
-        await finish("callback scripts", within: .seconds(5)) {
-            await withTaskCancellationHandler {
-                await told.value
-            } onCancel: {
-                told.cancel()
-            }
-        }
-        await finish("connections to other members", within: .seconds(2)) { [peers] in await peers.shutdown() }
-        await finish("the decision log", within: .seconds(1)) { [journal] in await journal.flush() }
-        await finish("the records in state_dir", within: .seconds(1)) { await self.recordsAreWritten() }
-        link.close()
-        if let closing { await finish("the session's end", within: .seconds(2)) { await closing.value } }
-        // Leave an open session to expire: PostgreSQL may keep running under it.
-        for connection in [next, second, current].compactMap(\.self) {
-            connection.listening?.cancel()
-            await finish("the store", within: .seconds(5)) { await connection.store.close() }
-        }
-        if let work = surveys.work {
-            await finish("archive_command", within: ArchiveRules.commandLimit) { await work.value }
-        }
-        return exit ?? (0, "ended")
-    }
-
-    /// Runs a shutdown step with a time limit: then it is cancelled, and soon abandoned.
-    nonisolated func finish(
-        _ what: String, within limit: Duration, _ work: @escaping @Sendable () async -> Void
-    ) async {
-        let working = Task { await work() }
-        if await withDeadline(limit, { await working.value }) != nil { return }
-        working.cancel()
-        if await withDeadline(.seconds(2), { await working.value }) != nil { return }
-        logger.warning("exiting without waiting any longer for \(what)")
-    }
-
-    /// SIGTERM and SIGINT.
-    public nonisolated func stop() {
-        yield(.stopAsked)
-    }
-
-    private nonisolated func began(_ found: ServerFacts, _ version: Int?) async {
-        if let failure = await takeRecordsOfData() { return yield(.failed(failure.description)) }
-        var facts = found
-        if case .down(.initialized, let exit) = found, let version {
-            do throws(PostgresError) {
-                let directory = DataDirectory(setup.settings.postgresql.dataDirectory)
-                if let obstacle = try directory.obstacle(toServerOf: version) {
-                    facts = .down(.unusable(obstacle), exit: exit)
-                }
-            } catch {
-                facts = .down(.unusable(error.description), exit: exit)
-            }
-        }
-        let complain = { [logger] (text: String) in logger.warning("\(text)") }
-        var start = InstanceStart(
-            server: facts, marker: state.marker(complain: complain), cachedConfiguration: cached,
-            hasSavedSession: ["session", "session.next", Self.secondSession].contains { state.session($0) != nil },
-            bootstrapVersion: state.bootstrapVersion(), grants: state.grants(complain: complain),
-            migration: hasUnopenedStore ? nil : setup.beginning(state), slotNames: state.lines(of: .memberSlots))
-        start.completeSlots = state.completeSlots()
-        start.twin = state.lines(of: .twin).first.flatMap { Timeline(text: $0) }
-        start.isIncomplete = !state.lines(of: .incomplete).isEmpty
-        let layout = await inForce.layout
-        start.wasStandby = await blocking { StandbyStamp(layout).showsPromotion }
-        start.lastUpstream = await blocking { WrittenUpstream(layout).map(UpstreamTarget.init(written:)) }
-        let directory = setup.settings.postgresql.dataDirectory
-        start.isServerReady = await blocking { PostmasterFile.read(dataDirectory: directory)?.status == .ready }
-        start.isDemoted = state.demoting() != nil
-        start.isHalfRewound = state.isHalfRewound(DataDirectory(setup.settings.postgresql.dataDirectory))
-        start.hasOldData = !state.oldData(.replaced).isEmpty
-        start.lastCall = callbacks.newest.flatMap { last in
-            CallbackAction(rawValue: last.action.rawValue).map { CallbackCall($0, last.role) }
-        }
-        yield(.started(start))
-    }
-
-    private func loadCatalog() async {
-        lastStart.record = state.savedLastStart()
-        do throws(PostgresError) {
-            let logger = self.logger
-            let run: ParameterCheck.Run = { command, onLine in
-                await ChildProcess.run(command, onLine: { _, line in onLine?(line) }, logger: logger)
-            }
-            let catalog = try await SettingsCatalog.load(layout: inForce.layout, run: run)
-            self.catalog = catalog
-            apply(majorVersion: catalog.majorVersion)
-            judge = ParameterJudge(ParameterCheck(program: inForce.layout.program("postgres"), run: run))
-            await examineParameters()
-        } catch {
-            logger.warning("cannot check PostgreSQL's settings: \(error)")
-        }
-        monitor = PostgresMonitor(
-            layout: inForce.layout, executor: postgresExecutor, logger: logger)
-    }
-
     // MARK: - The machine
 
-    private func handle(_ event: Event) {
+    func handle(_ event: Event) {
         if case .server(.down) = event, let monitor { Task { await monitor.disconnect() } }
         explainExit(after: event)
         // A process of PostgreSQL may have crashed.
@@ -376,6 +235,7 @@ public actor Agent {
         for decision in reaction.decisions { log(decision) }
         tellStoreOfLease()
         for effect in reaction.effects { perform(effect) }
+        releaseClientsIfDue()
         let yield = self.yield
         machineThread.setTimer(reaction.wakeAt) { yield(.wake) }
         logStanding()
@@ -414,7 +274,7 @@ public actor Agent {
     }
 
     /// Repeats the current state in the log, without running the machine for that.
-    private func logEachLoop() async {
+    func logEachLoop() async {
         while await machineThread.sleep(until: loopLine.next(every: inForce.machine.loopWait, at: SystemClock.now())) {
             logStanding()
         }

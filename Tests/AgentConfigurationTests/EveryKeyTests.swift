@@ -134,6 +134,11 @@ import Testing
           pre_promote_timeout: 5
           pre_switchover: a
           pre_switchover_timeout: 5
+          hold_clients: a
+          hold_clients_timeout: 5
+          release_clients: a
+          release_clients_after: 5
+          release_clients_timeout: 5
           before_stop: a
           before_stop_timeout: 5
         """

@@ -1,13 +1,15 @@
 #!/usr/bin/python3 -I
-"""Pauses pgbouncer before a switchover and resumes it on the new primary, so that clients wait a moment instead of
-getting errors. After a failover, it makes pgbouncer connect anew. With --config it also frees the clients that are
-in the middle of a query on the old host, by closing all connections of that database.
+"""Pauses pgbouncer before each planned stop of the primary and resumes it afterwards, so that clients wait a moment
+instead of getting errors. After a failover, it makes pgbouncer connect anew. With --config it also frees the clients
+that are in the middle of a query on the old host, by closing all connections of that database.
 
 In each member's file, with your pgbouncer servers (repeat --pgbouncer) and databases (repeat --database):
 
   postgresql:
-    pre_switchover: >-
-      /usr/local/bin/pgbouncer.py --pgbouncer 'host=10.0.0.21 port=6432 user=admin' --database app pause
+    hold_clients: >-
+      /usr/local/bin/pgbouncer.py --pgbouncer 'host=10.0.0.21 port=6432 user=admin' --database app hold
+    release_clients: >-
+      /usr/local/bin/pgbouncer.py --pgbouncer 'host=10.0.0.21 port=6432 user=admin' --database app release
     callbacks:
       on_start: &resume >-
         /usr/local/bin/pgbouncer.py --pgbouncer 'host=10.0.0.21 port=6432 user=admin' --database app
@@ -16,15 +18,16 @@ In each member's file, with your pgbouncer servers (repeat --pgbouncer) and data
       retries: 5
 
 pgbouncer finds the new primary in one of two ways:
-- `host` in its [databases] is an address that moves with the primary: a virtual one, or HAProxy.
-- It has one configuration file for each member, which differ in `host`, and the callbacks have the option
+- `host` in its [databases] is an address that moves with the primary: a virtual one, or HAProxy. That takes a
+  moment, so give release_clients and the callbacks the option --probe with that address.
+- It has one configuration file for each member, which differ in `host`, and all commands have the option
   --config /etc/pgbouncer/{member}.ini. When pgbouncer restarts, it reads its usual file again: then run the callback's
   command by hand on the primary, with `--member NAME resume` at the end.
 
 pgbouncer needs `pool_mode = transaction`: otherwise a pause waits for the end of all sessions. Clients must still reach
 it after the switchover, so it cannot be behind an address that moves. The user must be in its `admin_users`, with the
 password in ~postgres/.pgpass.
-Needs Python 3.6 and psql. Patroni has no pre_switchover: run that command by hand before `patronictl switchover`."""
+Needs Python 3.6 and psql. With Patroni, run the command with `pause` by hand before `patronictl switchover`."""
 import argparse
 import glob
 import json
@@ -51,7 +54,7 @@ def main():
     parser.add_argument("--database", required=True, action="append", metavar="NAME",
                         help="a name in pgbouncer's [databases]; can be repeated")
     parser.add_argument("--wait", type=float, default=10, metavar="SECONDS",
-                        help="how long a pause waits for open transactions; after that the switchover is refused "
+                        help="how long a pause waits for open transactions; after that a switchover is refused "
                         "(default: %(default)s)")
     parser.add_argument("--limit", type=float, default=30, metavar="SECONDS",
                         help="how long a pause lasts if nobody becomes primary (default: %(default)s)")
@@ -59,16 +62,24 @@ def main():
                         help="the file that pgbouncer reads from now on; {member} stands for the new primary's name")
     parser.add_argument("--member", metavar="NAME", help="this member's name; only Patroni does not tell it")
     parser.add_argument("--confirm", metavar="URL", help="resume only if this URL answers 200 within 10 s")
-    parser.add_argument("event", nargs="+", help="ACTION ROLE SCOPE, which the agent adds; or pause; or resume")
+    parser.add_argument("--probe", action="append", default=[], metavar="CONNECTION",
+                        help="before resuming, wait up to 3 s until PostgreSQL accepts connections there; "
+                        "can be repeated")
+    parser.add_argument("event", nargs="+", help="ACTION ROLE SCOPE, which the agent adds; hold or release, for those "
+                        "hooks; or pause or resume, by hand")
     options = parser.parse_args()
     if re.search(r"\bpassword\s*=", " ".join(options.pgbouncer)):
         parser.error("everybody on this host can see the command line: put the password into ~/.pgpass")
 
-    if options.event == ["pause"]:
+    if options.event in (["pause"], ["hold"]):
         return pause(options)
-    if options.event != ["resume"]:
+    if options.event == ["release"]:
+        options.member = json.loads(sys.stdin.readline() or "{}").get("primary")
+        if not options.member:
+            return report(on_all(options, lambda server: insist(30, server, *on_databases("RESUME", options))))
+    elif options.event != ["resume"]:
         if len(options.event) != 3:
-            parser.error("expected ACTION ROLE SCOPE, pause or resume")
+            parser.error("expected ACTION ROLE SCOPE, hold, release, pause or resume")
         action, role, _ = options.event
         if role not in ("primary", "master") or action in ("on_stop", "on_reload"):
             return
@@ -80,7 +91,20 @@ def main():
         options.config = options.config.replace("{member}", options.member)
     if options.confirm and not confirmed(options.confirm):
         sys.exit("{} does not answer 200, so pgbouncer stays as it is".format(options.confirm))
+    wait_until_reachable(options.probe)
     report(on_all(options, lambda server: resume(options, server)))
+
+
+def wait_until_reachable(targets: list) -> None:
+    """After one failed connection, pgbouncer rejects its clients' queries for `server_login_retry`."""
+    deadline = time.monotonic() + 3
+    program = os.path.join(os.path.dirname(PSQL), "pg_isready")
+    for target in targets:
+        while subprocess.call([program, "-q", "-t", "2", "-d", target], stdin=subprocess.DEVNULL):
+            if time.monotonic() > deadline:
+                print("PostgreSQL does not accept connections at {}".format(target), file=sys.stderr)
+                return
+            time.sleep(0.02)
 
 
 def pause(options):
@@ -102,6 +126,9 @@ def pause(options):
     # The clients of a server that is down do not wait for it.
     if len(unreachable) == len(options.pgbouncer):
         os.write(writer, b"nothing")
+    elif options.event == ["hold"] and len(unreachable) < len(failures):
+        # A restart goes on, and should abort only the open transactions. The agent releases the others in any case.
+        os.write(writer, b"paused")
     if len(unreachable) < len(failures) or len(unreachable) == len(options.pgbouncer):
         report(failures)
     for failure in unreachable:

@@ -116,7 +116,9 @@ struct SettingsInForce: Sendable {
         self.machine.ownCheckFailures = check.method == nil ? nil : check.failures
         self.machine.usesRewind = effective.postgresql.usesPgRewind
         self.machine.requiresWatchdog = setup.settings.watchdog.mode == .required
-        let hooks = [effective.postgresql.preSwitchover, effective.postgresql.beforeStop].filter { $0.line != nil }
+        let hooks = [
+            effective.postgresql.preSwitchover, effective.postgresql.holdClients, effective.postgresql.beforeStop,
+        ].filter { $0.line != nil }
         if !hooks.isEmpty {
             self.machine.hookTimeout = hooks.reduce(.zero) { $0 + ($1.timeout ?? .seconds(86_400)) }
         }

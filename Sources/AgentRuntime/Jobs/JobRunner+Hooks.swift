@@ -6,7 +6,7 @@ import PluginInterfaces
 import PostgresControl
 import SystemServices
 
-/// The hooks `pre_promote`, `pre_switchover` and `before_stop`.
+/// The hooks that the agent waits for.
 extension JobRunner {
     func prePromote(_ fence: Fence) async -> JobEnd {
         let (end, _) = await ask(inForce.effective.postgresql.prePromote, "pre_promote", ["fence": .string("\(fence)")])
@@ -23,7 +23,8 @@ extension JobRunner {
             "fence": .string("\(fence)"), "candidate": candidate.map(JSONValue.string) ?? .null,
         ]
         let (end, output) = await ask(inForce.effective.postgresql.preSwitchover, "pre_switchover", facts)
-        let refusal = end.isSuccess ? nil : "pre_switchover \(end.explanation)\(output)"
+        var refusal = end.isSuccess ? nil : "pre_switchover \(end.explanation)\(output)"
+        if refusal == nil || isLeaving { refusal = await holdClients() }
         if refusal == nil || isLeaving { _ = await ask(inForce.effective.postgresql.beforeStop, "before_stop") }
         return refusal
     }

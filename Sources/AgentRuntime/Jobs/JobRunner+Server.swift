@@ -121,7 +121,8 @@ extension JobRunner {
     func stop(_ mode: StopMode) async throws(PostgresError) -> JobEnd {
         let server = postmaster(.none)
         guard let process = server.running() else { return .done }
-        if !hasAskedHooks { _ = await ask(inForce.effective.postgresql.beforeStop, "before_stop") }
+        _ = await holdClients()
+        if !skipsHooks { _ = await ask(inForce.effective.postgresql.beforeStop, "before_stop") }
         let outcome: StopOutcome
         switch mode {
         case .fast:

@@ -37,8 +37,10 @@ struct JobRunner: Sendable {
     var surveyed: @Sendable (WALSurvey) -> Void = { _ in }
     var foundStray: @Sendable (Timeline) -> Void = { _ in }
     var explained: @Sendable (ExitCause) -> Void = { _ in }
-    /// Whether `before_stop` has run already.
-    var hasAskedHooks = false
+    /// Whether `before_stop` has run already, or must not delay the stop.
+    var skipsHooks = false
+    /// Runs `hold_clients` if this work calls for it. Returns why that has failed.
+    var holdClients: @Sendable () async -> String? = { nil }
     /// Has the agent's permanent session with its server.
     var monitor: PostgresMonitor?
     /// Judges the parameters that are written into PostgreSQL's files.
@@ -124,7 +126,7 @@ struct JobRunner: Sendable {
             layout: layout,
             control: GuardedPostmaster(
                 link: link, mode: mode, term: term, dataDirectory: layout.dataDirectory,
-                environment: inForce.childEnvironment),
+                environment: ChildEnvironment.sanitized(inForce.childEnvironment)),
             logger: logger)
     }
 

@@ -108,6 +108,21 @@ extension SettingsTable {
         SettingRow(
             "postgresql.pre_switchover_timeout", .duration, default: 30, least: 0, most: 86_400, ours: true,
             "The timeout for pre_switchover; 0: no limit."),
+        SettingRow(
+            "postgresql.hold_clients", .text, ours: true,
+            "A command that makes a pooler's clients wait, before a planned stop of the primary."),
+        SettingRow(
+            "postgresql.hold_clients_timeout", .duration, default: 30, least: 0, most: 86_400, ours: true,
+            "The timeout for hold_clients; 0: no limit."),
+        SettingRow(
+            "postgresql.release_clients", .text, ours: true,
+            "A command that undoes hold_clients when there is a primary again, or the operation has failed."),
+        SettingRow(
+            "postgresql.release_clients_after", .duration, default: 30, least: 1, most: 3600, ours: true,
+            "How long after hold_clients the clients are released even if there is no primary."),
+        SettingRow(
+            "postgresql.release_clients_timeout", .duration, default: 30, least: 0, most: 86_400, ours: true,
+            "The timeout for release_clients; 0: no limit."),
         SettingRow("postgresql.before_stop", .text, "A command that runs before PostgreSQL is stopped."),
         SettingRow(
             "postgresql.before_stop_timeout", .duration, default: 60, least: 0, most: 86_400, ours: true,

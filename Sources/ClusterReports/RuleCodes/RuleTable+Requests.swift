@@ -82,6 +82,9 @@ extension RuleTable {
         stop.asked stop.starting stop.settle stop.waitJob stop.cancelJob stop.cancelling
         The agent was asked to stop. It first finishes or cancels the work in progress.
 
+        stop.successor
+        After a switchover, the stopping agent waits up to 10 s for the next primary. This host may run a server of the store, which stops next.
+
         stop.handover stop.noSuccessor
         A leader whose agent is stopping first switches over, if another member can be promoted.
 

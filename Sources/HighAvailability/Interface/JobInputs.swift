@@ -94,8 +94,19 @@ package struct Duties: Sendable {
     /// The term in which this member leads, and its lease, for the guard.
     package let term: Fence?
     package let lease: Duration
+    /// Whether the job that stops PostgreSQL runs `hold_clients` first, and whether it has no time for any hook.
+    package let isStopPlanned: Bool
+    package let isStopUrgent: Bool
+    /// The primary to which held clients can return.
+    package let primaryForClients: String?
+    /// Until when an agent that was asked to stop may wait for scripts.
+    package let scriptsEnd: Instant?
 
     fileprivate init(_ world: World) {
+        isStopPlanned = world.isStopPlanned
+        isStopUrgent = world.isolation.isStopped
+        primaryForClients = world.primaryForClients
+        scriptsEnd = world.stopping.scriptsEnd
         isServerUp = world.isServerUp
         maySample = isServerUp && !world.server.isKilled
         checksServer = world.checksServer

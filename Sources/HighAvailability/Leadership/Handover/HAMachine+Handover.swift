@@ -81,7 +81,7 @@ extension HAMachine {
         guard let handover = world.handover, case .asking(id, _) = handover.phase else { return }
         if let refusal, !handover.isLeaving {
             // Everybody may read the decisions, and the reason may have the script's output.
-            record("switchover.refused", .warning, "switchover refused by pre_switchover")
+            record("switchover.refused", .warning, "switchover refused by pre_switchover or hold_clients")
             _ = perform(.cancelHandover(refusal))
         } else {
             world.succession.allow(at: world.now)
@@ -187,6 +187,7 @@ extension HAMachine {
             writeFinalStatus(final)
         }
         world.succession.release(droppingRequest: isLaggard)
+        world.succession.noteHandedOver(at: world.now)
         release(to: heirs, with: writes)
     }
 

@@ -40,7 +40,8 @@ enum HandoverRules {
         switch handover.phase {
         case .choosing(let since): return choose(world, handover, since, facts)
         case .checkpointing(_, let since):
-            if world.now - since >= checkpointLimit {
+            let limit = min(since + checkpointLimit, world.stopping.preparationEnd)
+            if world.now >= limit {
                 return Verdict(
                     "switchover.stop", .action,
                     "switchover: stopping PostgreSQL without waiting longer for the checkpoint",
@@ -48,7 +49,7 @@ enum HandoverRules {
             }
             return .wait(
                 "switchover.checkpoint", "waiting for the checkpoint before the stop", facts,
-                until: since + checkpointLimit)
+                until: limit)
         case .asking(_, let since):
             let limit = (world.settings.hookTimeout ?? .zero) + .seconds(10)
             if !world.isServerUp || world.now - since >= limit {
@@ -58,7 +59,9 @@ enum HandoverRules {
                 return Verdict(
                     "switchover.interrupted", .warning, "switchover cancelled: \(why)", facts, .cancelHandover(why))
             }
-            return .wait("switchover.hooks", "waiting for pre_switchover and before_stop", facts, until: since + limit)
+            return .wait(
+                "switchover.hooks", "waiting for pre_switchover, hold_clients and before_stop", facts,
+                until: since + limit)
         case .preparing(let since): return preparing(world, handover, since, facts)
         case .stopping: return stopping(world, facts)
         case .confirming(let final, let since, let askedAt):
@@ -137,7 +140,7 @@ enum HandoverRules {
 
     /// PostgreSQL still accepts writes, so a candidate that does not become ready causes no downtime.
     private static func preparing(_ world: World, _ handover: Handover, _ since: Instant, _ facts: [Fact]) -> Verdict {
-        var end = handover.lastAdvance(since: since) + preparingLimit
+        var end = min(handover.lastAdvance(since: since) + preparingLimit, world.stopping.preparationEnd)
         if !isOptional(handover, world) { end = min(end, since + replayLimit) }
         let isOver = world.now >= end
         if let name = world.succession.notice?.candidate, world.isServerUp {

@@ -9,6 +9,8 @@ package struct Succession: Hashable, Sendable {
     private var releasing: Releasing?
     /// When this member released the leader key to take it again, because its switchover had failed.
     private(set) var tookBackAt: Instant = .distantPast
+    /// When this member last released the leader key to a candidate.
+    private(set) var handedOverAt: Instant = .distantPast
     /// A phase change of the handover that the table of legal transitions does not allow; nil if there was none.
     private(set) var illegalTransition: String?
 
@@ -112,6 +114,10 @@ package struct Succession: Hashable, Sendable {
     mutating func release(droppingRequest: Bool = false) {
         handover?.dropsRequest = droppingRequest
         enter(.releasing)
+    }
+
+    mutating func noteHandedOver(at now: Instant) {
+        if handover?.candidates.isEmpty == false { handedOverAt = now }
     }
 
     mutating func takeBack(at now: Instant) {

@@ -12,7 +12,16 @@ package struct Stopping: Hashable, Sendable {
     /// Whether the machine has decided to exit.
     package private(set) var isLeaving = false
 
+    /// The unit's `TimeoutStopSec` is 300 s. After the preparation of a handover, it has to cover the hooks (120 s), the shutdown
+    /// (one lease), and the wait for the successor. Scripts get what is left, except for the time that closing everything can take.
+    private static let preparationLimit: Duration = .seconds(90)
+    private static let scriptsLimit: Duration = .seconds(270)
+
     package init() {}
+
+    /// When a handover stops waiting for checkpoints and for its candidate's replay.
+    var preparationEnd: Instant { isAsked ? askedAt + Self.preparationLimit : .distantFuture }
+    var scriptsEnd: Instant? { isAsked ? askedAt + Self.scriptsLimit : nil }
 
     /// Returns whether that is news.
     mutating func ask(at now: Instant) -> Bool {

@@ -10,6 +10,8 @@ enum StoppingRules {
     static let cancellingLimit: Duration = .seconds(20)
     /// How long PostgreSQL has to end once it is killed.
     static let killingLimit: Duration = .seconds(10)
+    /// How long the successor has to become the primary.
+    static let successorLimit: Duration = .seconds(10)
 
     static func stopping(_ world: World) -> Verdict? {
         guard world.stopping.isAsked else { return nil }
@@ -71,10 +73,18 @@ enum StoppingRules {
                 if world.isLeaderKeyOurs, world.view?.leader.map({ world.isOver($0.fence) }) == true {
                     return settle(world, "releasing the leader key")
                 }
+                if let verdict = awaitSuccessor(world) { return verdict }
                 if world.owesArchiveProof { return settle(world, "telling the leader which WAL is archived") }
                 return Verdict("stop.leave", .action, "PostgreSQL is down: exiting", [], .leave)
             }
         }
+    }
+
+    /// In a reboot, a server of the store on this host stops next, and the successor would have to wait for the store's election.
+    private static func awaitSuccessor(_ world: World) -> Verdict? {
+        let limit = world.succession.handedOverAt + successorLimit
+        guard world.now < limit, world.otherPrimary == nil else { return nil }
+        return .wait("stop.successor", "waiting until another member is the primary before exiting", until: limit)
     }
 
     private static func waiting(_ world: World, _ running: RunningJob) -> Verdict {

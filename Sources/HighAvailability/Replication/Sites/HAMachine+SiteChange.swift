@@ -141,7 +141,7 @@ extension HAMachine {
         guard let change = world.sites.change, change.step == .hooks(id) else { return }
         guard let refusal else { return nextStep() }
         // Everybody may read the decisions, and the reason may have the script's output.
-        refuse(change, refusal, "site.refused", logging: "pre_switchover has refused it")
+        refuse(change, refusal, "site.refused", logging: "pre_switchover or hold_clients has refused it")
     }
 
     // MARK: - The end
