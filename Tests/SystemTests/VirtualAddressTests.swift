@@ -65,8 +65,21 @@ struct VirtualAddressTests {
             let old = try cluster.leader()
             try waitUntil("the address leads to \(old.name)", within: 60) { try reaches(old) }
 
-            // As if the power had gone; but the host still has the address, and its place is in every cache.
+            // No agent is needed to keep the address, for longer than its lifetime of 5 s.
+            try check(try cluster.matriarch(["pause", "--wait"]).status == 0, "no pause")
+            try cluster.killAgent(old)
+            let end = clockNow() + 8
+            while clockNow() < end {
+                try check(try Self.addresses(old.host).contains(Self.address), "a running primary has lost the address")
+                pauseFor(0.2)
+            }
+            try cluster.start(old, through: sudo)
+            try cluster.waitUntilHealthy(within: 90)
+            try check(try cluster.matriarch(["resume", "--wait"]).status == 0, "the pause does not end")
+
+            // No callback runs, and the address's place is in every cache.
             try cluster.killAll(old)
+            try waitUntil("the address expires", within: 60) { try !Self.addresses(old.host).contains(Self.address) }
             let new = try cluster.waitForLeader(otherThan: old, within: 60)
             try waitUntil("the address leads to \(new.name)", within: 60) { try reaches(new) }
 

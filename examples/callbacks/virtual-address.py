@@ -21,8 +21,12 @@ itself with sudo. Let it belong to root, and allow that in /etc/sudoers.d/virtua
   postgres ALL=(root) NOPASSWD: /usr/local/bin/virtual-address.py --interface eth0 --address 10.0.0.100 give-up
 
 These two commands also work by hand. The hosts must be in one network segment.
-Needs Python 3.6 and `ip` (iproute2). Works with Patroni, too."""
+
+An address that a callback has taken expires after 5 s unless the local PostgreSQL runs as a primary. A background
+process renews it, also while the agent is stopped. An address that you take by hand does not expire.
+Needs Python 3.6 and `ip` (iproute2). Works with Patroni, too, where the address expires only with --data-dir."""
 import argparse
+import contextlib
 import fcntl
 import http.client
 import ipaddress
@@ -31,11 +35,15 @@ import re
 import select
 import socket
 import ssl
+import stat
 import struct
 import subprocess
 import sys
+import syslog
 import time
 import urllib.request
+
+LIFETIME = "5"
 
 
 def main():
@@ -47,6 +55,8 @@ def main():
     parser.add_argument("--confirm", metavar="URL", help="take it only if this URL answers 200 within 10 s")
     parser.add_argument("--state", default="/run/postgresql", metavar="DIRECTORY",
                         help="where the newest fencing number is remembered (default: %(default)s)")
+    parser.add_argument("--data-dir", default=os.environ.get("MATRIARCH_DATA_DIR"), metavar="DIRECTORY",
+                        help="PostgreSQL's data directory; only Patroni does not tell it")
     parser.add_argument("event", nargs="+", help="ACTION ROLE SCOPE, which the agent adds; or take; or give-up")
     options = parser.parse_args()
     try:
@@ -54,9 +64,13 @@ def main():
     except ValueError as error:
         parser.error("--address: {}".format(error))
 
+    if options.event == ["watch"] and options.data_dir:
+        return watch(options)
     if options.event in (["take"], ["give-up"]):
         if not may_change_addresses():
             return change_as_root(options, options.event[0])
+        if options.event == ["take"] and is_called_by_watch():
+            return renew(options, addresses)
         with enter("/run/virtual-address.lock"):
             if options.event == ["take"] and is_abandoned():
                 sys.exit("whoever asked for the address has ended, so this member does not take it")
@@ -72,6 +86,94 @@ def main():
         if wanted == "take" and options.confirm and not confirmed(options.confirm):
             sys.exit("{} does not answer 200, so this member does not take the address".format(options.confirm))
         change(options, addresses, wanted)
+        if wanted == "take" and options.data_dir:
+            more = ["--standby-leader"] if role == "standby_leader" else []
+            # Without the agent's variables, because it finds and ends the children of a callback by them.
+            subprocess.Popen(
+                own_command(options) + more + ["--data-dir", os.path.abspath(options.data_dir), "watch"],
+                env={"PATH": os.environ.get("PATH", os.defpath)}, cwd="/", start_new_session=True,
+                stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+
+def watch(options: argparse.Namespace) -> None:
+    """Tells a privileged `take` each second that PostgreSQL serves. So sudo runs once, with the usual arguments."""
+    reader, writer = os.pipe()
+    os.write(writer, b"renew")
+    sudo = [] if may_change_addresses() else ["sudo", "-n"]
+    renewer = subprocess.Popen(sudo + own_command(options) + ["take"], stdin=reader)
+    while renewer.poll() is None and os.path.isdir(os.path.dirname(options.data_dir)):
+        if is_serving(options):
+            os.write(writer, b".")
+        time.sleep(1)
+
+
+def is_serving(options: argparse.Namespace) -> bool:
+    """Reads only files, so it needs neither a password nor a free connection."""
+    try:
+        with open(os.path.join(options.data_dir, "postmaster.pid"), "rb") as file:
+            lines = file.read(10000).splitlines()
+        os.kill(int(lines[0]), 0)
+        is_ready = lines[7].strip() == b"ready"
+    except (OSError, ValueError, IndexError):
+        return False
+    signals = [] if options.standby_leader else ["standby.signal", "recovery.signal"]
+    return is_ready and not any(os.path.exists(os.path.join(options.data_dir, name)) for name in signals)
+
+
+def is_called_by_watch() -> bool:
+    """The callers in this script always write a word, which sudo may take a moment to pass on."""
+    return stat.S_ISFIFO(os.fstat(0).st_mode) and bool(select.select([0], [], [], 1)[0]) and os.read(0, 5) == b"renew"
+
+
+def renewer_socket(options: argparse.Namespace, address: object) -> str:
+    return "\0virtual-address {} {}".format(options.interface, address)
+
+
+def renew(options: argparse.Namespace, addresses: list) -> None:
+    """Renews the addresses whenever there is input, until the next `take` or `give-up` connects."""
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(renewer_socket(options, addresses[0].ip))
+        listener.listen()
+        # They may have been given up while this process started.
+        if not all(holdings(options.interface, address) for address in addresses):
+            return
+        prolong(options, addresses)
+        while True:
+            if listener in select.select([listener, 0], [], [])[0]:
+                with listener.accept()[0] as caller:
+                    _, user, _ = struct.unpack("3i", caller.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+                    if user in (0, os.geteuid()):
+                        return
+            elif os.read(0, 4096):
+                prolong(options, addresses)
+            else:
+                return
+
+
+def prolong(options: argparse.Namespace, addresses: list) -> None:
+    for address in addresses:
+        try:
+            if assign(options.interface, address, LIFETIME):
+                announce(options.interface, address.ip)
+        except (SystemExit, OSError, subprocess.SubprocessError) as error:
+            syslog.syslog(syslog.LOG_WARNING, "cannot renew {}: {}".format(address, error))
+
+
+def end_renewal(options: argparse.Namespace, addresses: list) -> None:
+    with socket.socket(socket.AF_UNIX) as renewer, contextlib.suppress(OSError):
+        renewer.settimeout(5)
+        renewer.connect(renewer_socket(options, addresses[0].ip))
+        renewer.recv(1)
+
+
+def assign(interface: str, address: "ipaddress.IPv4Interface | ipaddress.IPv6Interface", lifetime: str) -> bool:
+    """Returns whether the interface lacked the address."""
+    held = holdings(interface, address)
+    # Without `nodad`, an IPv6 address cannot be used for the first second.
+    more = ["nodad"] if address.version == 6 else []
+    for text in held or [address.with_prefixlen]:
+        ip("address", "replace", text, "dev", interface, "valid_lft", lifetime, "preferred_lft", lifetime, *more)
+    return not held
 
 
 def is_abandoned():
@@ -137,16 +239,17 @@ def change(options, addresses, wanted):
     if not may_change_addresses():
         return change_as_root(options, wanted)
     if wanted == "give-up":
-        for address in addresses:
+        # Twice, because a renewal that is just starting may have seen the address before it was removed.
+        for address in addresses * 2:
+            end_renewal(options, addresses)
             for held in holdings(options.interface, address):
                 ip("address", "del", held, "dev", options.interface)
                 print("gave up {} on {}".format(held, options.interface))
         return
+    end_renewal(options, addresses)
     for address in addresses:
-        if not holdings(options.interface, address):
-            # Without `nodad`, an IPv6 address cannot be used for the first second.
-            more = ["nodad"] if address.version == 6 else []
-            ip("address", "add", address.with_prefixlen, "dev", options.interface, *more)
+        # If no renewal can be started, the primary keeps its address.
+        if assign(options.interface, address, "forever"):
             print("took {} on {}".format(address, options.interface), flush=True)
     for repetition in range(5):
         if repetition:
@@ -163,12 +266,19 @@ def may_change_addresses():
     return rights >> 12 & 3 == 3  # CAP_NET_ADMIN and CAP_NET_RAW
 
 
-def change_as_root(options, wanted):
-    command = ["sudo", "-n", os.path.abspath(__file__), "--interface", options.interface]
+def own_command(options: argparse.Namespace) -> list:
+    command = [os.path.abspath(__file__), "--interface", options.interface]
     for address in options.address:
         command += ["--address", address]
+    return command
+
+
+def change_as_root(options, wanted):
+    command = ["sudo", "-n"] + own_command(options)
+    reader, writer = os.pipe()
+    os.write(writer, b"once")
     try:
-        status = subprocess.call(command + [wanted], stdin=subprocess.PIPE)
+        status = subprocess.call(command + [wanted], stdin=reader)
     except OSError as error:
         sys.exit("cannot change addresses without root, and cannot run sudo: {}".format(error))
     if status:
