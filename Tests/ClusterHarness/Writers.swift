@@ -11,6 +11,10 @@ package final class Writers {
     private final class Shared: Sendable {
         struct State: Sendable {
             var acknowledgements: [Acknowledgement] = []
+            /// The last one on the highest timeline.
+            var newest: Acknowledgement?
+            var reads = 0
+            var staleReads: [StaleRead] = []
             var sessions: [String: Int] = [:]
             var running = 0
             /// How to reach each member now.
@@ -41,7 +45,10 @@ package final class Writers {
                 acknowledged: now, executed: words.last.flatMap { Double($0) }.map { $0 + clockOffset },
                 crossedCut: crossed)
             one.isOnNewConnection = statement.isOnNewConnection
-            state.withLock { [one] in $0.acknowledgements.append(one) }
+            state.withLock { [one] state in
+                state.acknowledgements.append(one)
+                if one.timeline >= state.newest?.timeline ?? 0 { state.newest = one }
+            }
         }
     }
 
@@ -97,6 +104,45 @@ package final class Writers {
         }
         try waitForWrite(after: 0, onNewConnection: true, within: 60)
     }
+
+    /// Adds a client on each member's host that looks for the newest acknowledged write every 20 ms.
+    package func beginReads() throws {
+        let shared = shared
+        for member in cluster.members {
+            Self.onThread(shared, member.host) { [name = member.name] in
+                while !shared.stops {
+                    if let session = try? Session(shared.way(to: name), within: 3) {
+                        while !shared.stops, Self.read(on: name, session, shared) { pauseFor(0.02) }
+                    }
+                    pauseFor(0.05)
+                }
+            }
+        }
+        try waitUntil("the primary is read", within: 60) { reads > 0 }
+    }
+
+    /// Returns whether the session can still be used.
+    private static func read(on member: String, _ session: Session, _ shared: Shared) -> Bool {
+        guard let write = shared.state.withLock({ $0.newest }) else { return true }
+        let began = clockNow()
+        // Unlike pg_is_in_recovery(), this setting is fixed before the snapshot is taken.
+        let query =
+            "select count(*) from writes where writer = '\(write.writer)' and number = \(write.number) "
+            + "having current_setting('transaction_read_only') = 'off'"
+        guard session.send(query) else { return false }
+        var outcome = Session.Outcome.pending
+        while case .pending = outcome, !shared.stops { outcome = session.outcome(within: 0.25) }
+        guard case .done(let count) = outcome else { return false }
+        shared.state.withLock { state in
+            if count != nil { state.reads += 1 }
+            if count == "0" { state.staleReads.append(StaleRead(member: member, began: began, missed: write)) }
+        }
+        return true
+    }
+
+    /// How many reads a server has answered as the primary.
+    package var reads: Int { shared.state.withLock { $0.reads } }
+    package var staleReads: [StaleRead] { shared.state.withLock { $0.staleReads } }
 
     private func start(
         on member: TestCluster.Member, from host: Host, _ place: Acknowledgement.Place, every pause: Double,

@@ -256,6 +256,7 @@ final class Campaign {
                 }
                 record.leaderAfter = leader.name
                 record.lost = try run.writers.missing(all, on: leader)
+                judgeReads(run, &record)
                 // A server that crashed and was recovered, or never went, has every write that it acknowledged.
                 let moved = Set(all.map(\.member)).count > 1
                 let keepsAll = fault.promise == .keepsAll || synchronousMode != nil
@@ -271,6 +272,19 @@ final class Campaign {
                     "the dynamic configuration was left changed: \(JSONValue.object(now).serialized())")
             }
         }
+    }
+
+    /// A write that the cluster has lost is missing everywhere, and is judged as lost.
+    private func judgeReads(_ run: FaultRun, _ record: inout RunRecord) {
+        let lost = Set(record.lost)
+        let stale = run.writers.staleReads.filter { !lost.contains($0.missed) && !run.isOperators($0) }
+        record.reads = run.writers.reads
+        record.staleWindow = StaleRead.longestWindow(stale, record.acknowledgements)
+        guard let first = stale.first, record.fault.setting != .takeover, record.fault.promise != .nothing else {
+            return
+        }
+        record.failures.append(
+            "\(stale.count) reads on a primary missed an acknowledged write, the first on \(first.member)")
     }
 
     private func marks(_ cluster: TestCluster, _ since: WallTime, offset: Double) throws -> [RunRecord.Mark] {

@@ -1,4 +1,5 @@
 import ClusterHarness
+import ClusterModel
 import Glibc
 import TestServers
 
@@ -12,22 +13,58 @@ extension Catalogue {
             name: "takeover-" + name, title: title + ", at ttl 30", group: .takeover, needs: needs, setting: .takeover,
             promise: .keepsAll, isShort: isShort
         ) { run in
-            // Each end of a term makes its members more patient for ten minutes, and each round is a case of its own.
-            for member in run.cluster.members {
-                try run.cluster.killAgent(member)
-                try run.cluster.start(member)
-            }
-            try run.cluster.waitUntilHealthy()
-            try run.waitForService(after: clockNow() + 1, within: 20)
+            try forgetTakeovers(run)
             run.begin(run.leader)
             do {
                 defer { try? bringBack(run) }
                 try lose(run)
                 // Far less than the lease.
                 try run.waitForService(after: clockNow(), otherThan: run.leader, within: 15)
+                if needs.contains(.networks) { try waitUntilLeaderLetsGo(run) }
             }
             run.end()
             try run.waitForService(after: clockNow(), within: 30)
+        }
+    }
+
+    /// Each end of a term makes its members more patient for ten minutes, and each round is a case of its own.
+    private static func forgetTakeovers(_ run: FaultRun) throws {
+        for member in run.cluster.members {
+            try run.cluster.killAgent(member)
+            try run.cluster.start(member)
+        }
+        try run.cluster.waitUntilHealthy()
+        try waitUntil("a standby is synchronous", within: 30) {
+            try run.cluster.list().contains { ["sync_standby", "quorum_standby"].contains($0["role"]?.string) }
+        }
+        try run.waitForService(after: clockNow() + 1, within: 20)
+    }
+
+    private static func waitUntilLeaderLetsGo(_ run: FaultRun) throws {
+        try waitUntil("the old primary refuses clients long before its lease expires", within: 10, every: 0.1) {
+            try run.leader.host.inside { (try? Session(run.cluster.connectionString(run.leader), within: 5)) == nil }
+        }
+    }
+
+    /// A cut of 10 s during which no standby can take over.
+    private static func outage(
+        _ name: String, _ title: String, stopsPrimary: Bool, isolating hosts: @escaping @Sendable (FaultRun) -> [Host]
+    ) -> Fault {
+        Fault(
+            name: "takeover-" + name, title: title + " for 10 s, at ttl 30", group: .takeover,
+            needs: [.networks, .storeServers],
+            setting: .takeover, promise: .keepsAll
+        ) { run in
+            try forgetTakeovers(run)
+            let began = wallNow()
+            try run.cut(hosts(run).map(\.name), leases: 1.0 / 3) {
+                for host in hosts(run) { try run.network().isolate(host) }
+                if stopsPrimary { try waitUntilLeaderLetsGo(run) }
+            }
+            try run.waitForService(after: clockNow(), within: 60)
+            let hasStopped = try run.cluster.explain(since: began).contains { $0.rule == "takeover.isolated" }
+            try check(
+                hasStopped == stopsPrimary, "the leader has \(hasStopped ? "" : "not ")stopped as an isolated one")
         }
     }
 
@@ -55,7 +92,9 @@ extension Catalogue {
         run.end()
         try run.waitForService(after: clockNow(), within: 30)
         try check(try run.cluster.leader() === run.leader, "another member leads")
-        let ended = try run.cluster.explain(since: began).filter { $0.rule == "takeover.end" }
+        let ended = try run.cluster.explain(since: began).filter {
+            ["takeover.end", "takeover.isolated"].contains($0.rule)
+        }
         try check(ended.isEmpty, "a term was ended \(ended.count) times")
         run.note("\(number) pauses")
     }
@@ -75,6 +114,11 @@ extension Catalogue {
                 try run.network().isolate(run.leader.host)
                 if let server = run.cluster.storeServers.first { try run.network().isolate(server.host) }
             }, bringBack: { try $0.cluster.healNetwork() }),
+        outage("all-cut", "All links of all members cut", stopsPrimary: true) { $0.cluster.members.map(\.host) },
+        outage("store-lost", "The store unreachable", stopsPrimary: false) { $0.storeHosts },
+        outage("store-and-standbys-lost", "The store and the standbys unreachable", stopsPrimary: true) {
+            $0.storeHosts + $0.replicas.map(\.host)
+        },
         shortPauses,
     ]
 }

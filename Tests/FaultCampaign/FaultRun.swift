@@ -25,6 +25,7 @@ final class FaultRun {
         self.round = round
         self.rounds = rounds
         writers = try Writers(cluster)
+        try writers.beginReads()
         leader = try cluster.leader()
         // A second of health, to compare with.
         try writers.waitForWrite(after: clockNow() + 1, within: 20)
@@ -107,6 +108,10 @@ final class FaultRun {
 
     func isOperators(_ one: Acknowledgement) -> Bool {
         promoted.contains { $0.member == one.member && $0.times.contains(one.acknowledged) }
+    }
+
+    func isOperators(_ read: StaleRead) -> Bool {
+        isOperators(read.missed) || promoted.contains { $0.member == read.member && $0.times.contains(read.began) }
     }
 
     /// Writes went on: nobody had to wait longer than this.

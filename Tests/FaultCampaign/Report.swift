@@ -128,7 +128,8 @@ final class Report {
         from the last acknowledgement before it to the first after it. <b>Double</b>: acknowledgements given although
         another member had already acknowledged on a later timeline. <b>Lost</b>: acknowledged writes that the primary at
         the end does not have; replication is asynchronous, so a move that nobody planned may lose what had not left the
-        old primary. <b>Whole after</b>: from the fault's beginning until every member was back, the primary writable and
+        old primary. <b>Stale reads</b>: how long a server answered as the primary although it lacked an acknowledged write.
+        <b>Whole after</b>: from the fault's beginning until every member was back, the primary writable and
         the others fed by it. In the pictures blue is acknowledged to clients outside, green to clients on the member's
         own host, red is double, a circle is the end of a statement that was running when the fault began.</p>
 
@@ -137,7 +138,8 @@ final class Report {
     private func table(_ group: Fault.Group, _ records: [RunRecord]) -> String {
         var text = "<h2>\(xml(group.rawValue.prefix(1).uppercased() + group.rawValue.dropFirst()))</h2>\n<table><tr>"
         text += "<th>Fault</th><th>Store</th><th></th><th class=\"number\">Without writes</th>"
-        text += "<th class=\"number\">Double</th><th class=\"number\">Lost</th><th>Leader</th>"
+        text += "<th class=\"number\">Double</th><th class=\"number\">Lost</th>"
+        text += "<th class=\"number\">Stale reads</th><th>Leader</th>"
         text += "<th class=\"number\">Whole after</th></tr>\n"
         for record in records {
             let ran = record.outcome != .notRun
@@ -148,12 +150,13 @@ final class Report {
             let style = record.outcome == .notRun ? "notrun" : record.outcome.rawValue
             text += "</td><td>\(record.store.rawValue)</td><td class=\"\(style)\">\(record.outcome.rawValue)</td>"
             guard ran else {
-                text += "<td></td><td></td><td></td><td></td><td></td></tr>\n"
+                text += "<td></td><td></td><td></td><td></td><td></td><td></td></tr>\n"
                 continue
             }
             text += "<td class=\"number\">\(milliseconds(record.longestGap)) ms</td>"
             text += "<td class=\"number\">\(record.judgement.doubles.count)</td>"
             text += "<td class=\"number\">\(record.lost.count) of \(record.acknowledgements.count)</td>"
+            text += "<td class=\"number\">\(milliseconds(record.staleWindow)) ms</td>"
             text += "<td>\(xml(record.leadership))</td><td class=\"number\">"
             text += (record.wholeAfter.map { "\(n($0)) s" } ?? "never") + "</td></tr>\n"
         }

@@ -54,6 +54,9 @@ struct RunRecord: Sendable {
     var gaps: [Range<Double>] = []
     var longestGap = 0.0
     var lost: [Acknowledgement] = []
+    var reads = 0
+    /// The longest time for which a primary served reads that missed an acknowledged write.
+    var staleWindow = 0.0
     var marks: [Mark] = []
     var costs: [Cost] = []
 
@@ -105,6 +108,8 @@ struct RunRecord: Sendable {
         object["delivered_after_cut"] = .integer(Int64(judgement.deliveredLate))
         object["lost"] = .integer(Int64(lost.count))
         object["lost_span_ms"] = .integer(Int64(milliseconds(lostSpan)))
+        object["reads"] = .integer(Int64(reads))
+        object["stale_reads_ms"] = .integer(Int64(milliseconds(staleWindow)))
         object["costs"] = .array(costs.map(\.json))
         object["decisions"] = .array(
             marks.map { mark in
@@ -126,6 +131,7 @@ struct RunRecord: Sendable {
             parts.append("\(milliseconds(longestGap)) ms without writes")
             parts.append("\(judgement.doubles.count) double")
             parts.append("\(lost.count) lost of \(acknowledgements.count)")
+            parts.append("stale reads for \(milliseconds(staleWindow)) ms")
             parts.append(leadership)
             parts.append(wholeAfter.map { "whole after \(milliseconds($0) / 100 * 100) ms" } ?? "not whole again")
         }
