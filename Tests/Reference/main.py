@@ -16,6 +16,7 @@ import hosts
 import options
 import restore
 import patch_day
+import planned
 import rows
 import site_setup
 import soak
@@ -41,6 +42,8 @@ def main():
         run = agent_upgrade.run
     if chosen.diagnose:
         run = diagnosis.run
+    if chosen.planned:
+        run = planned.run
     if chosen.patch_day:
         run = patch_day.run
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))

@@ -25,6 +25,8 @@ def parse():
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--patch-day", action="store_true", help="a minor update of PostgreSQL, judged by a client")
     mode.add_argument("--soak", type=positive, metavar="SECONDS", help="random acts for so long, each at least once")
+    mode.add_argument("--planned", type=positive, metavar="COUNT",
+                      help="so many planned operations behind pgbouncer; takes --seed, --no-matriarch and --no-patroni")
     mode.add_argument("--benchmark", action="store_true", help="measure each row of the table")
     mode.add_argument("--stalls", action="store_true", help="the same for a primary that cannot commit")
     mode.add_argument("--costs", action="store_true", help="measure an idle cluster, and `list --all`, on each store")

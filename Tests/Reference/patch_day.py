@@ -8,29 +8,15 @@ import time
 
 import application
 import manual
+import pooler
 import reference
-import yaml
-from cluster import FILE
 from database import value
-from hosts import APPLICATION, MEMBERS, SHARE, WORK, Failure, on_each, wait
+from hosts import MEMBERS, SHARE, WORK, Failure, on_each, wait
 from ledger import describe
 
 SECTION = "Install and restart"
 OUTDATED = "PostgreSQL is outdated on pg1, pg2 and pg3"
 LONGEST_WAIT = 1.0
-
-
-def hold_clients():
-    """Sets up pgbouncer and the members as docs/tasks/load-balancers.md describes."""
-    APPLICATION.run("echo 'admin_users = postgres' >>/etc/pgbouncer/pgbouncer.ini; systemctl reload pgbouncer")
-    hooks = yaml.safe_load(manual.block("load-balancers.md", "What clients notice", "yaml", "pre_switchover"))
-    for host in MEMBERS:
-        host.write("/usr/local/bin/pgbouncer.py", manual.example("callbacks/pgbouncer.py"), mode="755")
-        host.write("~postgres/.pgpass", f"*:6432:pgbouncer:postgres:{manual.PASSWORD}\n", "postgres", "600")
-        file = yaml.safe_load(host.run(f"cat {FILE}"))
-        file["postgresql"].update(hooks["postgresql"])
-        host.write(FILE, yaml.safe_dump(file), "postgres", "600")
-        host.run("systemctl reload matriarch")
 
 
 def install_update():
@@ -53,7 +39,7 @@ def errors(ledger, start):
 
 def run(options):
     cluster, ledger = reference.build()
-    hold_clients()
+    pooler.hold_clients(cluster)
     leader = application.settle(cluster, ledger)
     # Before the installation: afterwards, a new session of an old server may be unable to load PL/pgSQL.
     reference.make_ready(cluster, leader)

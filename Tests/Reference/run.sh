@@ -7,6 +7,7 @@
 #   sudo Tests/run.sh extras hosts --restore                    a restore in place and its undo
 #   sudo Tests/run.sh extras hosts --diagnose                   twelve ordinary faults, and what `list` says about each
 #   sudo Tests/run.sh extras hosts --patch-day                  a minor update of PostgreSQL, judged by a client
+#   sudo Tests/run.sh extras hosts --planned COUNT [--seed N]   planned operations behind pgbouncer, beside Patroni
 #   sudo Tests/run.sh extras hosts --soak SECONDS [--seed N]    random faults, reboots and operators' acts, with the production
 #                                                               profile unless --profile plain is given
 #   sudo Tests/run.sh extras hosts --benchmark [--only ROW]...  seconds without a write, beside Patroni and the floor
@@ -174,7 +175,7 @@ if ! has --ansible; then
     if has --patch-day; then download_update; fi
     drive main.py
 fi
-if ! has --manual && ! has --restore && ! has --upgrade-agent && ! has --patch-day && ! has --soak &&
+if ! has --manual && ! has --restore && ! has --upgrade-agent && ! has --patch-day && ! has --soak && ! has --planned &&
     ! has --diagnose && ! has --benchmark && ! has --stalls && ! has --costs && ! has --script; then
     ensure_installed 'dpkg-dev|command -v dpkg-scanpackages' 'gpg|command -v gpg' 'gpg-agent|command -v gpg-agent'
     use "$ansible_hosts"
