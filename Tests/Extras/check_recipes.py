@@ -77,7 +77,7 @@ def proxy_logs():
 
 
 def marked_down():
-    return set(re.findall(r"Server (\S+)(?<!-found) is DOWN", proxy_logs()[-1]))
+    return set(re.findall(r"Server (\S+) is DOWN", proxy_logs()[-1]))
 
 
 class Client:
@@ -104,7 +104,7 @@ class Client:
         follow(script, APPLICATION)
         wait("HAProxy reloads", lambda: len(proxy_logs()) > processes)
         servers = APPLICATION.run(f"cat {PROXY}").split("listen replicas")[0]
-        others = len(re.findall(r"(?m)^ *server .* check ", servers)) - 1
+        others = len(re.findall(r"(?m)^ *server ", servers)) - 1
         wait("HAProxy finds the primary", lambda: sum(name.startswith("primary/") for name in marked_down()) >= others)
         self.add(f"session{len(self.names)}")
         self.reloads.append((began, time.monotonic()))
@@ -199,7 +199,7 @@ def is_store_open():
 
 
 def members():
-    file, start, copy_lines = blocks("members.md", "Adding a member")
+    file, start, line = blocks("members.md", "Adding a member")
     switch, tags, reload, stop, remove = blocks("members.md", "Removing a member")
     at_once, reload_proxy = blocks("members.md", "Reloading HAProxy")
     (warning,) = blocks("members.md", "Missing members")
@@ -226,8 +226,7 @@ def members():
         follow(start, FOURTH)
         await_leader(count=4)
         wait("pg4 has slots and is on the failsafe list", lambda: all(traces()))
-        APPLICATION.write(PROXY, original)
-        follow(copy_lines, APPLICATION)
+        APPLICATION.write(PROXY, re.sub(r"(?m)^ *server pg3 .*\n", lambda old: old[0] + line, original))
         client.reload_proxy(reload_proxy)
     wait("pg4 leads", lambda: follow("matriarch switchover --candidate pg4 --force"))
     assert await_leader(count=4) is FOURTH

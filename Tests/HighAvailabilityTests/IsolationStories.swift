@@ -10,9 +10,10 @@ struct IsolationStories {
         let leader: SimulatedMember
         let standbys: [SimulatedMember]
 
-        init(takeoverAfter: Duration? = .seconds(2), hasFailsafe: Bool = false) throws {
+        init(takeoverAfter: Duration? = .seconds(2), hasFailsafe: Bool = false, hasHooks: Bool = false) throws {
             let (cluster, leader, others) = try calmCluster(3) { settings, _ in
                 settings.takeoverAfter = takeoverAfter
+                if hasHooks { settings.hookTimeout = .seconds(60) }
                 settings.synchronous = SynchronousSettings(mode: .quorum, isStrict: false, count: 1)
                 settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
                 settings.bootstrapConfiguration?["failsafe_mode"] = .bool(hasFailsafe)
@@ -65,6 +66,17 @@ struct IsolationStories {
         #expect(scene.leader.machine?.world.term?.fence == term)
         #expect(scene.leader.machine?.world.callbacks.saysPrimary == true)
         #expect(scene.cluster.violations.isEmpty, "\(scene.cluster.story())")
+    }
+
+    @Test func `a switchover that waits for its hooks does not delay it`() throws {
+        let scene = try Scene(hasHooks: true)
+        scene.leader.hooksTake = .seconds(50)
+        scene.cluster.deliver(scene.leader, .stopAsked)
+        scene.cluster.run(for: .seconds(2))
+        try #require(scene.leader.machine?.world.handover?.phase.name == .asking, "\(scene.cluster.story())")
+        scene.loseStore()
+        scene.loseStandbys()
+        #expect(scene.serves(false, within: .seconds(5)), "\(scene.cluster.story())")
     }
 
     enum Harmless: CaseIterable {

@@ -21,7 +21,6 @@ struct ClientExamples {
                 "\(example):5432 check port 8008",
                 with: "\(address):\(member.postgresPort) check port \(member.restPort)"
             )
-            .replacing("\(example):5432 track", with: "\(address):\(member.postgresPort) track")
             .replacing("\(example):8008", with: "\(address):\(member.restPort)").replacing(example, with: address)
         }
         let copy = "\(cluster.directory)/\(other ?? name)"

@@ -75,8 +75,6 @@ def main():
 def tell(place, backend, member, leads):
     state = ask(place, "show servers state " + backend)
     servers = [line.split()[3] for line in state.splitlines()[2:] if line]
-    # These entries of examples/clients/haproxy.cfg track the members' own.
-    servers = [server for server in servers if not any(server == other + "-found" for other in servers)]
     if member not in servers:
         raise RuntimeError("no server {} in backend {}: {}".format(member, backend, state if not servers else servers))
     # The old primary goes first, so that there are never two.

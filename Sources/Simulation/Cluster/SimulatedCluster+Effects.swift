@@ -128,7 +128,7 @@ extension SimulatedCluster {
         case .askHooks(let id, _, let candidate, _):
             node.askedHooks.append(candidate ?? "any")
             let refusal = node.refusals.isEmpty ? nil : node.refusals.removeFirst()
-            deliver(node, .hooksAnswered(id, refusal: refusal), after: .milliseconds(50))
+            deliver(node, .hooksAnswered(id, refusal: refusal), after: node.hooksTake)
         case .changeSlots(let id, let changes):
             guard node.postgres.run?.isReady == true, !node.isServerFrozen else {
                 deliver(node, .slotsChanged(id, failure: "PostgreSQL does not answer"), after: .milliseconds(5))

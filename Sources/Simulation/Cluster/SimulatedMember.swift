@@ -158,6 +158,7 @@ package final class SimulatedMember {
     /// What `pre_switchover` was asked, and its next answers; without one it agrees.
     package var askedHooks: [String] = []
     package var refusals: [String] = []
+    package var hooksTake: Duration = .milliseconds(50)
     /// It is connected to a follower of the store, so only the renewal two before the latest proves the session.
     var isViaFollower = false
     /// How late the store's answers arrive. Requests are not delayed.

@@ -27,6 +27,10 @@ extension HAMachine {
     /// A new instance asks for grants if the store does not answer it, because the guard's deadline is running.
     private mutating func keepInheritedTerm() -> Instant? {
         guard let saved = world.inheritedLeadership, case .up(_, let since) = world.server.phase else {
+            // A grant that nobody needs would keep its member out of the next election.
+            if case .ending(let term, _) = world.lease.phase, !world.server.mayAcknowledge {
+                endFailsafe("this member's term has ended", of: term.fence)
+            }
             world.failsafe.reset()
             return nil
         }
@@ -158,8 +162,8 @@ extension HAMachine {
         if deadlines.end > term.deadlines.end, let moved = world.lease.move(to: deadlines) { emit(armed(moved)) }
     }
 
-    /// The store confirms the lease, so the grants are given back.
-    mutating func endFailsafe(_ why: String) {
+    /// Gives the grants back, because the store confirms the lease, or PostgreSQL has stopped for good.
+    mutating func endFailsafe(_ why: String, of endedTerm: Fence? = nil) {
         // Patroni does not know that a grant can be given back, and would take the message for another request.
         let ours = world.failsafe.grantors.union(world.otherMembers.filter(\.isMatriarch).map(\.name))
         let asked = (world.failsafePeers ?? []).filter { ours.contains($0.name) }
@@ -168,7 +172,7 @@ extension HAMachine {
         world.failsafe.end()
         guard round > 0 else { return }
         if !asked.isEmpty {
-            let request = grantRequest(lasts: .zero, world.term?.fence, round: round)
+            let request = grantRequest(lasts: .zero, endedTerm ?? world.term?.fence, round: round)
             emit(.requestGrants(newID(), asked, request, within: .seconds(2)))
         }
         if wasActive {

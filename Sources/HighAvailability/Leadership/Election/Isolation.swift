@@ -49,7 +49,7 @@ struct Isolation: Hashable, Sendable {
         guard let term = world.term else { return nil }
         let facts = [Fact("fence", term.fence)]
         if world.isolation.isStopped { return stayStopped(world, facts) }
-        guard let search = world.isolation.search, let view = world.view, world.isRunningPrimary, world.handover == nil,
+        guard let search = world.isolation.search, let view = world.view, world.isRunningPrimary,
             world.job?.job.onlyWritesSettings ?? true
         else { return nil }
         let contactAt = max(search.contactAt, world.store.lastSeenAt)
@@ -116,6 +116,7 @@ extension HAMachine {
 
     mutating func stopIsolated() -> Bool {
         world.isolation.stop(at: world.now)
+        if world.handover != nil { _ = perform(.cancelHandover("the store and all standbys are unreachable")) }
         // It is started again even if a pause has begun meanwhile.
         world.server.noteOwnStop(at: world.now)
         // The job that stops it has to wait for this one.

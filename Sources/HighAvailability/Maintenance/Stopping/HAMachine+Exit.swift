@@ -43,7 +43,8 @@ extension HAMachine {
     mutating func noteLeaving() {
         guard world.stopping.isAsked else { return }
         world.stopping.note(isStuck: StoppingRules.isStuck(world), at: world.now)
-        world.stopping.note(isSettling: world.dataDirectory != nil && world.job == nil, at: world.now)
+        let isIdle = world.dataDirectory != nil && world.job == nil
+        world.stopping.note(isSettling: isIdle && StoppingRules.awaitSuccessor(world) == nil, at: world.now)
     }
 }
 

@@ -46,7 +46,7 @@ enum StoppingRules {
         if let job = world.job { return waiting(world, job) }
         switch world.server.phase {
         case .up:
-            if let term = world.term, world.isRunningPrimary {
+            if let term = world.term, world.isRunningPrimary, !world.isolation.isStopped {
                 return Verdict(
                     "stop.handover", .action, "stopping: switching over to another member first",
                     [Fact("fence", term.fence)],
@@ -81,9 +81,9 @@ enum StoppingRules {
     }
 
     /// In a reboot, a server of the store on this host stops next, and the successor would have to wait for the store's election.
-    private static func awaitSuccessor(_ world: World) -> Verdict? {
+    static func awaitSuccessor(_ world: World) -> Verdict? {
         let limit = world.succession.handedOverAt + successorLimit
-        guard world.now < limit, world.otherPrimary == nil else { return nil }
+        guard world.now < limit, !world.isLeaderKeyOurs, world.otherPrimary == nil else { return nil }
         return .wait("stop.successor", "waiting until another member is the primary before exiting", until: limit)
     }
 

@@ -219,7 +219,7 @@ extension World {
                 // A connection that the standby's host has lost still looks alive here.
                 let isStreaming = peer?.isStreaming ?? true
                 if !isStreaming, !isNamed { return nil }
-                if !isStreaming || isUnreachable, isNamed, !hasAnswered { return nil }
+                if !isStreaming || isUnreachable, isNamed || peer != nil, !hasAnswered { return nil }
             } else {
                 // It may be back in a moment, unless it says that it is not.
                 guard isNamed, hasAnswered, peer?.state ?? .running == .running else { return nil }
