@@ -23,7 +23,8 @@ itself with sudo. Let it belong to root, and allow that in /etc/sudoers.d/virtua
 These two commands also work by hand. The hosts must be in one network segment.
 
 An address that a callback has taken expires after 5 s unless the local PostgreSQL runs as a primary. A background
-process renews it, also while the agent is stopped. An address that you take by hand does not expire.
+process renews it, also while the agent is stopped, and even adds it again: remove it with give-up, not with `ip`.
+An address that you take by hand does not expire.
 Needs Python 3.6 and `ip` (iproute2). Works with Patroni, too, where the address expires only with --data-dir."""
 import argparse
 import contextlib
@@ -33,6 +34,7 @@ import ipaddress
 import os
 import re
 import select
+import signal
 import socket
 import ssl
 import stat
@@ -97,14 +99,18 @@ def main():
 
 def watch(options: argparse.Namespace) -> None:
     """Tells a privileged `take` each second that PostgreSQL serves. So sudo runs once, with the usual arguments."""
-    reader, writer = os.pipe()
-    os.write(writer, b"renew")
     sudo = [] if may_change_addresses() else ["sudo", "-n"]
-    renewer = subprocess.Popen(sudo + own_command(options) + ["take"], stdin=reader)
-    while renewer.poll() is None and os.path.isdir(os.path.dirname(options.data_dir)):
-        if is_serving(options):
-            os.write(writer, b".")
-        time.sleep(1)
+    for _ in range(10):
+        with subprocess.Popen(sudo + own_command(options) + ["take"], stdin=subprocess.PIPE, bufsize=0) as renewer:
+            with contextlib.suppress(BrokenPipeError):
+                renewer.stdin.write(b"renew")
+                while renewer.poll() is None and os.path.isdir(os.path.dirname(options.data_dir)):
+                    if is_serving(options):
+                        renewer.stdin.write(b".")
+                    time.sleep(1)
+        if renewer.returncode == 0:
+            return
+        syslog.syslog(syslog.LOG_WARNING, "the renewal has ended with status {}".format(renewer.returncode))
 
 
 def is_serving(options: argparse.Namespace) -> bool:
@@ -137,7 +143,9 @@ def renew(options: argparse.Namespace, addresses: list) -> None:
         # They may have been given up while this process started.
         if not all(holdings(options.interface, address) for address in addresses):
             return
-        prolong(options, addresses)
+        # The watch decides when this process ends.
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        renewed = prolong(options, addresses, LIFETIME)
         while True:
             if listener in select.select([listener, 0], [], [])[0]:
                 with listener.accept()[0] as caller:
@@ -145,18 +153,23 @@ def renew(options: argparse.Namespace, addresses: list) -> None:
                     if user in (0, os.geteuid()):
                         return
             elif os.read(0, 4096):
-                prolong(options, addresses)
+                renewed = prolong(options, addresses, LIFETIME)
             else:
+                if time.monotonic() - renewed < 2:
+                    syslog.syslog(syslog.LOG_WARNING, "the watch was killed, so the address no longer expires")
+                    prolong(options, addresses, "forever")
                 return
 
 
-def prolong(options: argparse.Namespace, addresses: list) -> None:
+def prolong(options: argparse.Namespace, addresses: list, lifetime: str) -> float:
+    """Returns when that was done."""
     for address in addresses:
         try:
-            if assign(options.interface, address, LIFETIME):
+            if assign(options.interface, address, lifetime):
                 announce(options.interface, address.ip)
         except (SystemExit, OSError, subprocess.SubprocessError) as error:
             syslog.syslog(syslog.LOG_WARNING, "cannot renew {}: {}".format(address, error))
+    return time.monotonic()
 
 
 def end_renewal(options: argparse.Namespace, addresses: list) -> None:
