@@ -19,7 +19,7 @@ In each member's file, with your pgbouncer servers (repeat --pgbouncer) and data
 
 pgbouncer finds the new primary in one of two ways:
 - `host` in its [databases] is an address that moves with the primary: a virtual one, or HAProxy. That takes a
-  moment, so give release_clients and the callbacks the option --probe with that address.
+  moment, so give release_clients and the callbacks the option --probe with a login at that address.
 - It has one configuration file for each member, which differ in `host`, and all commands have the option
   --config /etc/pgbouncer/{member}.ini. When pgbouncer restarts, it reads its usual file again: then run the callback's
   command by hand on the primary, with `--member NAME resume` at the end.
@@ -63,12 +63,12 @@ def main():
     parser.add_argument("--member", metavar="NAME", help="this member's name; only Patroni does not tell it")
     parser.add_argument("--confirm", metavar="URL", help="resume only if this URL answers 200 within 10 s")
     parser.add_argument("--probe", action="append", default=[], metavar="CONNECTION",
-                        help="before resuming, wait up to 3 s until PostgreSQL accepts connections there; "
+                        help="before resuming, wait up to 3 s until this login reaches a primary; "
                         "can be repeated")
     parser.add_argument("event", nargs="+", help="ACTION ROLE SCOPE, which the agent adds; hold or release, for those "
                         "hooks; or pause or resume, by hand")
     options = parser.parse_args()
-    if re.search(r"\bpassword\s*=", " ".join(options.pgbouncer)):
+    if re.search(r"\bpassword\s*=", " ".join(options.pgbouncer + options.probe)):
         parser.error("everybody on this host can see the command line: put the password into ~/.pgpass")
 
     if options.event in (["pause"], ["hold"]):
@@ -76,7 +76,7 @@ def main():
     if options.event == ["release"]:
         options.member = json.loads(sys.stdin.readline() or "{}").get("primary")
         if not options.member:
-            return report(on_all(options, lambda server: insist(30, server, *on_databases("RESUME", options))))
+            return report(on_all(options, lambda server: insist(3, server, *on_databases("RESUME", options))))
     elif options.event != ["resume"]:
         if len(options.event) != 3:
             parser.error("expected ACTION ROLE SCOPE, hold, release, pause or resume")
@@ -98,11 +98,16 @@ def main():
 def wait_until_reachable(targets: list) -> None:
     """After one failed connection, pgbouncer rejects its clients' queries for `server_login_retry`."""
     deadline = time.monotonic() + 3
-    program = os.path.join(os.path.dirname(PSQL), "pg_isready")
     for target in targets:
-        while subprocess.call([program, "-q", "-t", "2", "-d", target], stdin=subprocess.DEVNULL):
+        # Twice, because a load balancer may still alternate between the old primary and the new one.
+        command = [PSQL, "-X", "-q", "-w", "-d", target + " target_session_attrs=read-write connect_timeout=2",
+                   "-c", "\\connect"]
+        while True:
+            result = subprocess.run(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, universal_newlines=True)
+            if result.returncode == 0:
+                break
             if time.monotonic() > deadline:
-                print("PostgreSQL does not accept connections at {}".format(target), file=sys.stderr)
+                print("no primary at {}: {}".format(target, result.stderr.strip()), file=sys.stderr)
                 return
             time.sleep(0.02)
 
@@ -120,8 +125,7 @@ def pause(options):
         watch(options, reader)
         os._exit(0)
     os.close(reader)
-    failures = on_all(options, lambda server: ask(
-        server, *on_databases("PAUSE", options), within=options.wait))
+    failures = on_all(options, lambda server: pause_databases(options, server))
     unreachable = [failure for failure in failures if isinstance(failure, ConnectionError)]
     # The clients of a server that is down do not wait for it.
     if len(unreachable) == len(options.pgbouncer):
@@ -134,6 +138,12 @@ def pause(options):
     for failure in unreachable:
         print("not paused: {}".format(failure), file=sys.stderr)
     os.write(writer, b"paused")
+
+
+def pause_databases(options: argparse.Namespace, server: str) -> None:
+    """All at once, so that a long transaction in one does not leave the others open."""
+    for error in on_each(on_databases("PAUSE", options), lambda command: ask(server, command, within=options.wait)):
+        raise error
 
 
 def watch(options, reader):
@@ -173,11 +183,29 @@ def resume(options, server):
     commands = []
     if options.config:
         commands = ["SET conffile = '{}'".format(options.config.replace("'", "''")), "RELOAD"]
-    # The old connections may lead to a host that is gone.
-    insist(30, server, *commands, *on_databases("RECONNECT", options), *on_databases("RESUME", options))
+    if may_lead_elsewhere(options, server):
+        commands += on_databases("RECONNECT", options)
+    # A stopping agent waits for a release. The watch of the pause keeps trying.
+    insist(3 if options.event == ["release"] else 30, server, *commands, *on_databases("RESUME", options))
     for name in stranded(options, server) if options.config else []:
         # RECONNECT waits for the end of a query, and a lost host never ends one.
         insist(30, server, 'KILL "{}"'.format(name), 'RESUME "{}"'.format(name))
+
+
+def may_lead_elsewhere(options: argparse.Namespace, server: str) -> bool:
+    """Whether pgbouncer may have connections to a host that is gone.
+
+    A needless RECONNECT can interrupt a login, after which pgbouncer rejects queries for `server_login_retry`."""
+    if options.event == ["release"]:
+        return False
+    try:
+        data = os.environ["MATRIARCH_DATA_DIR"]
+        # Every backend of this member works in its data directory.
+        return not all(os.path.samefile("/proc/{}/cwd".format(row["remote_pid"]), data)
+                       for row in show(server, "SERVERS")
+                       if row["database"] in options.database and row["state"] != "new")
+    except (KeyError, OSError, RuntimeError):
+        return True
 
 
 def stranded(options, server):
@@ -211,15 +239,19 @@ def insist(limit, server, *commands):
 
 def on_all(options, work):
     """Does something on all servers at the same time. Returns the errors."""
+    return on_each(options.pgbouncer, work)
+
+
+def on_each(items, work):
     errors = []
 
-    def run(server):
+    def run(item):
         try:
-            work(server)
+            work(item)
         except Exception as error:
             errors.append(error)
 
-    threads = [threading.Thread(target=run, args=(server,)) for server in options.pgbouncer]
+    threads = [threading.Thread(target=run, args=(item,)) for item in items]
     for thread in threads:
         thread.start()
     for thread in threads:
