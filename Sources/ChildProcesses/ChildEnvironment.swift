@@ -34,7 +34,7 @@ public enum ChildEnvironment {
     /// For a variable that is no setting. It may be a misspelled one, or one of another release of Patroni.
     static func isOfSite(_ name: String) -> Bool {
         ["PATRONI_", "KUBERNETES_"].contains(where: name.hasPrefix)
-            && !["PASSWORD", "_TOKEN", "_AUTH_DATA"].contains(where: name.uppercased().hasSuffix)
+            && !["PASSWORD", "PASSWD", "_TOKEN", "_AUTH_DATA"].contains(where: name.uppercased().hasSuffix)
     }
 
     static func forChild(_ environment: [String: String]) -> [String: String] {

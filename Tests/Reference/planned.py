@@ -30,7 +30,11 @@ def restart(_cluster, host, _choices=None):
 
 def rolling_restart(cluster, leader, _choices):
     if cluster.unit == "matriarch":
-        leader.as_postgres("matriarch restart --switchover --force", seconds=300)
+        # Otherwise it would skip the members that the last one has restarted.
+        output = leader.as_postgres("matriarch flush restart --force; matriarch restart --switchover --force",
+                                    seconds=300)
+        if cluster.wait_until_whole() is leader:
+            raise Failure(f"there was no switchover: {output}")
         return
     for host in others(leader):
         restart(cluster, host)
@@ -112,8 +116,8 @@ def create(kind):
     cluster = kind(Variant())
     cluster.create()
     pooler.hold_clients(cluster)
-    APPLICATION.as_postgres(f"{PGBENCH} -q -i -s 2 app")
     cluster.recycle_wal()
+    APPLICATION.as_postgres(f"{PGBENCH} -q -i -s 2 app")
     return cluster
 
 
@@ -165,7 +169,7 @@ def run(options):
     has_passed = True
     if not options.no_matriarch:
         cluster = create(Cluster)
-        cluster.wait_until_whole().as_postgres(manual.all_commands("Make backups"))
+        cluster.wait_until_whole().as_postgres("matriarch backup create")
         has_passed = report(cluster, measure(cluster, options, seed))
         has_passed &= reference.audit(cluster.wait_until_whole())
         save_logs("planned")

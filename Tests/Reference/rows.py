@@ -9,6 +9,7 @@ from collections.abc import Callable
 import application
 import ensemble
 import manual
+import pooler
 import yaml
 from cluster import Variant, others, request
 from database import connect, sql, value
@@ -236,6 +237,9 @@ ROWS = [
     Row("report-switchover", REPORTS, switchover, "0.5", during=reports),
     Row("report-lost", REPORTS, lost_host, "2", during=reports),
     Row("clients", "clients with the example files", lost_host, "3 through HAProxy", path="haproxy"),
+    Row("callback", "the callback haproxy.py", lost_host, "0.3 more through HAProxy",
+        Variant(settings=pooler.HAPROXY_CALLBACKS), lambda _bench: pooler.install_scripts(), path="haproxy",
+        patroni_lacks="no takeover"),
     Row("reboot", "ZooKeeper's leader on the same host", reboot, "the store's election and 1"),
     Row("store-leader", "ZooKeeper's leader on the same host", lost_host_with_the_store_leader, "6 through HAProxy",
         path="haproxy"),

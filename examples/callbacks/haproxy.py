@@ -26,14 +26,11 @@ callback that did not arrive does no harm. Servers in maintenance stay there.
 Needs Python 3.6. With Patroni, add --member NAME."""
 import argparse
 import concurrent.futures
-import http.client
 import json
 import os
 import socket
-import ssl
 import sys
 import time
-import urllib.request
 
 
 def main():
@@ -103,6 +100,11 @@ def ask(place, command):
 
 def confirmed(url):
     """Whether the URL answers 200. Right after a promotion that may take a moment."""
+    # These take long to load, and clients wait.
+    import http.client
+    import ssl
+    import urllib.request
+
     # The certificate is for the host's name, not for 127.0.0.1.
     context = ssl.create_default_context()
     context.check_hostname = False
