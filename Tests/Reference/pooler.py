@@ -34,7 +34,7 @@ def for_patroni():
 
 def hold_clients(cluster):
     install_scripts()
-    settings = for_patroni() if cluster.unit == "patroni" else merge(yaml.safe_load(HAPROXY_CALLBACKS), HOOKS)
+    settings = for_patroni() if cluster.unit == "patroni" else HOOKS
     for host in MEMBERS:
         file = yaml.safe_load(host.run(f"cat {FILE}"))
         host.write(FILE, yaml.safe_dump(merge(file, settings)), "postgres", "600")

@@ -24,7 +24,7 @@ These two commands also work by hand. The hosts must be in one network segment.
 
 An address that a callback has taken expires after 5 s unless the local PostgreSQL runs as a primary. A background
 process renews it, also while the agent is stopped, and even adds it again: remove it with give-up, not with `ip`.
-An address that you take by hand does not expire.
+An address that you take by hand does not expire. Nor does one whose background process is killed on a running primary.
 Needs Python 3.6 and `ip` (iproute2). Works with Patroni, too, where the address expires only with --data-dir."""
 import argparse
 import contextlib
