@@ -109,7 +109,8 @@ class Fleet:
                     transaction.create(f"/service/{scope}/{key}", value.encode())
             transaction.commit()
             # Real clients do not take the servers' processors.
-            start(self.stack, ["chrt", "--idle", "0", *self.command, self.hosts, self.kind, MEMBER_KEY, *scopes], self.log)
+            start(self.stack, ["chrt", "--idle", "0", *self.command, self.hosts, self.kind, MEMBER_KEY, *scopes],
+                  self.log)
             self.size += len(scopes)
             wait(f"{self.size} clusters run", lambda: len(self.times("ready")) == 3 * self.size, 120)
         client.stop()
