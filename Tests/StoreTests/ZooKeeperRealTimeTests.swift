@@ -136,8 +136,8 @@
             connected.kill()
 
             #expect(await log.first(after: count, within: .seconds(5)) { $0 == .connected } != nil)
-            // The connect has updated the session, but all that is known of its time is that it was after the last
-            // renewal through the lost follower.
+            let connectedAt = SystemClock.now()
+            // The connect has updated the session. A later renewal through a follower does not count yet.
             var expiry: Instant?
             _ = await eventually(within: .seconds(1)) {
                 if case .proven(_, let until) = await session.renew(holding: true, within: .seconds(1)) {
@@ -146,7 +146,7 @@
                 return expiry != nil
             }
             let until = try #require(expiry, "one renewal is enough after a reconnect")
-            #expect(until <= killedAt + session.granted)
+            #expect(until <= connectedAt + session.granted)
             #expect(until > killedAt + session.granted - session.renewalInterval * 2)
             #expect(
                 try await session.resolve(TransactionID(1), .all, within: .seconds(5))["leader"]?.owner == session.id)
