@@ -5,7 +5,7 @@ import Testing
 
 /// What scripts see of planned work.
 @Suite(.serialized) struct PlannedStopTests {
-    /// Notes its name and the primary that it is told. A file with its name decides what else it does.
+    /// Logs its name and the field `primary`. A file with its name decides what else it does.
     private static let hook = #"""
         #!/bin/sh
         cd "$(dirname "$0")" || exit

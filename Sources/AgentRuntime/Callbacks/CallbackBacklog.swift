@@ -44,7 +44,7 @@ struct CallbackBacklog: Sendable {
     private(set) var newest: CallbackEvent?
     /// Whether this instance of the agent has said which role this member has.
     private(set) var knowsRole = false
-    /// Whether scripts have missed a promotion because PostgreSQL stopped. It is told if PostgreSQL starts as the leader again.
+    /// Whether scripts have missed a promotion because PostgreSQL stopped. It is reported if PostgreSQL starts as the leader again.
     private var owesPromotion = false
     /// Increases with each change of what is on disk.
     private(set) var version = 0
