@@ -1,7 +1,8 @@
 import ClusterModel
-import HighAvailability
 import Simulation
 import Testing
+
+@testable import HighAvailability
 
 /// A leader that may have been replaced stops serving. `ttl` is 30 s.
 struct IsolationStories {
@@ -76,6 +77,21 @@ struct IsolationStories {
         try #require(scene.leader.machine?.world.handover?.phase.name == .asking, "\(scene.cluster.story())")
         scene.loseStore()
         scene.loseStandbys()
+        #expect(scene.serves(false, within: .seconds(5)), "\(scene.cluster.story())")
+    }
+
+    @Test(arguments: [true, false])
+    func `it stops although its view still has the keys of agents that were starting`(isOwnKey: Bool) throws {
+        let scene = try Scene()
+        scene.cluster.cutStore(scene.leader)
+        scene.loseStandbys()
+        let name = scene.leader.name
+        scene.leader.machine?.world.changeView { view in
+            for index in view.members.indices where (view.members[index].name == name) == isOwnKey {
+                view.members[index].state = .unknown
+                view.members[index].guardCoverage = .unfenced
+            }
+        }
         #expect(scene.serves(false, within: .seconds(5)), "\(scene.cluster.story())")
     }
 

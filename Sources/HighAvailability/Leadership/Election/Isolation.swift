@@ -79,7 +79,7 @@ extension World {
             return false
         }
         return otherMembers.allSatisfy { peers.lateSince($0.name) != nil }
-            && TakeoverReadiness.mayReplaceLeader(view, settings.synchronous)
+            && TakeoverReadiness.mayReplace(describedMember, view, settings.synchronous)
     }
 }
 

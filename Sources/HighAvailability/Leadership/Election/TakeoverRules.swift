@@ -148,10 +148,18 @@ public enum TakeoverReadiness {
         return found + [lackOfStandbys(view, settings)].compactMap(\.self)
     }
 
-    /// Whether the standbys could depose the present leader.
-    static func mayReplaceLeader(_ view: ClusterView, _ settings: SynchronousSettings) -> Bool {
-        obstacles(in: view, view.sync).isEmpty && lackOfStandbys(view, settings) == nil
-            && view.leader.flatMap { view.member($0.name) }?.guardCoverage == .guarded
+    /// Whether the standbys could depose this leader.
+    ///
+    /// The store does not notify about the members' keys, so the standbys may have read newer ones. The leader therefore judges
+    /// itself by its present state, and its standbys only by how they are configured.
+    static func mayReplace(_ leader: Member, _ view: ClusterView, _ settings: SynchronousSettings) -> Bool {
+        let standbys = view.members.filter { $0.name != leader.name }
+        var view = view
+        view.members = standbys + [leader]
+        guard leader.guardCoverage == .guarded, obstacles(in: view, view.sync).isEmpty,
+            let heir = standbys.first(where: { view.sync.hasVoter($0.name) && !$0.tags.isNoFailover })
+        else { return false }
+        return shortage(of: standbys.map(\.name).filter { $0 != heir.name }, view, settings) == nil
     }
 
     private static func lackOfStandbys(_ view: ClusterView, _ settings: SynchronousSettings) -> String? {
