@@ -427,7 +427,7 @@ account_faults() {
             broken=1
             echo "The faults ended with status $1." >>"$failures"
         fi
-        grep -a -E '^ *FAILED ' "$log" >>"$failures"
+        grep -a -E -A 2 '^ *FAILED ' "$log" >>"$failures"
     else
         say "error: the faults ended with status $status before they were through"
         broken=1
