@@ -105,6 +105,8 @@ extension ClusterCodec {
         case .putMigration(nil): transaction.writes.append(.delete(ClusterKey.migration))
         case .putRollingRestart(let record?): put(ClusterKey.rollingRestart, record.storedValue())
         case .putRollingRestart(nil): transaction.writes.append(.delete(ClusterKey.rollingRestart))
+        case .putOther(let key, let value?): transaction.writes.append(.put(key, value, .permanent))
+        case .putOther(let key, nil): transaction.writes.append(.delete(key))
         }
     }
 

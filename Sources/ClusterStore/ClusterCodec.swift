@@ -71,6 +71,8 @@ public enum ClusterCodec {
             case ClusterKey.failsafe:
                 view.failsafeVersion = entry.version
                 view.failsafeList = readFailsafe(value, problems: &view.problems).map(FailsafeList.init(stored:))
+            case ClusterKey.era: break
+            case let key where entry.owner == nil && !key.contains("/"): view.otherKeys[key] = value
             default:
                 guard let name = ClusterKey.memberName(of: entry.key) else { continue }
                 let (member, problems) = Member.read(name: name, value: value, session: entry.owner)

@@ -23,8 +23,10 @@ public enum ClusterKey {
     public static let upgrade: StoreKey = "upgrade"
     /// The last rolling restart, or the one that is running or scheduled. Patroni ignores this key.
     public static let rollingRestart: StoreKey = "restart"
-    /// The keys that a migration copies to another store.
-    static let copied: [StoreKey] = [initialize, configuration, status, history, promotions, sync, era, migration]
+    /// The keys that a migration copies to another store, besides those that the agent does not read.
+    static let copied: [StoreKey] = [
+        initialize, configuration, status, history, promotions, sync, failsafe, rollingRestart, era, migration,
+    ]
     /// The keys that ``ClusterStore/glimpse(since:within:)`` reads.
     static let glimpsed: [StoreKey] = [leader, failover, configuration, era]
     static let memberPrefix = "members/"

@@ -50,7 +50,10 @@ import Testing
         #expect(
             Set(transaction.writes)
                 == Set(
-                    ["initialize", "config", "status", "history", "promotions", "sync", "era", "migration"].map {
+                    [
+                        "initialize", "config", "status", "history", "promotions", "sync", "failsafe", "restart", "era",
+                        "migration",
+                    ].map {
                         StoreWrite.delete($0)
                     }))
     }

@@ -56,20 +56,12 @@ struct MigrationRulesTests {
     }
 
     private static let degraded: [(why: String, part: String, change: @Sendable (inout World) -> Void)] = [
-        ("failsafe", "failsafe_mode is on: turn it off while the cluster moves", { failsafe(&$0) }),
         (
-            "the configuration as it was known last", "failsafe_mode is on",
-            {
-                $0.changeView { $0.configuration = nil }
-                $0.memory.remember(["failsafe_mode": true])
-            }
-        ),
-        (
-            "a grant", "still active",
+            "a grant", "grant is in force",
             { $0.grant(GrantRecord(holder: "pg2", until: now + .seconds(1), lasts: .seconds(10))) }
         ),
         (
-            "a round", "still active",
+            "a round", "grant is in force",
             {
                 $0.failsafe.begin(
                     FailsafeRound(id: EffectID(7), sent: now, waiting: [], lasts: .seconds(10), until: now), next: now)
@@ -111,14 +103,18 @@ struct MigrationRulesTests {
     }
 
     @Test(arguments: [false, true])
-    func `no request for failsafe mode is sent while the cluster moves`(isMoving: Bool) {
+    func `an outage of the old store cancels a migration in favor of failsafe mode, except during the switch`(
+        isCutting: Bool
+    ) {
         var machine = Self.machine {
             Self.failsafe(&$0)
             _ = $0.store.failed("no server answers")
-            if isMoving { Self.moving(&$0) }
+            Self.moving(&$0)
+            if isCutting { _ = $0.migrations.running?.enter(.unresolved, at: Self.now) }
         }
         _ = machine.keepFailsafe()
-        #expect((machine.world.failsafe.round == nil) == isMoving)
+        #expect((machine.world.failsafe.round == nil) == isCutting)
+        #expect((machine.world.migration != nil) == isCutting)
     }
 
     @Test(arguments: [false, true])

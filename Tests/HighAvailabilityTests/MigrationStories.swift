@@ -133,27 +133,61 @@ struct MigrationStories {
         #expect(cluster.ruling == 0)
     }
 
-    @Test func `a cluster with failsafe mode is not moved until the mode is off`() throws {
-        let (cluster, leader, _) = try calmCluster(ttl: .seconds(5))
-        let refusal = "migration refused: failsafe_mode is on: turn it off while the cluster moves"
-        cluster.store.setConfiguration("failsafe_mode", true)
-        cluster.signalAll()
-        try #require(cluster.run(until: { $0.store.failsafe?.value.count == 3 }, within: .seconds(20)) != nil)
-        cluster.deliver(cluster[leader], .prepared("x", store: "another"))
-        cluster.run(for: .seconds(1))
-        let request = cluster.ask(leader, .migrate("x"))
-        cluster.run(until: { $0.answer(request) != nil }, within: .seconds(5))
-        #expect(cluster.answer(request)?.text == refusal)
-        #expect(cluster.storeCopy.migration == nil)
-        cluster.store.setConfiguration("failsafe_mode", false)
-        cluster.signalAll()
-        cluster.run(for: .seconds(2))
+    private func failsafeCluster(byMajority: Bool = false) throws -> (
+        SimulatedCluster, leader: String, others: [String]
+    ) {
+        try calmCluster(ttl: .seconds(10)) { settings, _ in
+            settings.synchronous = SynchronousSettings(mode: .quorum, isStrict: false, count: 1)
+            settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
+            settings.bootstrapConfiguration?["failsafe_mode"] = true
+            settings.bootstrapConfiguration?["failsafe_majority"] = .bool(byMajority)
+        }
+    }
+
+    @Test(arguments: steps.dropLast())
+    func `failsafe mode keeps the primary if both stores fail before the switch`(step: String) throws {
+        let (cluster, leader, _) = try failsafeCluster()
+        let started = cluster[leader].postgres.run?.started
         cluster.migrate()
-        #expect(cluster.run(until: moved, within: .seconds(20)) != nil, "\(cluster.story())")
-        // And in the new store it is there again.
-        cluster.store.setConfiguration("failsafe_mode", true)
-        cluster.signalAll()
-        #expect(cluster.run(until: { $0.store.failsafe?.value.count == 3 }, within: .seconds(20)) != nil)
+        let isThere: (SimulatedCluster) -> Bool = { $0[leader].machine?.world.migration?.step == step }
+        try #require(cluster.run(until: isThere, within: .seconds(10)) != nil, "\(cluster.story())")
+        cluster.stopOne(0)
+        cluster.stopOne(1)
+        cluster.run(for: .seconds(60))
+        #expect(cluster.primary == leader && cluster[leader].postgres.run?.started == started, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
+    @Test func `a shorter lease in the new store is not taken for an outage of the old one`() throws {
+        let (cluster, _, _) = try calmCluster { settings, _ in settings.bootstrapConfiguration?["failsafe_mode"] = true
+        }
+        cluster.migrate()
+        cluster.stores[1].longest = .seconds(10)
+        #expect(cluster.run(until: moved, within: .seconds(40)) != nil, "\(cluster.story())")
+    }
+
+    @Test func `standbys that follow late stay synchronous, and listed for failsafe mode`() throws {
+        let (cluster, _, others) = try failsafeCluster()
+        cluster.migrate()
+        try #require(cluster.run(until: { $0.ruling == 1 }, within: .seconds(10)) != nil, "\(cluster.story())")
+        for name in others { cluster.freeze(cluster[name]) }
+        let hasDropped: (SimulatedCluster) -> Bool = {
+            $0.store.failsafe?.value.count != 3 || $0.store.sync?.value.standbys.count != 2
+        }
+        #expect(cluster.run(until: hasDropped, within: .seconds(1)) == nil, "\(cluster.story())")
+    }
+
+    @Test(arguments: [false, true])
+    func `a cluster with failsafe mode moves with all its keys, and the mode works in the new store`(byMajority: Bool)
+        throws
+    {
+        let (cluster, leader, _) = try failsafeCluster(byMajority: byMajority)
+        cluster.store.otherKeys = ["upgrade": [1, 2, 3]]
+        let configuration = cluster.store.configuration?.value
+        cluster.migrate()
+        try #require(cluster.run(until: moved, within: .seconds(20)) != nil, "\(cluster.story())")
+        #expect(cluster.store.configuration?.value == configuration)
+        #expect(cluster.store.otherKeys == ["upgrade": [1, 2, 3]])
         cluster.run(for: .seconds(1))
         let started = cluster[leader].postgres.run?.started
         cluster.stopStore()

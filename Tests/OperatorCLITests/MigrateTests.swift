@@ -64,12 +64,13 @@ import Testing
         #expect(fake.complaints.contains("pg2 does not run Matriarch"))
     }
 
-    @Test func aFailsafeKeepsAllFromMovingUntilItIsTurnedOff() async {
+    @Test func aMemberThatIsDownIsNamedInADryRun() async {
         let fake = willing()
-        fake.answer("GET /config", #"{"ttl":30,"failsafe_mode":true}"#)
-        #expect(await fake.run("store", "migrate", "--to", "new.yml", "--dry-run", "--allow-plain-http", url) == 1)
-        #expect(fake.complaints.contains("failsafe_mode is on: turn it off for the migration"))
-        #expect(fake.changes.isEmpty)
+        var cluster = FakeCluster.cluster()
+        cluster["x_matriarch"] = ["missing_members": [Roster.Entry(name: "pg4").json]]
+        fake.answer("GET /cluster", JSONValue.object(cluster).serialized())
+        #expect(await fake.run("store", "migrate", "--to", "new.yml", "--dry-run", "--allow-plain-http", url) == 0)
+        #expect(fake.output.contains("pg4 is down, and does not learn of the new store"))
     }
 
     @Test func whatWasTakenBackIsForgottenAndTold() async {

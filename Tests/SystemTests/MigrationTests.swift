@@ -19,7 +19,9 @@ import Testing
         "A cluster moves to another store: no write lost or late, PostgreSQL not restarted", .timeLimit(.minutes(30)),
         arguments: pairs)
     func migrates(_ pair: (from: StoreKind, to: StoreKind)) async throws {
-        try await TestCluster.with(pair.from, ttl: 10) { cluster in
+        var plan = ClusterPlan(pair.from, ttl: 10)
+        plan.hasFailsafe = true
+        try await TestCluster.with(plan) { cluster in
             let target = try cluster.startOther(pair.to)
             let leader = try cluster.leader()
             let postmasters = cluster.members.map(\.postmasterPid)

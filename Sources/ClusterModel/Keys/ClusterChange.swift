@@ -36,6 +36,8 @@ public enum ClusterWrite: Hashable, Sendable {
     case putMigration(MigrationMark?)
     /// Writes the key `restart`; nil deletes it.
     case putRollingRestart(RollingRestartRecord?)
+    /// Writes one of the view's `otherKeys`; nil deletes it.
+    case putOther(key: String, [UInt8]?)
 }
 
 /// A condition for a change.

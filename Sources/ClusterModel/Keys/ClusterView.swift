@@ -62,6 +62,8 @@ public struct ClusterView: Hashable, Sendable {
         public var migrationVersion: EntryVersion?
         public var rollingRestart: RollingRestartRecord?
         public var rollingRestartVersion: EntryVersion?
+        /// The permanent keys beside these, such as the record of a major upgrade. The agent only copies them to another store.
+        public var otherKeys: [String: [UInt8]] = [:]
         /// Unreadable values, for the log. Log them when they change, not after each read.
         public var problems: [String]
 

@@ -76,12 +76,13 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         if let running = await Self.status(access, leaderBase)?.running {
             progress.say("migration \(running) is already running: watching it")
             try await watchOther(access, leaderBase, running, deadline, progress)
+            nameMissingMembers(report, section.name, progress)
             return
         }
         try check(report)
         let members = report.members
-        try await checkFailsafe(access, leaderBase)
         progress.say("the cluster '\(report.scope ?? "?")' will move to the \(section.name) store in \(to)")
+        nameMissingMembers(report, section.name, progress)
         let id = "m" + String(UInt64.random(in: .min ... .max), radix: 36)
         var body: JSONObject = [
             "id": .string(id), "store": .string(section.name), "section": section.section, "dry_run": true,
@@ -123,14 +124,12 @@ struct StoreMigrateCommand: AsyncParsableCommand {
         }
     }
 
-    /// The leader checks this too. Checking it here reports it in a dry run, and before any member stores the section.
-    private func checkFailsafe(_ access: ClusterAccess, _ base: String) async throws {
-        let configuration = await access.api.get("/config", from: base, within: .seconds(5)).answer?.document
-        let modes = ["failsafe_majority", "failsafe_mode"]
-        guard let name = modes.first(where: { configuration?[$0]?.flag == true }) else { return }
-        throw CommandFailure(
-            "\(name) is on: turn it off for the migration (matriarch edit-config -s \(name)=false), and on again afterwards"
-        )
+    private func nameMissingMembers(_ report: ClusterReport, _ store: String, _ progress: MigrationProgress) {
+        for member in report.missingMembers {
+            progress.say(
+                "\(member.name.printable) is down, and does not learn of the new store: before its agent starts again, "
+                    + "replace the old store section in its configuration file with '\(store)'")
+        }
     }
 
     static func isLoopback(_ base: String) -> Bool {
@@ -279,12 +278,16 @@ struct StoreMigrateCommand: AsyncParsableCommand {
                 waits.append("\(error)")
             }
             if waits.isEmpty {
-                progress.say("verified: all members use the new store, and the cluster has a leader")
+                let moved = before.missingMembers.isEmpty ? "all members" : "the running members"
+                progress.say("verified: \(moved) use the new store, and the cluster has a leader")
                 for member in before.members {
                     progress.say(
                         "\(member.name): replace the old store section in its configuration file with '\(store)'")
                 }
-                progress.say("the old keys are still in the old store: `matriarch store clear` removes them")
+                nameMissingMembers(before, store, progress)
+                progress.say(
+                    "the old keys are still in the old store: keep a copy of the old file, and when every member has the "
+                        + "new one, remove them with `matriarch store clear -c COPY`")
                 return
             }
         } while try await follower.pause()

@@ -93,7 +93,7 @@ extension SimulatedCluster {
             return value
         }
         if old.sync?.value != new.sync?.value || old.history?.value != new.history?.value
-            || configuration(old) != configuration(new)
+            || configuration(old) != configuration(new) || old.failsafe?.value != new.failsafe?.value
         {
             complain("\(node.name): cuts over, but the copy differs from the old store")
         }

@@ -61,6 +61,7 @@ package struct ModelStore {
     var failsafeList: FailsafeList? { failsafe.map { FailsafeList($0.value, majorityLeader: majorityLeader) } }
     package var eraEntry: Entry<UInt32>?
     package var migration: Entry<MigrationMark>?
+    package var otherKeys: [String: [UInt8]] = [:]
     package var rollingRestart: Entry<RollingRestartRecord>?
     /// All holders of the leader key, in order.
     package var terms: [(name: String, fence: Fence)] = []
@@ -198,6 +199,7 @@ package struct ModelStore {
         view.historyVersion = history?.version
         view.promotions = promotions?.value ?? PromotionRecords()
         view.promotionsVersion = promotions?.version
+        view.otherKeys = otherKeys
         view.migration = migration?.value
         view.migrationVersion = migration?.version
         view.rollingRestart = rollingRestart?.value
@@ -280,7 +282,7 @@ package struct ModelStore {
         case .releaseLeader, .removeMember, .putInitialize, .removeInitialize, .putConfiguration, .putFailover,
             .putStatus, .putSync,
             .putHistory, .putPromotions, .putFailsafe, .putEra, .removeSync, .removeCopy, .putMigration,
-            .putRollingRestart:
+            .putRollingRestart, .putOther:
             return nil
         }
     }
@@ -329,7 +331,11 @@ package struct ModelStore {
         case .putMigration(nil): migration = nil
         case .putRollingRestart(let value?): put(&rollingRestart, value)
         case .putRollingRestart(nil): rollingRestart = nil
+        case .putOther(let key, let value): otherKeys[key] = value
         case .removeCopy:
+            failsafe = nil
+            majorityLeader = nil
+            rollingRestart = nil
             initialize = nil
             configuration = nil
             status = nil

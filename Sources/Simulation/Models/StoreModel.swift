@@ -45,7 +45,7 @@ package enum StoreModel: Hashable, Sendable {
     func tells(_ write: ClusterWrite) -> Bool {
         guard case .zooKeeper = self else { return true }
         switch write {
-        case .putStatus, .putHistory, .putPromotions, .putFailsafe, .putEra: return false
+        case .putStatus, .putHistory, .putPromotions, .putFailsafe, .putEra, .putOther: return false
         case .putMember(_, let exists): return !exists
         case .acquireLeader, .releaseLeader, .moveLeader, .moveMember, .removeMember, .beginInitialize, .putInitialize,
             .removeInitialize, .putConfiguration, .putFailover, .putSync, .removeSync, .removeCopy, .putMigration,

@@ -50,6 +50,7 @@ extension ClusterWrite {
         case .putFailsafe(let members):
             ("failsafe", members.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }.joined(separator: " "))
         case .putEra(let era): ("era", String(era))
+        case .putOther(let key, let value): (key, value.map { String(decoding: $0, as: UTF8.self) } ?? "-")
         case .removeCopy: ("copy", "-")
         case .putRollingRestart(let record): ("restart", record?.storedValue().serialized() ?? "-")
         case .putMigration(let mark): ("migration", mark?.storedValue().serialized() ?? "-")

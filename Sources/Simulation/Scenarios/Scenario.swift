@@ -160,11 +160,11 @@ package struct Scenario: Sendable {
         scenario.faults.sort { $0.at < $1.at }
     }
 
-    /// In half of the runs without failsafe mode and data loss, the cluster moves to another store a few times. Drawn
+    /// In half of the runs without data loss in the store, the cluster moves to another store a few times. Drawn
     /// separately, so that the rest of a seed's scenario stays the same.
     private static func addMigrations(to scenario: inout Scenario) {
         var random = SplitMix(seed: scenario.seed &* 0xA076_1D64_78BD_642F ^ 0x516)
-        guard !scenario.hasFailsafe, !scenario.faults.contains(where: { $0.kind.isStoreLoss }), random.percent(50)
+        guard !scenario.faults.contains(where: { $0.kind.isStoreLoss }), random.percent(50)
         else { return }
         let last = (scenario.faults.last?.at ?? .zero) + .milliseconds(500)
         for _ in 0..<(1 + random.below(3)) {

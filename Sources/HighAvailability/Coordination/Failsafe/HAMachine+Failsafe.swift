@@ -12,15 +12,15 @@ extension HAMachine {
 
     private mutating func keepTerm() -> Instant? {
         guard let term = world.term else { return keepInheritedTerm() }
-        // During a migration no member is asked: it is not settled which store is lost, and which lease the grants
-        // replace.
+        // During the switch to another store, it is not settled which store's lease the grants would replace.
         guard !term.isFrozen, !world.isPaused, world.isFailsafeOn,
-            world.server.mayAcknowledge || world.isolation.isStopped, world.migration == nil
+            world.server.mayAcknowledge || world.isolation.isStopped, world.migration?.isCutting != true
         else {
             world.failsafe.cancelRound()
             return nil
         }
-        let lease = term.deadlines.granted
+        // During a migration the deadlines may be those of the next store, whose lease says nothing about this one's renewals.
+        let lease = world.migration?.heldBack?.granted ?? term.deadlines.granted
         return keepRounds(term.fence, lease, overdue: world.failsafe.provenAt + roundInterval(lease) * 3 / 2)
     }
 
@@ -64,6 +64,7 @@ extension HAMachine {
         }
         if world.now < world.failsafe.nextRoundAt { return world.failsafe.nextRoundAt }
         guard let peers = world.failsafePeers else { return nil }
+        cancelMigration("the old store does not respond, so the leader needs failsafe mode")
         return beginRound(fence, lease, peers)
     }
 

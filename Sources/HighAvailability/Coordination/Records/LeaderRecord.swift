@@ -93,7 +93,8 @@ package enum LeaderRecord: Hashable, Sendable {
     }
 
     private static func failsafe(_ world: World, _ now: Leading) -> Plan {
-        guard world.isFailsafeOn || now.view.majorityLeader != nil, !world.failsafe.isActive, world.migration == nil
+        guard world.isFailsafeOn || now.view.majorityLeader != nil, !world.failsafe.isActive, world.migration == nil,
+            !world.memory.returning.isChangingStores
         else { return .upToDate }
         let list = failsafeList(world, now.view)
         // Only another write makes sure that an earlier one does not arrive.

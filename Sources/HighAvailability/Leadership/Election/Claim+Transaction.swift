@@ -130,8 +130,10 @@ extension Claim {
             .putHistory(view.history ?? TimelineHistory()), .putPromotions(view.promotions),
             .putMember(world.describedMember, exists: false), .acquireLeader,
             view.syncVersion == nil ? .removeSync : .putSync(view.sync),
+            view.failsafeList.map { .putFailsafe($0.stored) }, .putRollingRestart(view.rollingRestart),
         ]
-        return ClusterChange(if: conditions, writes.compactMap(\.self))
+        let others = view.otherKeys.sorted { $0.key < $1.key }.map { ClusterWrite.putOther(key: $0.key, $0.value) }
+        return ClusterChange(if: conditions, writes.compactMap(\.self) + others)
     }
 }
 

@@ -138,7 +138,8 @@ extension HAMachine {
         let conditions: [ClusterCondition] = [
             .leaderIsOurs, .migrationVersion(migration.version), .configurationVersion(copied?.configurationVersion),
             .failoverVersion(copied?.failoverVersion), .historyVersion(copied?.historyVersion),
-            .syncVersion(copied?.syncVersion),
+            .syncVersion(copied?.syncVersion), .failsafeVersion(copied?.failsafeVersion),
+            .rollingRestartVersion(copied?.rollingRestartVersion),
         ]
         let mark = world.mark(migration.id, .moved)
         let cut = commit(
@@ -195,7 +196,9 @@ extension HAMachine {
             if let version = migration.next.view?.migrationVersion {
                 // If this fails, the copy stays marked as one that never arrived, and the next migration writes over
                 // it.
-                sendNext(.commit(newID(), ClusterChange(if: [.migrationVersion(version)], [.removeCopy])))
+                let others = migration.copied?.otherKeys.keys.sorted() ?? []
+                let removals: [ClusterWrite] = [.removeCopy] + others.map { .putOther(key: $0, nil) }
+                sendNext(.commit(newID(), ClusterChange(if: [.migrationVersion(version)], removals)))
             }
             sendNext(.closeSession(abandon: false))
         }

@@ -93,6 +93,10 @@ extension HAMachine {
     private mutating func copy(into next: ClusterView, _ migration: StoreMigration) {
         guard let view = world.view, world.isViewFresh, view.systemIdentifier != nil, view.configuration != nil
         else { return retryMigration(.looking(nil), "this member does not have the latest state of the old store") }
+        // The next instance must not continue this term with failsafe grants: it would not know of the switch.
+        guard world.grants.record.leadership == nil, world.grants.isOnDisk else {
+            return retryMigration(.looking(nil), "state_dir has not been written yet")
+        }
         if let mark = next.migration, mark.state == .arriving {
             // A cancelled migration left this. The session of its leader may live for another moment.
             if next.leader != nil || next.member(world.me) != nil {
@@ -226,6 +230,8 @@ extension HAMachine {
         else { return abandonMigration("this member does not know the new store") }
         world.lease.noteEnded(old.fence)
         view.requestedAt = min(view.requestedAt, world.now)
+        let followers = world.view?.members.filter { $0.name != world.me } ?? []
+        world.memory.returning.expectInNewStore(followers, at: world.now)
         leaveStore(migration.id, for: migration.next)
         emit(.changeStores(migration.id, keepingSession: true))
         world.store.show(view)

@@ -77,7 +77,8 @@ enum MigrationRules {
         case .cluster(let identifier):
             return OperatorAnswer(
                 .conditionsNotMet,
-                "the new store already has a cluster with this scope (system identifier \(identifier ?? "?"))")
+                "the new store already has a cluster with this scope (system identifier \(identifier ?? "?")). "
+                    + "If an earlier migration has left these keys, remove them with `matriarch store clear`")
         case .missing, .free:
             let text = "ready: the new store is reachable and has no keys of this cluster"
             return OperatorAnswer(.done, next.isDryRun ? text : "ready")
@@ -128,12 +129,8 @@ enum MigrationRules {
 
     /// Grants cannot replace the leases of two stores, and a store that has lost data is not a source for a copy.
     private static func failsafe(_ world: World) -> String? {
-        if world.configurationInForce.map(ClusterMode.wantsMajority) == true {
-            return "failsafe_majority is on: turn it off while the cluster moves"
-        }
-        if world.isFailsafeOn { return "failsafe_mode is on: turn it off while the cluster moves" }
         if world.liveGrant != nil || world.failsafe.lastRound > 0 {
-            return "failsafe mode is still active: try again in a moment"
+            return "a failsafe grant is in force: try again when the store has responded for ttl"
         }
         if world.rollback.loss != nil {
             return "the store has lost data, which is still being restored: try again in a moment"
