@@ -3,7 +3,8 @@
 instead of getting errors. After a failover, it makes pgbouncer connect anew. With --config it also frees the clients
 that are in the middle of a query on the old host, by closing all connections of that database.
 
-In each member's file, with your pgbouncer servers (repeat --pgbouncer) and databases (repeat --database):
+In each member's file, with your pgbouncer servers (repeat --pgbouncer) and databases (repeat --database, or omit it
+for all):
 
   postgresql:
     hold_clients: >-
@@ -51,8 +52,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--pgbouncer", required=True, action="append", metavar="CONNECTION",
                         help="a connection string without dbname and password; can be repeated")
-    parser.add_argument("--database", required=True, action="append", metavar="NAME",
-                        help="a name in pgbouncer's [databases]; can be repeated")
+    parser.add_argument("--database", action="append", default=[], metavar="NAME",
+                        help="a name in pgbouncer's [databases]; can be repeated (default: all)")
     parser.add_argument("--wait", type=float, default=10, metavar="SECONDS",
                         help="how long a pause waits for open transactions; after that a switchover is refused "
                         "(default: %(default)s)")
@@ -63,8 +64,8 @@ def main():
     parser.add_argument("--member", metavar="NAME", help="this member's name; only Patroni does not tell it")
     parser.add_argument("--confirm", metavar="URL", help="resume only if this URL answers 200 within 10 s")
     parser.add_argument("--probe", action="append", default=[], metavar="CONNECTION",
-                        help="before resuming, wait up to 3 s until this login reaches a primary; "
-                        "can be repeated")
+                        help="before resuming, wait up to 5 s until this login reaches a primary; "
+                        "can be repeated; one with the host of a pgbouncer is only for that server")
     parser.add_argument("event", nargs="+", help="ACTION ROLE SCOPE, which the agent adds; hold or release, for those "
                         "hooks; or pause or resume, by hand")
     options = parser.parse_args()
@@ -91,13 +92,40 @@ def main():
         options.config = options.config.replace("{member}", options.member)
     if options.confirm and not confirmed(options.confirm):
         sys.exit("{} does not answer 200, so pgbouncer stays as it is".format(options.confirm))
-    wait_until_reachable(options.probe)
-    report(on_all(options, lambda server: resume(options, server)))
+    report_unless_down(options, "not resumed", on_all(options, lambda server: resume(options, server)))
+
+
+def report_unless_down(options: argparse.Namespace, outcome: str, failures: list) -> None:
+    """A server that is down has no clients. A callback that is repeated for it could end the others' next pause."""
+    if len(failures) == len(options.pgbouncer) or not all(isinstance(one, ConnectionError) for one in failures):
+        report(failures)
+    for failure in failures:
+        print("{}: {}".format(outcome, failure), file=sys.stderr)
+
+
+def probes_for(options: argparse.Namespace, server: str) -> list:
+    def host(connection: str) -> list:
+        return re.findall(r"\bhost\s*=\s*(\S+)", connection)
+
+    own = [probe for probe in options.probe if host(probe) == host(server)]
+    return own or options.probe
+
+
+def omit_unreachable(options: argparse.Namespace) -> None:
+    """Before the pause, so that the other servers' clients do not wait for a timeout."""
+    reached = []
+
+    def reach(server: str) -> None:
+        ask(server, "SHOW VERSION")
+        reached.append(server)
+
+    report_unless_down(options, "not paused", on_all(options, reach))
+    options.pgbouncer = reached
 
 
 def wait_until_reachable(targets: list) -> None:
     """After one failed connection, pgbouncer rejects its clients' queries for `server_login_retry`."""
-    deadline = time.monotonic() + 3
+    deadline = time.monotonic() + 5
     for target in targets:
         # Twice, because a load balancer may still alternate between the old primary and the new one.
         command = [PSQL, "-X", "-q", "-w", "-d", target + " target_session_attrs=read-write connect_timeout=2",
@@ -114,6 +142,8 @@ def wait_until_reachable(targets: list) -> None:
 
 def pause(options):
     """Returns when no transaction is open. From then on clients wait."""
+    if len(options.pgbouncer) > 1:
+        omit_unreachable(options)
     # The watch begins before the pause, so that it survives whatever happens to this process.
     reader, writer = os.pipe()
     if os.fork() == 0:
@@ -133,10 +163,7 @@ def pause(options):
     elif options.event == ["hold"] and len(unreachable) < len(failures):
         # A restart goes on, and should abort only the open transactions. The agent releases the others in any case.
         os.write(writer, b"paused")
-    if len(unreachable) < len(failures) or len(unreachable) == len(options.pgbouncer):
-        report(failures)
-    for failure in unreachable:
-        print("not paused: {}".format(failure), file=sys.stderr)
+    report_unless_down(options, "not paused", failures)
     os.write(writer, b"paused")
 
 
@@ -173,13 +200,18 @@ def show(server, what):
 
 def is_paused(options, server):
     try:
+        if not options.database:
+            # Before 1.19 there is no SHOW STATE. This always fails, and the reason tells whether all are paused.
+            ask(server, "PAUSE pgbouncer")
+            return True
         rows = show(server, "DATABASES")
-    except (OSError, RuntimeError):
-        return True
+    except (OSError, RuntimeError) as error:
+        return "cannot pause admin" not in str(error)
     return any(row.get("paused") == "1" for row in rows if row["name"] in options.database)
 
 
 def resume(options, server):
+    wait_until_reachable(probes_for(options, server))
     commands = []
     if options.config:
         commands = ["SET conffile = '{}'".format(options.config.replace("'", "''")), "RELOAD"]
@@ -203,7 +235,7 @@ def may_lead_elsewhere(options: argparse.Namespace, server: str) -> bool:
         # Every backend of this member works in its data directory.
         return not all(os.path.samefile("/proc/{}/cwd".format(row["remote_pid"]), data)
                        for row in show(server, "SERVERS")
-                       if row["database"] in options.database and row["state"] != "new")
+                       if is_chosen(row["database"], options) and row["state"] != "new")
     except (KeyError, OSError, RuntimeError):
         return True
 
@@ -213,7 +245,7 @@ def stranded(options, server):
     busy = [row for row in show(server, "SERVERS") if row["state"] == "active" and row["close_needed"] == "1"]
     names = []
     for database in show(server, "DATABASES") if busy else []:
-        if database["name"] not in options.database:
+        if not is_chosen(database["name"], options):
             continue
         try:
             addresses = {entry[4][0] for entry in socket.getaddrinfo(database["host"], None)}
@@ -265,7 +297,11 @@ def report(failures):
 
 
 def on_databases(command, options):
-    return ['{} "{}"'.format(command, name) for name in options.database]
+    return ['{} "{}"'.format(command, name) for name in options.database] or [command]
+
+
+def is_chosen(database: str, options: argparse.Namespace) -> bool:
+    return not options.database or database in options.database
 
 
 def ask(server, *commands, within=5):
@@ -283,7 +319,8 @@ def ask(server, *commands, within=5):
     # psql ends with 2 if it has no connection.
     if result.returncode == 2:
         raise ConnectionError("pgbouncer at {}: {}".format(server, result.stderr.strip()))
-    errors = [line for line in result.stderr.splitlines() if "ERROR:" in line and "is not paused" not in line]
+    errors = [line for line in result.stderr.splitlines()
+              if "ERROR:" in line and not re.search("is not paused|already suspended/paused", line)]
     if errors:
         raise RuntimeError("pgbouncer at {}: {}".format(server, "; ".join(errors)))
     return result.stdout
