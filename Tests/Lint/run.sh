@@ -50,7 +50,7 @@ if ((${#shell[@]})); then check shellcheck --external-sources --source-path SCRI
 collections=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-lint.XXXXXX")
 trap 'rm -rf "$collections"' EXIT
 mkdir -p "$collections/ansible_collections/matriarch"
-cp -r examples/ansible "$collections/ansible_collections/matriarch/postgresql"
+cp -rL examples/ansible "$collections/ansible_collections/matriarch/postgresql"
 cd "$collections/ansible_collections/matriarch/postgresql" || exit 2
 PATH=$tools/bin:$PATH LC_ALL=C.UTF-8 ANSIBLE_HOME=$collections/home ANSIBLE_COLLECTIONS_PATH=$collections \
     check ansible-lint --offline --strict --profile production --nocolor --format pep8 </dev/null

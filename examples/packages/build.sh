@@ -125,7 +125,7 @@ gzip -9n "$usr"/share/man/man?/*
 "$matriarch" --generate-completion-script fish >"$usr/share/fish/vendor_completions.d/matriarch.fish"
 install -m 644 "$ROOT/examples/matriarch.service" "$usr/lib/systemd/system/"
 cp -r "$ROOT"/examples/{zookeeper.yml,zookeeper-kerberos.yml,etcd.yml,consul.yml} "$doc/examples/"
-cp -r "$ROOT"/examples/{ansible,backups,callbacks,clients,monitoring,replication} "$doc/examples/"
+cp -rL "$ROOT"/examples/{ansible,backups,callbacks,clients,monitoring,replication} "$doc/examples/"
 find "$doc/examples" -name __pycache__ -prune -exec rm -r {} +
 [[ ! -d $work/html ]] || mv "$work/html" "$doc/"
 cp -r "$ROOT"/{README.md,SECURITY.md,docs} "$doc/"

@@ -46,6 +46,29 @@
         name: matriarch.postgresql.member
         tasks_from: remove
 
+# A host gives up the virtual address before it loses its access.
+- name: Stop keepalived where it is no longer wanted
+  hosts: "{{ groups.prepare_loses_keepalived | default([]) or '!all' }}"
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars: *connection
+  tasks:
+    - name: Stop keepalived
+      ansible.builtin.import_role:
+        name: matriarch.postgresql.keepalived
+        tasks_from: remove
+
+# Before the members, whose scripts call it.
+- name: Set up pgbouncer
+  hosts: "{{ groups.prepare_runs_pgbouncer | default([]) or '!all' }}"
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars: *connection
+  roles:
+    - matriarch.postgresql.pgbouncer
+
 - name: Set up the members
   hosts: matriarch_members
   become: true
@@ -55,8 +78,8 @@
   roles:
     - matriarch.postgresql.member
 
-- name: Upgrade the agents that run an older program than the installed one
-  hosts: matriarch_members
+- name: Upgrade the agents that run an older program than the installed one, the leader last
+  hosts: "{{ groups.member_follows | default([]) + groups.member_leads | default([]) or '!all' }}"
   become: true
   gather_facts: false
   any_errors_fatal: true
@@ -78,6 +101,28 @@
   vars: *connection
   roles:
     - matriarch.postgresql.haproxy
+
+- name: Set up the virtual address
+  hosts: "{{ groups.prepare_runs_keepalived | default([]) or '!all' }}"
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars: *connection
+  roles:
+    - matriarch.postgresql.keepalived
+
+# After keepalived has stopped tracking it.
+- name: Stop pgbouncer where it is no longer wanted
+  hosts: "{{ groups.prepare_loses_pgbouncer | default([]) or '!all' }}"
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars: *connection
+  tasks:
+    - name: Stop pgbouncer
+      ansible.builtin.import_role:
+        name: matriarch.postgresql.pgbouncer
+        tasks_from: remove
 
 - name: Apply the cluster's settings and check the result
   hosts: matriarch_members

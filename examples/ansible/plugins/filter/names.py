@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 PREFIX = "matriarch_"
+GROUPS = [PREFIX + name for name in ("members", "zookeeper", "etcd", "haproxy", "removed")]
 ROLES = ("superuser", "replication", "rewind")
 # An unknown `name`, its `path` in the inventory, and the `nearest` known name; "" if none is near.
 Unknown = dict[str, str]
@@ -36,6 +37,12 @@ def unknown_variables(names: Iterable[str], public: list[str], internal: list[st
     return [{"name": name, "path": name, "nearest": near} for name, near in found if near or name.startswith(PREFIX)]
 
 
+def unknown_groups(names: list[str]) -> list[Unknown]:
+    absent = [group for group in GROUPS if group not in names]
+    found = [(name, nearest(name, absent)) for name in names if name not in GROUPS]
+    return [{"name": name, "path": f"The group {name}", "nearest": near} for name, near in found if near]
+
+
 def walk(tree: Mapping[Any, Any], path: str, rows: list[list[str]], parameters: list[str]) -> Iterator[Unknown]:
     """`rows` has the rest of each known setting below `path`. In those, `*` stands for any name."""
     are_parameters = re.search(r"(^matriarch_parameters|\.postgresql\.parameters\w*)\.$", path) is not None
@@ -64,4 +71,5 @@ def unknown_settings(tree: Mapping[Any, Any], variable: str, settings: list[str]
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., list[Unknown]]]:
-        return {"unknown_variables": unknown_variables, "unknown_settings": unknown_settings}
+        return {"unknown_variables": unknown_variables, "unknown_settings": unknown_settings,
+                "unknown_groups": unknown_groups}

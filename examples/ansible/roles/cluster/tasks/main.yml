@@ -1,62 +1,16 @@
 ---
-- name: Bring the cluster into line with the inventory
+- name: Apply the settings
+  ansible.builtin.import_tasks: apply.yml
+
+- name: Wait for the first backup, which the schedule starts at once
+  ansible.builtin.command: "{{ matriarch_command }} backup list --format json"
   run_once: true # noqa: run-once[task]
-  block:
-    - name: Read the dynamic configuration
-      ansible.builtin.command: "{{ matriarch_command }} show-config --format json"
-      register: cluster_configuration
-      check_mode: false
-      changed_when: false
-
-    - name: Change the dynamic configuration
-      ansible.builtin.command:
-        cmd: "{{ matriarch_command }} edit-config --apply - {{ '--dry-run' if ansible_check_mode else '--force' }}"
-        stdin: "{{ cluster_patch | to_nice_yaml }}"
-      register: cluster_edit
-      check_mode: false
-      changed_when: cluster_edit.stdout != 'Not changed'
-
-    - name: Show the changes # noqa: no-handler
-      ansible.builtin.debug:
-        msg: "{{ cluster_edit.stdout_lines + cluster_edit.stderr_lines }}"
-      when: cluster_edit is changed
-
-    # A member reports a pending restart only after it has read the change, which takes at most loop_wait.
-    - name: Let the members apply the changes
-      ansible.builtin.wait_for:
-        timeout: "{{ cluster_current.loop_wait | default(10) | int + 1 }}"
-      when: not ansible_check_mode and (cluster_edit is changed or reloaded | length > 0)
-      vars:
-        reloaded: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('prepare_was_member') | selectattr('member_reload', 'changed') | list }}"
-
-    - name: List the members
-      ansible.builtin.command: "{{ matriarch_command }} list --format json"
-      register: cluster_list
-      check_mode: false
-      changed_when: false
-
-    - name: Remove the missing members that the inventory no longer lists
-      ansible.builtin.command: "{{ matriarch_command }} remove-member {{ item | quote }}"
-      loop: "{{ cluster_rows[0]['Missing members'] | default([]) | map(attribute='name') | reject('in', matriarch_member_hosts) | list }}"
-      changed_when: true
-
-    - name: Restart PostgreSQL where a parameter requires it
-      ansible.builtin.command: "{{ matriarch_command }} restart --pending --switchover --force"
-      changed_when: true
-      when: cluster_rows | map(attribute='Pending restart', default='') | select | list | length > 0
-
-    - name: Wait until the cluster is healthy
-      ansible.builtin.command: "{{ matriarch_wait }}"
-      changed_when: false
-
-    - name: Wait for the first backup, which the schedule starts at once
-      ansible.builtin.command: "{{ matriarch_command }} backup list --format json"
-      register: cluster_backups
-      until: cluster_backups.rc == 0 and cluster_backups.stdout | from_json | length > 0
-      retries: "{{ matriarch_timeout | int // 5 }}"
-      delay: 5
-      changed_when: false
-      when: not ansible_check_mode and matriarch_backup_directory | length > 0
+  register: cluster_backups
+  until: cluster_backups.rc == 0 and cluster_backups.stdout | from_json | length > 0
+  retries: "{{ matriarch_timeout | int // 5 }}"
+  delay: 5
+  changed_when: false
+  when: not ansible_check_mode and matriarch_backup_directory | length > 0
 
 - name: Run doctor
   ansible.builtin.command: "{{ matriarch_command }} doctor --quiet"
@@ -68,15 +22,5 @@
     msg: "{{ cluster_doctor.stdout_lines }}"
   when: not ansible_check_mode
 
-- name: Tell how to use the cluster
-  run_once: true # noqa: run-once[task]
-  when: not ansible_check_mode
-  block:
-    - name: List the members again
-      ansible.builtin.command: "{{ matriarch_command }} list"
-      register: cluster_table
-      changed_when: false
-
-    - name: Show the members and the command to connect
-      ansible.builtin.debug:
-        msg: "{{ cluster_table.stdout_lines + ['', 'To connect to the primary:', cluster_connect] }}"
+- name: Report the result
+  ansible.builtin.import_tasks: report.yml

@@ -10,12 +10,27 @@ cluster_patch: >-
   {{ {'postgresql': {'parameters': dict(cluster_obsolete_parameters | product([none]))} }
      | combine(dict(cluster_obsolete_settings | product([none])), matriarch_dynamic_configuration, recursive=true) }}
 
-cluster_target: >-
-  {{ 'host=' ~ matriarch_haproxy_addresses | first ~ ' port=5000' if matriarch_haproxy_hosts
-     else 'host=' ~ matriarch_member_addresses | join(',') ~ ' target_session_attrs=read-write' }}
-cluster_password: >-
-  {{ '' if 'superuser' in matriarch_secrets else 'PGPASSWORD=$(cat ' ~ (matriarch_credentials_directory ~ '/superuser') | quote ~ ') ' }}
-cluster_connect: >-
-  {{ cluster_password }}psql '{{ cluster_target }} user=postgres sslmode=verify-full sslrootcert={{ matriarch_tls_directory }}/ca.crt'
+# The registered results from which the report tells what has changed.
+cluster_changes:
+  store_restart: the store's server restarted
+  member_stop: member stopped
+  member_upgrade: agent replaced
+  member_passwords: passwords
+  member_certificates: certificates
+  member_file: configuration file
+  member_start: agent started
+  haproxy_file: HAProxy
+  keepalived_reload: keepalived
+  keepalived_stop: keepalived stopped
+  pgbouncer_reload: pgbouncer
+  pgbouncer_stop: pgbouncer stopped
+cluster_shared_changes:
+  cluster_edit: dynamic configuration
+  cluster_removed: missing members removed
+  cluster_restart: PostgreSQL restarted
+  databases_roles: roles
+  databases_grants: memberships
+  databases_created: databases
+  databases_extensions: extensions
 
 cluster_rows: "{{ cluster_list.stdout | from_json }}"

@@ -25,6 +25,7 @@
     dest: /etc/haproxy/haproxy.cfg
     mode: "0644"
     validate: /usr/sbin/haproxy -c -f %s
+  register: haproxy_file
   notify: Reload HAProxy
 
 - name: Start HAProxy

@@ -15,7 +15,17 @@ matriarch_data_directory: /var/lib/postgresql/{{ matriarch_name }}
 matriarch_dynamic_settings: {}
 matriarch_settings: {}
 matriarch_own_names: []
+matriarch_tune_memory: false
+matriarch_allow_removal: ""
+
+matriarch_roles: []
+matriarch_databases: []
+matriarch_pg_hba: []
 matriarch_client_networks: []
+
+matriarch_virtual_address: ""
+matriarch_pgbouncer: false
+matriarch_pgbouncer_settings: {}
 
 matriarch_backup_directory: ""
 matriarch_backup_schedule: 0 3 * * *

@@ -50,6 +50,43 @@ argument_specs:
         type: list
         elements: str
         description: The variables, settings and parameters of the site or its extensions, which are not checked for typos.
+      matriarch_tune_memory:
+        type: bool
+        description: Whether to fit PostgreSQL's memory settings to each member's host.
+      matriarch_allow_removal:
+        type: str
+        description: What this run may take away from the cluster, as the refusal of an earlier run has named it.
+      matriarch_roles:
+        type: list
+        elements: dict
+        description: The roles to create. None is ever dropped.
+        options:
+          name: { type: str, required: true, description: The role's name. }
+          password: { type: str, no_log: true, description: By default a new role gets a generated one. }
+          attributes: { type: list, elements: str, description: Attributes such as CREATEDB or NOLOGIN. }
+          member_of: { type: list, elements: str, description: The roles that are granted to it. }
+      matriarch_databases:
+        type: list
+        elements: dict
+        description: The databases to create. None is ever dropped.
+        options:
+          name: { type: str, required: true, description: The database's name. }
+          owner: { type: str, description: The role that owns it. }
+          locale: { type: str, description: Its LC_COLLATE and LC_CTYPE. }
+          extensions: { type: list, elements: str, description: The extensions to create in it. }
+      matriarch_pg_hba:
+        type: list
+        elements: str
+        description: More lines for pg_hba.conf, which follow those that the cluster itself needs.
+      matriarch_virtual_address:
+        type: str
+        description: An unused IPv4 address, which keepalived moves between the hosts of matriarch_haproxy.
+      matriarch_pgbouncer:
+        type: bool
+        description: Whether the hosts of matriarch_haproxy run pgbouncer, whose clients wait during planned work.
+      matriarch_pgbouncer_settings:
+        type: dict
+        description: Settings that are merged into the section [pgbouncer].
       matriarch_client_networks:
         type: list
         elements: str

@@ -1,5 +1,7 @@
 ---
-# Without its packages, users and certificates, nothing on such a host can be compared with the inventory.
-- name: Skip a host that is not set up yet, in check mode
+# Without its packages, users and certificates, nothing on a new host can be compared with the inventory.
+- name: Skip a proxy that is down, and in check mode a host that is not set up yet
   ansible.builtin.meta: end_host
-  when: ansible_check_mode and (prepare_new_roles | default([]) | length > 0 or prepare_lacks_certificate | default(false))
+  when: >-
+    prepare_is_down | default(false)
+    or ansible_check_mode and (prepare_new_roles | default([]) | length > 0 or prepare_lacks_certificate | default(false))

@@ -10,11 +10,27 @@ matriarch_store_kind: >-
 matriarch_member_addresses: "{{ matriarch_member_hosts | map('extract', hostvars, 'prepare_address') | list }}"
 matriarch_haproxy_addresses: "{{ matriarch_haproxy_hosts | map('extract', hostvars, 'prepare_address') | list }}"
 matriarch_store_addresses: "{{ matriarch_store_hosts | map('extract', hostvars, 'prepare_address') | list }}"
+matriarch_pooler_hosts: "{{ matriarch_haproxy_hosts if matriarch_pgbouncer | bool else [] }}"
+
+# The site's rules precede those for clients, so that they can also reject some.
+matriarch_all_pg_hba: >-
+  {{ ['local all postgres peer', 'local all all scram-sha-256', 'local replication replicator scram-sha-256']
+     + matriarch_member_addresses | matriarch.postgresql.each_in('hostssl replication replicator {}/32 scram-sha-256')
+     + matriarch_member_addresses | matriarch.postgresql.each_in('hostssl all all {}/32 scram-sha-256')
+     + (matriarch_haproxy_addresses if matriarch_pgbouncer | bool else [])
+       | matriarch.postgresql.each_in('hostssl all matriarch_pooler {}/32 scram-sha-256')
+     + matriarch_pg_hba
+     + matriarch_haproxy_addresses | reject('in', matriarch_member_addresses) | unique
+       | matriarch.postgresql.each_in('hostssl all all {}/32 scram-sha-256')
+     + matriarch_client_networks | matriarch.postgresql.each_in('hostssl all all {} scram-sha-256') }}
 
 matriarch_tls_directory: "{{ matriarch_certificate_directory or matriarch_credentials_directory }}"
 matriarch_file: /etc/matriarch/matriarch.yml
+matriarch_present_file: "{{ prepare_file.content | default('') | b64decode | matriarch.postgresql.parsed_file }}"
+matriarch_package_path: "{{ matriarch_package_file if matriarch_package_file is abs else inventory_dir ~ '/' ~ matriarch_package_file }}"
 matriarch_command: runuser -u postgres -- env -C / MATRIARCH_CONFIG_FILE={{ matriarch_file }} matriarch
 matriarch_wait: "{{ matriarch_command }} wait --timeout {{ matriarch_timeout }}"
+matriarch_leader: "{{ member_list.stdout | from_json | selectattr('Role', 'search', 'Leader') | map(attribute='Member') | first | default('') }}"
 
 # The hosts record this choice. Those of an earlier release have not, and keep their timings.
 matriarch_is_fast: >-

@@ -19,6 +19,7 @@
     group: postgres
     mode: "0600"
   loop: "{{ (member_generated_secrets + matriarch_secrets | reject('eq', 'etcd_root') | list) | unique }}"
+  register: member_passwords
   no_log: true
   diff: false
 
@@ -33,18 +34,11 @@
     - { name: ca.crt, source: ca.crt }
     - { name: member.key, source: "{{ inventory_hostname }}.key" }
     - { name: member.crt, source: "{{ inventory_hostname }}.crt" }
+  register: member_certificates
   diff: false
 
-- name: Write the configuration file
-  ansible.builtin.copy:
-    content: |
-      # Written by the Ansible collection matriarch.postgresql, which overwrites changes.
-      {{ lookup('ansible.builtin.template', 'matriarch.yml.j2') | from_yaml | combine(matriarch_settings, recursive=true)
-         | to_nice_yaml(indent=2, sort_keys=false) }}
-    dest: "{{ matriarch_file }}"
-    owner: postgres
-    group: postgres
-    mode: "0600"
-    validate: matriarch validate %s
-  vars:
-    item: store
+- name: Install the scripts for pgbouncer
+  ansible.builtin.include_role:
+    name: matriarch.postgresql.pgbouncer
+    tasks_from: hooks
+  when: matriarch_pgbouncer | bool

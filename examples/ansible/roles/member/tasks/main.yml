@@ -11,10 +11,8 @@
 
 # The order is that of docs/tasks/passwords.md: files, reload, roles, reload. A new member starts last, because it needs the new
 # passwords and its line in the leader's pg_hba.conf.
-- name: Reload the agent if its files have changed
-  ansible.builtin.script: reload.sh {{ member_stamp }}
-  register: member_reload
-  changed_when: member_reload.stdout | trim | length > 0
+- name: Configure the agent
+  ansible.builtin.import_tasks: configure.yml
 
 - name: Give the roles their passwords, on the primary
   ansible.builtin.script: set-passwords.sh {{ matriarch_address }}
@@ -31,8 +29,24 @@
     name: matriarch
     state: started
     enabled: true
+  register: member_start
 
 - name: Wait until all members are healthy
   ansible.builtin.command: "{{ matriarch_wait }} {{ matriarch_member_hosts | map('quote') | join(' ') }}"
   run_once: true # noqa: run-once[task]
+  changed_when: false
+
+# Before a switchover, in which the hooks log in.
+- name: Create pgbouncer's role
+  ansible.builtin.include_role:
+    name: matriarch.postgresql.pgbouncer
+    tasks_from: logins
+  when: matriarch_pgbouncer | bool
+
+- name: Find the leader
+  ansible.builtin.import_tasks: leader.yml
+
+- name: Sort the members into the leader and the standbys
+  ansible.builtin.group_by:
+    key: member_{{ 'leads' if inventory_hostname == matriarch_leader else 'follows' }}
   changed_when: false

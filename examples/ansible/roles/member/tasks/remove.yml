@@ -30,6 +30,7 @@
         name: matriarch
         state: stopped
         enabled: false
+      register: member_stop
 
     - name: Delete the passwords and the key, and keep the data
       ansible.builtin.file:

@@ -32,7 +32,7 @@
       ansible.builtin.apt:
         name: matriarch{{ '=' ~ matriarch_version if matriarch_version else '' }}
         update_cache: true
-        allow_downgrade: true
+        allow_downgrade: "{{ 'downgrade:' in matriarch_allow_removal }}"
         install_recommends: false
       when: not ansible_check_mode and not package_is_current
 
@@ -41,7 +41,7 @@
   block:
     - name: Copy the package
       ansible.builtin.copy:
-        src: "{{ matriarch_package_file if matriarch_package_file is abs else inventory_dir ~ '/' ~ matriarch_package_file }}"
+        src: "{{ matriarch_package_path }}"
         dest: /var/cache/matriarch.deb
         mode: "0644"
       diff: false
@@ -55,6 +55,6 @@
     - name: Install the copied package
       ansible.builtin.apt:
         deb: /var/cache/matriarch.deb
-        allow_downgrade: true
+        allow_downgrade: "{{ 'downgrade:' in matriarch_allow_removal }}"
         install_recommends: false
       when: not (ansible_check_mode and package_copy is changed)

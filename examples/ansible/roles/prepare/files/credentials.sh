@@ -19,6 +19,7 @@ passwords() {
     [ -e .gitignore ] || echo '*' >.gitignore
     for name in id "$@"; do
         [ ! -s "$name" ] || continue
+        mkdir -p "$(dirname "$name")"
         openssl rand -hex 24 >"$name"
         echo "$name"
     done

@@ -21,6 +21,11 @@ for group; do
         grep -l '^ETCD_' /etc/default/etcd
         ;;
     matriarch_haproxy) grep -l -E '^[[:space:]]*(listen|frontend|backend)[[:space:]]' /etc/haproxy/haproxy.cfg ;;
+    keepalived) grep -l -E '^[[:space:]]*(vrrp_instance|virtual_server|include)' /etc/keepalived/keepalived.conf ;;
+    pgbouncer)
+        sed -n '/^\[databases]/,/^\[/p' /etc/pgbouncer/pgbouncer.ini | grep -q -E '^[^;#]*(=|%include)' &&
+            echo /etc/pgbouncer/pgbouncer.ini
+        ;;
     esac
 done 2>/dev/null
 exit 0

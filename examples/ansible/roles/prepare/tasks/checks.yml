@@ -4,15 +4,16 @@
     msg: "{{ problems | selectattr('found') | map(attribute='text') | join(' ') }}"
   when: problems | selectattr('found') | list | length > 0
   vars:
+    ipv4: ([0-9]{1,3}[.]){3}[0-9]{1,3}$
     problems:
-      - found: "{{ matriarch_address is not match('([0-9]{1,3}[.]){3}[0-9]{1,3}$') }}"
+      - found: "{{ matriarch_address is not match(ipv4) }}"
         text: Set matriarch_address to the IPv4 address of {{ inventory_hostname }}.
       - found: "{{ matriarch_name is not match('[A-Za-z0-9][A-Za-z0-9_-]*$') }}"
         text: matriarch_name may contain only letters, digits, hyphens and underscores.
       - found: "{{ matriarch_data_directory is not match('/.*[^/]$') }}"
         text: matriarch_data_directory must be an absolute path that does not end with a slash.
       - found: "{{ matriarch_store_kind == 'zookeeper' and groups.matriarch_etcd | default([]) | length > 0 }}"
-        text: Use either the group matriarch_zookeeper or the group matriarch_etcd.
+        text: Use either the group matriarch_zookeeper or the group matriarch_etcd. For a migration, list only the new store.
       - found: "{{ matriarch_store_hosts | length not in [0, 3, 5] }}"
         text: The store needs three or five servers.
       - found: >-
@@ -27,8 +28,48 @@
           {{ matriarch_store_kind == 'etcd' and ['store', 'etcd_root'] | select('in', matriarch_secrets) | map('extract', matriarch_secrets)
              | map('string') | select('search', '[ \t\r\n]') | list | length > 0 }}
         text: The passwords store and etcd_root must not contain white space, because etcdctl would cut them there.
-      - found: "{{ prepare_changed | length > 0 }}"
+      - found: "{{ prepare_changed | difference(prepare_store_keys) | length > 0 }}"
         text: "{{ inventory_hostname }} was set up with {{ prepare_changed | to_json }}, which this playbook cannot change."
+      - found: "{{ prepare_has_other_store | bool and prepare_for != 'migrate_store' and not prepare_was_migrating }}"
+        text: >-
+          {{ inventory_hostname }} was set up with another store: {{ prepare_record.permanent.store | default('') }}
+          {{ prepare_record.permanent.store_servers | default([]) | join(' ') }}. To move the cluster, run the playbook
+          matriarch.postgresql.migrate_store.
+      - found: "{{ prepare_was_migrating and (prepare_for != 'migrate_store' or prepare_has_other_store | bool) }}"
+        text: >-
+          A migration to the store {{ prepare_record.permanent.store | default('') }} has not finished. Run the playbook
+          matriarch.postgresql.migrate_store again, with that store in the inventory.
+      - found: >-
+          {{ inventory_hostname in matriarch_store_hosts
+             and prepare_stores[matriarch_store_kind] | default(prepare_permanent.store_servers) != prepare_permanent.store_servers }}
+        text: >-
+          {{ inventory_hostname }} runs {{ matriarch_store_kind }} with the servers
+          {{ prepare_stores[matriarch_store_kind] | default([]) | join(' ') }}, which this playbook cannot change.
+      - found: >-
+          {{ prepare_for == 'migrate_store' and prepare_new_roles | difference(['matriarch_' ~ matriarch_store_kind]) | length > 0
+             or prepare_for == 'settings' and (prepare_new_roles | length > 0
+                                               or ('pgbouncer' in prepare_roles) != ('pgbouncer' in prepare_present)
+                                               or 'keepalived' in prepare_roles and prepare_present.address | default('') != matriarch_virtual_address)
+             or prepare_for != 'cluster' and 'matriarch_removed' in group_names and 'has_agent' in prepare_present }}
+        text: The inventory changes what {{ inventory_hostname }} runs. Apply that with the playbook matriarch.postgresql.cluster.
+      - found: "{{ (matriarch_virtual_address | length > 0 or matriarch_pgbouncer | bool) and not matriarch_haproxy_hosts }}"
+        text: matriarch_virtual_address and matriarch_pgbouncer require hosts in the group matriarch_haproxy.
+      - found: >-
+          {{ matriarch_virtual_address == matriarch_address
+             or 'keepalived' in prepare_roles and ('interface' not in prepare_present or matriarch_virtual_address is not match(ipv4)) }}
+        text: matriarch_virtual_address must be an unused IPv4 address in a subnet of the proxies, without a prefix length.
+      - found: >-
+          {{ (matriarch_roles + matriarch_databases) | length > 0 and not 'community.postgresql' | matriarch.postgresql.is_installed }}
+        text: >-
+          matriarch_roles and matriarch_databases require the collection community.postgresql. Install the package ansible, or run
+          `ansible-galaxy collection install community.postgresql`.
+      - found: "{{ matriarch_roles | map(attribute='name') | intersect(['postgres', 'replicator', 'matriarch_pooler']) | length > 0 }}"
+        text: The roles postgres, replicator and matriarch_pooler belong to the playbook. Remove them from matriarch_roles.
+      - found: "{{ matriarch_pg_hba | length > 0 and matriarch_settings.postgresql.pg_hba is defined }}"
+        text: postgresql.pg_hba in matriarch_settings replaces all rules. Move those of matriarch_pg_hba there.
+      - found: >-
+          {{ matriarch_pgbouncer | bool and matriarch_settings.postgresql | default({}) | intersect(['hold_clients', 'release_clients']) | length > 0 }}
+        text: matriarch_pgbouncer sets the hooks hold_clients and release_clients. Remove them from matriarch_settings.
       - found: "{{ prepare_record.credentials | default(prepare_credentials_id) != prepare_credentials_id }}"
         text: >-
           {{ matriarch_credentials_directory }} does not contain the credentials that {{ inventory_hostname }} was set up with.
@@ -49,58 +90,49 @@
       yourself. For a Patroni cluster, use the playbook replace_patroni.
   when: prepare_other_data.stdout | default('') | trim | length > 0
 
-- name: Check the members of a running cluster
-  when: survivors | length > 0
-  run_once: true # noqa: run-once[task]
-  vars:
-    survivors: "{{ matriarch_member_hosts | map('extract', hostvars) | selectattr('prepare_was_member') | map(attribute='inventory_hostname') | list }}"
-    configuration: >-
-      {{ prepare_configuration.results | selectattr('rc', 'eq', 0) | map(attribute='stdout') | map('from_json') | first | default({}) }}
-  block:
-    # This fails on a host whose installation was interrupted, and on all hosts while the cluster is down. The rest of the playbook
-    # may repair both. A member that cannot reach the store lists only itself.
-    - name: List the members
-      ansible.builtin.command: "{{ matriarch_command }} list --format json"
-      delegate_to: "{{ item }}"
-      loop: "{{ survivors }}"
-      register: prepare_list
-      check_mode: false
-      changed_when: false
-      failed_when: false
+# These fail on a host whose installation was interrupted, and on all hosts while the cluster is down. The rest of the playbook
+# may repair both. A member that cannot reach the store lists only itself.
+- name: Read the members and the dynamic configuration
+  ansible.builtin.command: "{{ matriarch_command }} {{ item }} --format json"
+  loop: "{{ ['list', 'show-config'] if prepare_was_member and 'matriarch_members' in group_names else [] }}"
+  register: prepare_answers
+  check_mode: false
+  changed_when: false
+  failed_when: false
 
-    - name: Refuse to lock out a member that the inventory does not list
-      ansible.builtin.fail:
-        msg: >-
+- name: Refuse what does not fit the running cluster
+  ansible.builtin.fail:
+    msg: "{{ problems | selectattr('found') | map(attribute='text') | join(' ') }}"
+  run_once: true # noqa: run-once[task]
+  when: problems | selectattr('found') | list | length > 0
+  vars:
+    answers: "{{ matriarch_member_hosts | map('extract', hostvars, ['prepare_answers', 'results']) | flatten | selectattr('rc', 'eq', 0) | list }}"
+    rows: "{{ answers | selectattr('item', 'eq', 'list') | map(attribute='stdout') | map('from_json') | flatten }}"
+    configuration: "{{ answers | selectattr('item', 'eq', 'show-config') | map(attribute='stdout') | map('from_json') | first | default({}) }}"
+    unlisted: "{{ rows | map(attribute='Member') | unique | reject('in', matriarch_member_hosts + groups.matriarch_removed | default([])) | list }}"
+    forgotten: >-
+      {{ rows | map(attribute='Missing members', default=[]) | flatten | map(attribute='name') | unique | reject('in', matriarch_member_hosts) | list }}
+    parameters: >-
+      {{ configuration.postgresql.parameters | default({}) | reject('in', matriarch_all_parameters | list + matriarch_fast_parameters | list) | list }}
+    scripts: >-
+      {{ configuration.postgresql | default({}) | combine(matriarch_dynamic_settings.postgresql | default({})) | dict2items | selectattr('value')
+         | map(attribute='key') | intersect(['callbacks', 'hold_clients', 'release_clients']) }}
+    problems:
+      - found: "{{ unlisted | length > 0 }}"
+        text: >-
           The cluster has members that are not in the inventory: {{ unlisted | join(', ') }}. List them in matriarch_members, or in
           matriarch_removed to remove them.
-      when: unlisted | length > 0
-      vars:
-        unlisted: >-
-          {{ prepare_list.results | selectattr('rc', 'eq', 0) | map(attribute='stdout') | map('from_json')
-             | flatten | map(attribute='Member') | unique
-             | reject('in', matriarch_member_hosts + groups.matriarch_removed | default([])) | list }}
-
-    - name: Read the dynamic configuration
-      ansible.builtin.command: "{{ matriarch_command }} show-config --format json"
-      delegate_to: "{{ item }}"
-      loop: "{{ survivors }}"
-      register: prepare_configuration
-      check_mode: false
-      changed_when: false
-      failed_when: false
-
-    - name: Refuse to interfere with manual maintenance
-      ansible.builtin.fail:
-        msg: The cluster is paused. Run `matriarch resume` first.
-      when: configuration.pause | default(false) | bool
-
-    - name: Refuse to remove all parameters because a variable is missing
-      ansible.builtin.fail:
-        msg: >-
-          matriarch_parameters is not defined, but the cluster has the parameters {{ present | join(', ') }}. Check that Ansible finds
+      - found: "{{ prepare_for != 'cluster' and forgotten | length > 0 }}"
+        text: >-
+          The cluster has missing members that are not in the inventory: {{ forgotten | join(', ') }}. List them in matriarch_members,
+          or remove them with the playbook matriarch.postgresql.cluster.
+      - found: "{{ configuration.pause | default(false) | bool and not prepare_was_migrating }}"
+        text: The cluster is paused. Run `matriarch resume` first.
+      - found: "{{ matriarch_parameters is undefined and parameters | length > 0 }}"
+        text: >-
+          matriarch_parameters is not defined, but the cluster has the parameters {{ parameters | join(', ') }}. Check that Ansible finds
           your group_vars. To remove these parameters, set matriarch_parameters to {}.
-      when: matriarch_parameters is undefined and present | length > 0
-      vars:
-        present: >-
-          {{ configuration.postgresql.parameters | default({})
-             | reject('in', matriarch_all_parameters | list + matriarch_fast_parameters | list) | list }}
+      - found: "{{ matriarch_pgbouncer | bool and scripts | length > 0 }}"
+        text: >-
+          The scripts for pgbouncer would override {{ scripts | join(' and ') }} of the dynamic configuration. Set that to null in
+          matriarch_dynamic_settings.postgresql, and move your callbacks to matriarch_settings.

@@ -21,14 +21,14 @@
       throttle: 1
       register: prepare_issued
       changed_when: prepare_issued.stdout | length > 0
-      when: not matriarch_certificate_directory and inventory_hostname in matriarch_member_hosts + matriarch_store_hosts
+      when: not matriarch_certificate_directory and inventory_hostname in prepare_certified_hosts
 
     - name: Report that a certificate would be issued, in check mode
       ansible.builtin.set_fact:
         prepare_lacks_certificate: true
       changed_when: true
       when:
-        - ansible_check_mode and inventory_hostname in matriarch_member_hosts + matriarch_store_hosts
+        - ansible_check_mode and inventory_hostname in prepare_certified_hosts
         - (matriarch_tls_directory ~ '/' ~ inventory_hostname ~ '.crt') is not file
 
     - name: Verify the site's certificate for the host
@@ -40,7 +40,7 @@
       loop: [sslserver, sslclient]
       check_mode: false
       changed_when: false
-      when: matriarch_certificate_directory | length > 0 and inventory_hostname in matriarch_member_hosts + matriarch_store_hosts
+      when: matriarch_certificate_directory | length > 0 and inventory_hostname in prepare_certified_hosts
 
 # With a certificate of another authority, the members and the store's servers would reject each other.
 - name: Check that the cluster trusts the member's certificate
@@ -75,24 +75,3 @@
           /etc/matriarch/ca.crt on {{ inventory_hostname }} does not trust {{ matriarch_tls_directory }}/{{ inventory_hostname }}.crt.
           To change the certificate authority, follow docs/tasks/ansible.md. {{ prepare_trust.stderr }}
       when: prepare_trust.rc | default(0) != 0
-
-# The store has its own copy of this password, in its users or in the access control lists of its nodes.
-- name: Check the store's password
-  when: prepare_was_member and matriarch_store_kind != 'external'
-  block:
-    - name: Read the checksum of the installed password
-      ansible.builtin.stat:
-        path: /etc/matriarch/secrets/store
-      register: prepare_store_password
-      no_log: true
-
-    - name: Refuse to change the store's password
-      ansible.builtin.fail:
-        msg: >-
-          The store's password differs from the one on {{ inventory_hostname }}, and this playbook cannot change it. Restore
-          {{ matriarch_credentials_directory }}/store or matriarch_secrets.store from /etc/matriarch/secrets/store on that host,
-          without ZooKeeper's prefix "matriarch:". To change the password, see docs/tasks/ansible.md.
-      vars:
-        item: store
-        text: "{{ matriarch_secret }}\n"
-      when: prepare_store_password.stat.exists and prepare_store_password.stat.checksum != text | hash('sha1')

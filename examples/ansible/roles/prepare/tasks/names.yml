@@ -10,6 +10,7 @@
   ansible.builtin.set_fact:
     prepare_unknown: >-
       {{ (query('ansible.builtin.varnames', '.+') | matriarch.postgresql.unknown_variables(public, internal)
+          + groups | list | matriarch.postgresql.unknown_groups
           + matriarch_parameters | default({}) | matriarch.postgresql.unknown_settings('matriarch_parameters', [], parameters)
           + dict(matriarch_secrets | list | product([''])) | matriarch.postgresql.unknown_settings('matriarch_secrets', secrets, [])
           + matriarch_dynamic_settings | matriarch.postgresql.unknown_settings('matriarch_dynamic_settings', settings, parameters)

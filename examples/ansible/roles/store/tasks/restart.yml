@@ -12,6 +12,7 @@
         name: "{{ matriarch_store_kind }}"
         state: restarted
         daemon_reload: true
+      register: store_restart
 
     - name: Wait until the server has joined the others again
       ansible.builtin.script: await-server.sh {{ matriarch_store_kind }} {{ matriarch_address }}

@@ -1,0 +1,53 @@
+"""Filters that derive parts of a member's configuration."""
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from ansible.errors import AnsibleError
+from ansible.parsing.utils.yaml import from_yaml
+
+STORES = ("zookeeper", "etcd3", "consul")
+
+
+def each_in(values: Iterable[str], pattern: str) -> list[str]:
+    return [pattern.format(value) for value in values]
+
+
+def parsed_file(text: str) -> Mapping[str, Any]:
+    """A file that is missing or broken counts as empty, so that the playbook can replace it."""
+    try:
+        tree = from_yaml(text)
+    except AnsibleError:
+        return {}
+    return tree if isinstance(tree, Mapping) else {}
+
+
+def store_section(configuration: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in configuration.items() if name in STORES}
+
+
+def with_store(configuration: Mapping[str, Any], section: Mapping[str, Any]) -> dict[str, Any]:
+    """Puts the section in the place of the present store's."""
+    result: dict[str, Any] = {}
+    for name, value in configuration.items():
+        result.update(section if name in STORES else {name: value})
+    return result
+
+
+def memory_parameters(kilobytes: int, connections: int) -> dict[str, str]:
+    # Rounded, so that the few megabytes that another kernel reserves cause no restart.
+    quarter = max(128, round(kilobytes / 1024 / 4 / 128) * 128)
+    megabytes = {
+        "shared_buffers": quarter,
+        "effective_cache_size": quarter * 3,
+        "maintenance_work_mem": min(max(64, quarter // 4), 1024),
+        # A query can use it several times.
+        "work_mem": min(max(4, quarter // max(connections, 1) // 4), 64),
+    }
+    return {name: f"{value}MB" for name, value in megabytes.items()}
+
+
+class FilterModule:
+    def filters(self) -> dict[str, Callable[..., Any]]:
+        return {"each_in": each_in, "parsed_file": parsed_file, "store_section": store_section,
+                "with_store": with_store, "memory_parameters": memory_parameters}

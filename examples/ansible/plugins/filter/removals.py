@@ -1,0 +1,146 @@
+"""The filter that works out what a run would take away from a host."""
+
+import dataclasses
+import ipaddress
+import re
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Optional, Union
+
+Network = Union[ipaddress.IPv4Network, ipaddress.IPv6Network]
+# The name by which the operator allows a removal, and its description.
+Removal = tuple[str, str]
+SERVICES = {"archive": "the archiving of WAL into {}", "address": "the virtual address {}",
+            "pgbouncer": "pgbouncer on port {}"}
+
+
+def network(text: str) -> Optional[Network]:
+    try:
+        return ipaddress.ip_network(text, strict=False)
+    except ValueError:
+        return None
+
+
+@dataclasses.dataclass(frozen=True)
+class Rule:
+    """A line of pg_hba.conf. Group names, files and patterns include only themselves."""
+
+    kind: str
+    databases: str
+    users: str
+    address: str
+    method: str
+    options: tuple[str, ...]
+
+    @classmethod
+    def parse(cls, line: str) -> "Rule":
+        fields = re.findall(r'(?:"[^"]*"|,\s*|[^\s"])+', re.sub(r'#[^"]*$', "", line))
+        if fields[:1] == ["local"]:
+            fields.insert(3, "")
+        elif len(fields) > 5 and network(fields[4]):
+            fields[3:5] = ["/".join(fields[3:5])]
+        kind, databases, users, address, method = (fields + [""] * 5)[:5]
+        return cls(kind, databases, users, address, method, tuple(fields[5:]))
+
+    def __str__(self) -> str:
+        """Without the options, which can contain a password."""
+        return " ".join(filter(None, (self.kind, self.databases, self.users, self.address, self.method)))
+
+    def includes(self, other: "Rule") -> bool:
+        """Whether this rule matches every connection that the other one matches."""
+        return (has_kind(self.kind, other.kind) and has_address(self.address, other.address)
+                and all(has_name(self.databases, name) for name in names(other.databases))
+                and all(has_name(self.users, name) for name in names(other.users)))
+
+    def may_overlap(self, other: "Rule") -> bool:
+        ours, theirs = network(self.address), network(other.address)
+        return ((has_kind(self.kind, other.kind) or has_kind(other.kind, self.kind))
+                and (ours is None or theirs is None or ours.overlaps(theirs))
+                and may_share_name(self.databases, other.databases) and may_share_name(self.users, other.users))
+
+    def admits_like(self, other: "Rule") -> bool:
+        return (self.method, self.options) == (other.method, other.options)
+
+
+def names(field: str) -> list[str]:
+    return re.split(r",\s*", field)
+
+
+def has_name(field: str, name: str) -> bool:
+    return name in names(field) or "all" in names(field) and name != "replication"
+
+
+def may_share_name(one: str, other: str) -> bool:
+    if any(re.match(r'[+@/"]|same(user|role|group)$', name) for name in names(one) + names(other)):
+        return True
+    return any(has_name(one, name) for name in names(other)) or any(has_name(other, name) for name in names(one))
+
+
+def has_kind(outer: str, inner: str) -> bool:
+    return outer == inner or outer == "host" and inner.startswith("host")
+
+
+def has_address(outer: str, inner: str) -> bool:
+    wide, narrow = network(outer), network(inner)
+    if wide is None or narrow is None:
+        return outer in (inner, "all")
+    return wide.overlaps(narrow) and wide.prefixlen <= narrow.prefixlen
+
+
+def lost_access(before: list[Rule], after: list[Rule], members: list[str]) -> Iterator[Removal]:
+    """PostgreSQL uses the first rule that matches, so a rule is also lost if a different one gets ahead of it."""
+    for position, rule in enumerate(before):
+        earlier = before[:position]
+        if rule.method == "reject" or any(other.includes(rule) for other in earlier):
+            continue
+        if is_of_former_member(rule, before, members):
+            continue
+        heir = next((index for index, other in enumerate(after) if other.includes(rule)), None)
+        if heir is None or not after[heir].admits_like(rule):
+            yield f"access:{rule}", f"the access by the pg_hba rule '{rule}'"
+            continue
+        for other in after[:heir]:
+            if other not in earlier and other.may_overlap(rule) and not other.admits_like(rule):
+                yield f"access:{other}", f"the present way to log in for the clients that match the new rule '{other}'"
+
+
+def is_of_former_member(rule: Rule, rules: list[Rule], members: list[str]) -> bool:
+    """A member's two rules leave with it. Whether it may leave is checked elsewhere."""
+    pair = [Rule.parse(f"hostssl {who} {rule.address} scram-sha-256") for who in ("replication replicator", "all all")]
+    address, _, length = rule.address.partition("/")
+    return length == "32" and address not in members and rule in pair and all(one in rules for one in pair)
+
+
+def certificate_names(text: str) -> set[str]:
+    """Reads both what openssl prints and what it accepts."""
+    found = set()
+    for kind, name in re.findall(r"\b(DNS|IP)(?: Address)?: *([^\s,]+)", text):
+        address = network(name)
+        found.add(f"{kind}:{address.network_address if address else name.lower()}")
+    return found
+
+
+def rules_of(host: Mapping[str, Any]) -> list[Rule]:
+    return [rule for rule in map(Rule.parse, map(str, host["pg_hba"] or [])) if rule.kind]
+
+
+def removals(present: Mapping[str, Any], wanted: Mapping[str, Any], members: list[str]) -> list[dict[str, str]]:
+    """Compares only what `wanted` has, because a run leaves the rest alone."""
+    found: list[Removal] = []
+    if "version" in wanted and present.get("is_newer"):
+        found.append((f"downgrade:{present['version']}:{wanted['version']}",
+                      f"Matriarch {present['version']}, because the inventory names the older {wanted['version']}"))
+    if "pg_hba" in wanted:
+        found += lost_access(rules_of(present), rules_of(wanted), members)
+    if "names" in wanted:
+        lost = certificate_names(present.get("names", "")) - certificate_names(wanted["names"])
+        found += [(f"name:{name}", f"the name {name} in the certificates") for name in sorted(lost)]
+    for service, text in SERVICES.items():
+        if service in wanted and present.get(service) and str(present[service]) != str(wanted[service]):
+            found.append((f"{service}:{present[service]}", text.format(present[service])))
+    # A name needs no quotes on a command line.
+    return [{"name": re.sub(r"[^\w./+@-]+", ":", name), "text": text} for name, text in dict.fromkeys(found)]
+
+
+class FilterModule:
+    def filters(self) -> dict[str, Callable[..., list[dict[str, str]]]]:
+        return {"removals": removals}

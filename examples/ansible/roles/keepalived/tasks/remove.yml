@@ -1,0 +1,7 @@
+---
+- name: Stop keepalived
+  ansible.builtin.systemd:
+    name: keepalived
+    state: stopped
+    enabled: false
+  register: keepalived_stop

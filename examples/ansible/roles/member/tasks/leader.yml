@@ -1,0 +1,7 @@
+---
+- name: List the members, to find the leader
+  ansible.builtin.command: "{{ matriarch_command }} list --format json"
+  run_once: true # noqa: run-once[task]
+  register: member_list
+  check_mode: false
+  changed_when: false

@@ -1,0 +1,1 @@
+../../../../callbacks/pgbouncer.py

@@ -1,0 +1,7 @@
+---
+- name: Stop pgbouncer
+  ansible.builtin.systemd:
+    name: pgbouncer
+    state: stopped
+    enabled: false
+  register: pgbouncer_stop

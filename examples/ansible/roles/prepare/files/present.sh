@@ -1,0 +1,23 @@
+#!/bin/sh
+# present.sh VIRTUAL_ADDRESS VERSION
+# Prints what this host has, as lines of NAME=VALUE, and changes nothing. VERSION is the one to be installed.
+address=$1 wanted=$2
+
+runs_ours() { grep -qs 'collection matriarch.postgresql' "$2" && systemctl --quiet is-enabled "$1"; }
+
+version=$(dpkg-query --show --showformat '${Version}' matriarch 2>/dev/null)
+echo "version=$version"
+if [ -n "$wanted" ] && dpkg --compare-versions "$version" gt "$wanted"; then echo is_newer=yes; fi
+
+echo "names=$(openssl x509 -in /etc/matriarch/member.crt -noout -ext subjectAltName 2>/dev/null | tail -n 1)"
+awk '/^MemTotal:/ { print "memory=" $2 }' /proc/meminfo
+if systemctl --quiet is-active matriarch; then echo has_agent=yes; fi
+if [ -d /usr/lib/python3/dist-packages/psycopg2 ]; then echo has_driver=yes; fi
+if runs_ours pgbouncer /etc/pgbouncer/pgbouncer.ini; then echo pgbouncer=6432; fi
+if runs_ours keepalived /etc/keepalived/keepalived.conf; then
+    echo keepalived=yes
+    sed -n 's,^ *\([0-9.]*\)/32$,address=\1,p' /etc/keepalived/keepalived.conf
+fi
+if [ -n "$address" ]; then
+    ip -4 route show match "$address" scope link | sed -n '$s/.* dev \([^ ]*\).*/interface=\1/p'
+fi
