@@ -63,7 +63,7 @@ def add_member():
     with cluster.writing(switchovers=0) as client:
         Run("--diff")
         wait("it joins the quorum", lambda: cluster.members()[SPARE.name]["Role"] == "Quorum Standby", every=1)
-    address = f"psql '{cluster.THROUGH_HAPROXY} port=5001' -Atc 'select inet_server_addr()'"
+    address = f"psql '{cluster.through_proxy(5001)}' -Atc 'select inet_server_addr()'"
     wait("HAProxy leads to the new member", lambda: APPLICATION.output(address).strip() == SPARE.address)
     require(not (found := cluster.warnings([SPARE])), f"doctor reports {found}")
     return f"{SPARE.name} is a quorum standby behind HAProxy; {client.summary}"
@@ -84,18 +84,22 @@ def change_parameter():
     Run(refusal="matriarch_parameters is not defined").require_no_change()
     site.set_variables("matriarch_parameters: {max_connections: 200}\nmatriarch_rack: 7\n")
     with cluster.writing(switchovers=0):
-        require("does not know matriarch_rack" in Run().output, "there is no warning of an unknown variable")
-    require(values() == {"200\n4MB"}, f"after the removal of work_mem, the parameters are {values()}")
-    return f"max_connections is raised on all members, and a removed parameter has its default; {client.summary}"
+        require("does not know matriarch_rack" in Run(command=site.SETTINGS).output, "the variable causes no warning")
+    fitted = MEMBERS[0].run("sed -n 's/^    work_mem: //p' /etc/matriarch/matriarch.yml").strip()
+    require(values() == {f"200\n{fitted}"}, f"after the removal of work_mem, the parameters are {values()}")
+    return f"max_connections is raised on all members, and a removed parameter is reset; {client.summary}"
 
 
 def upgrade_package():
     version = site.publish_next_version()
     site.write_inventory(re.sub("matriarch_version=.*\n", "", site.inventory()).replace(
         "[all:vars]\n", f"[all:vars]\nmatriarch_version={version}\n"))
+    if cluster.leader() is not MEMBERS[0]:
+        MEMBERS[0].as_postgres("matriarch switchover --candidate pg1 --force\nmatriarch wait")
     before = start_times()
     with cluster.writing(switchovers=0) as client:
-        Run("--diff")
+        order = re.findall(r"keeps running] \*+\nchanged: \[(\w+)", Run("--diff").output)
+    require(len(order) == len(before) and order[-1] == "pg1", f"the leader pg1 must be last: {order}")
     for host in present():
         running = host.run("tail -c 40 /proc/$(systemctl show -p MainPID --value matriarch)/exe")
         require(running.endswith(version), f"{host.name} runs the old agent")
@@ -103,9 +107,65 @@ def upgrade_package():
     return f"all agents run the package {version}, and PostgreSQL was not restarted; {client.summary}"
 
 
+def downgrade_package():
+    """The members run a newer package than the file that the inventory names."""
+    site.write_inventory(re.sub("matriarch_version=.*\n", "", re.sub(
+        "matriarch_repository=.*", "matriarch_package_file=matriarch.deb", site.inventory())))
+    refused = Run(refusal="because the inventory names the older")
+    refused.require_no_change()
+    with cluster.writing(switchovers=0) as client:
+        Run(refused.permission())
+    version = site.as_admin("dpkg-deb --field matriarch.deb Version").strip()
+    for host in present():
+        require(host.run("dpkg-query -W -f '${Version}' matriarch") == version, f"{host.name} has the newer package")
+    return f"a downgrade is refused, and happens with {refused.permission()}; {client.summary}"
+
+
+def refuse_lockout():
+    inventory = site.inventory()
+    plain = re.sub("matriarch_virtual_address=.*\n", "", inventory)
+    try:
+        site.write_inventory(plain.replace("[matriarch_haproxy]", "[matriarch_haprox]"))
+        Run(refusal="did you mean matriarch_haproxy?").require_no_change()
+        site.write_inventory(plain.replace("[matriarch_haproxy]", "[proxies]"))
+        refused = Run("-e matriarch_allow_removal=name:IP:10.0.0.7", refusal="hostssl all all 10.0.0.6/32")
+    finally:
+        site.write_inventory(inventory)
+    refused.require_no_change()
+    require(f"the name IP:{site.VIRTUAL_ADDRESS}" in refused.output, "the refusal omits the certificates")
+    return f"a misspelled and a missing group of proxies are refused; the latter would need {refused.permission()}"
+
+
+def create_databases():
+    def catalog():
+        return cluster.psql(cluster.leader(), "select datcollate from pg_database where datname = 'archive'",
+                            "select rolcreatedb from pg_roles where rolname = 'deploy'",
+                            "select extname from pg_extension where extname = 'pg_trgm'", database="app").split()
+
+    def reads():
+        login = f"PGPASSWORD='{password}' psql -w -h {cluster.leader().address} app reports"
+        return APPLICATION.output(f"{login} -Atc 'table greetings'") == "hello\n"
+
+    password = "pa\u0308ss w:rd"
+    variables = manual.block("ansible.md", "Databases, roles and extensions", "yaml")
+    site.set_variables(f"{variables}vault_reports_password: '{password}'\n")
+    with cluster.writing(switchovers=0, allows_errors=False):
+        require(Run("--check", site.SETTINGS).changed > 0 and not catalog(), "--check must only report the changes")
+        first = Run(command=site.SETTINGS)
+        require(catalog() == ["C", "t", "pg_trgm"] and reads(), f"the catalog has {catalog()}, or reports cannot read")
+        again = Run("--diff -vvv", site.SETTINGS)
+        again.require_no_change()
+        require("w:rd" not in again.output, "a role's password is in the output")
+        site.set_variables("{}")
+        Run(Run(command=site.SETTINGS, refusal="hostssl app reports").permission(), site.SETTINGS)
+    require(catalog() == ["C", "t", "pg_trgm"] and not reads(), "only the pg_hba rule may be gone")
+    return (f"two roles, a database, an extension and a rule in {first.seconds:.0f} s and "
+            f"{len(first.output.splitlines())} lines; none is dropped when it is no longer listed")
+
+
 def rotate_credentials():
     def accepts(user, password):
-        script = f"PGPASSWORD=$(cat) psql -w 'host={APPLICATION.address} port=5000 user={user} dbname=postgres' -c ''"
+        script = f"PGPASSWORD=$(cat) psql -w -h {site.VIRTUAL_ADDRESS} -p 5000 postgres {user} -c ''"
         return APPLICATION.run(f"{script} 2>/dev/null && echo yes || true", text=password).strip() == "yes"
 
     roles = {"postgres": site.CREDENTIALS / "superuser", "replicator": site.CREDENTIALS / "replication"}
@@ -144,7 +204,7 @@ def remove_member():
     require(present() == MEMBERS, "the member is still listed")
     slots = f"select count(*) from pg_replication_slots where slot_name = '{SPARE.name}'"
     wait("its slots are dropped", lambda: all(cluster.psql(host, slots) == "0" for host in MEMBERS), every=1)
-    require(SPARE.address not in APPLICATION.run("cat /etc/haproxy/haproxy.cfg"), "HAProxy still has the member")
+    require(SPARE.address not in site.PROXIES[0].run("cat /etc/haproxy/haproxy.cfg"), "HAProxy still has the member")
     SPARE.run("test -e /var/lib/postgresql/main/PG_VERSION -a ! -e /etc/matriarch/secrets")
     require(not (found := cluster.warnings()), f"doctor reports {found}")
     Run().require_no_change()

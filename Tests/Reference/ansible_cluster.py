@@ -9,14 +9,24 @@ import re
 import time
 import types
 
+import ansible_site as site
 from ansible_site import EVERY_HOST, require
 from hosts import APPLICATION, MEMBERS, wait
 from ledger import Ledger
 
 CAP_SYS_RESOURCE = 24
 LOGIN = "dbname=app user=app password=app connect_timeout=10"
-THROUGH_HAPROXY = (f"host={APPLICATION.address} port=5000 {LOGIN} "
-                   "sslmode=verify-full sslrootcert=/etc/haproxy/matriarch-ca.crt")
+
+
+def through_proxy(port=5000):
+    """The application's connection string."""
+    authority = site.CREDENTIALS / "ca.crt"
+    if not authority.exists():
+        authority = site.HOME / "site/ca.crt"
+    APPLICATION.write("/etc/ssl/cluster.crt", authority.read_text())
+    address = site.VIRTUAL_ADDRESS if "matriarch_virtual_address" in site.inventory() else APPLICATION.address
+    return (f"host={address} port={port} {LOGIN} keepalives_idle=2 keepalives_interval=1 "
+            "sslmode=verify-full sslrootcert=/etc/ssl/cluster.crt")
 
 
 def psql(host, *statements, database="postgres"):
@@ -70,19 +80,22 @@ def exceptions():
 
 def create_table():
     primary = leader()
-    psql(primary, "create role app login password 'app'", "create database app owner app")
+    if not psql(primary, "select to_regrole('app')"):
+        psql(primary, "create role app login", "create database app owner app")
+    # No later run may put the generated password back.
+    psql(primary, "alter role app password 'app'")
     psql(primary, "set role app", "create table writes (writer text, number bigint)", database="app")
 
 
 @contextlib.contextmanager
-def writing(switchovers, target=THROUGH_HAPROXY):
+def writing(switchovers, target=None, allows_errors=True):
     """A client writes meanwhile. Fails if a commit is lost, or unless the primary changes so many times.
 
     Yields an object whose `summary` and `gap` describe the result afterwards.
     """
     APPLICATION.stop_job("writer")
     ledger = Ledger()
-    APPLICATION.start_job("writer", "client.py", "one", "/mnt/share/ledger", "near", target)
+    APPLICATION.start_job("writer", "client.py", "one", "/mnt/share/ledger", "near", target or through_proxy())
 
     def await_commit():
         now = time.monotonic()
@@ -100,6 +113,8 @@ def writing(switchovers, target=THROUGH_HAPROXY):
     lost = sum(write.number not in present for write in writes)
     require(lost == 0, f"{lost} acknowledged commits are lost")
     require(ledger.doubles() == 0, "two servers acknowledged commits at the same time")
+    errors = ledger.errors("near")
+    require(allows_errors or not errors, f"the client got {len(errors)} errors: {errors[:3]}")
     changes = len({write.timeline for write in writes}) - 1
     require(changes == switchovers, f"the primary changed {changes} times instead of {switchovers}")
     result.gap = gap = max(later.acknowledged - earlier.acknowledged for earlier, later in itertools.pairwise(writes))

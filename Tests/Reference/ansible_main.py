@@ -6,8 +6,10 @@ import sys
 import time
 
 import ansible_changes as changes
+import ansible_proxies as proxies
 import ansible_site as site
 import ansible_starts as starts
+import ansible_stores as stores
 import ansible_timings as timings
 import hosts
 import options
@@ -28,14 +30,24 @@ STEPS = [
     Step("calm", timings.stay_calm),
     Step("again", changes.run_again),
     Step("refusals", changes.refuse_changes),
+    Step("lockout", changes.refuse_lockout),
+    Step("databases", changes.create_databases),
+    Step("address", proxies.move_address),
+    Step("pgbouncer", proxies.add_pgbouncer),
+    Step("pgbouncer-hold", proxies.hold_clients),
+    Step("pgbouncer-off", proxies.remove_pgbouncer),
+    Step("move", stores.move_to_etcd),
+    Step("move-back", stores.move_back),
     Step("add", changes.add_member),
     Step("parameter", changes.change_parameter),
     Step("package", upgrade_from_repository),
+    Step("downgrade", changes.downgrade_package),
     Step("credentials", changes.rotate_credentials),
     Step("remove", changes.remove_member),
     Step("lost", changes.forget_lost_member),
     Step("replace", changes.replace_store_host),
     Step("patroni", starts.replace_patroni),
+    Step("released", starts.upgrade_collection),
     Step("etcd", starts.create_with_etcd),
     Step("etcd-power-cut", timings.measure),
     Step("etcd-calm", timings.stay_calm),

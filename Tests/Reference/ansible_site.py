@@ -11,12 +11,15 @@ import shutil
 import subprocess
 import tempfile
 import threading
+import time
 
 import manual
 from hosts import ALL, APPLICATION, HERE, LOGS, ROOT, SHARE, WORK, Failure, Host, on_each
 
 SPARE = Host(5)
-EVERY_HOST = [*ALL, SPARE]
+PROXIES = [Host(6), Host(7)]
+VIRTUAL_ADDRESS = "10.0.0.100"
+EVERY_HOST = [*ALL, SPARE, *PROXIES]
 # The application's host is also the control node. This is the home directory of its user.
 HOME = WORK / f"h{APPLICATION.number}/upper/home/admin"
 CREDENTIALS = HOME / "credentials/main"
@@ -28,6 +31,19 @@ SECTION = "With Ansible"
 SETUP = manual.commands(SECTION, "ansible-galaxy")
 INVENTORY = manual.block("first-cluster.md", SECTION, "ini")
 PLAYBOOK = manual.commands(SECTION, "ansible-playbook").strip()
+SETTINGS = manual.block("ansible.md", "Changing the cluster", "sh").strip()
+# That of the tutorials of 0.2.1 and 0.3.0.
+RELEASED_INVENTORY = """[matriarch_members]
+pg1 ansible_host=10.0.0.1
+pg2 ansible_host=10.0.0.2
+pg3 ansible_host=10.0.0.3
+[matriarch_zookeeper]
+pg[1:3]
+[matriarch_haproxy]
+app ansible_host=10.0.0.4
+[all:vars]
+matriarch_package_file=matriarch.deb
+"""
 
 
 def require(condition, complaint):
@@ -81,7 +97,7 @@ def install_collection():
     """From the package, which is all that the reader of the tutorial has."""
     shutil.copyfile(os.environ["MATRIARCH_PACKAGE"], SHARE / "matriarch.deb")
     (SHARE / "matriarch.deb").chmod(0o644)
-    as_admin(f"rm -rf .ansible/collections\ncp /mnt/share/matriarch.deb .\n{SETUP}", seconds=600)
+    as_admin(f"rm -rf .ansible/collections unpacked\ncp /mnt/share/matriarch.deb .\n{SETUP}", seconds=600)
 
 
 def publish(package):
@@ -154,8 +170,8 @@ def set_variables(text):
 
 def secrets():
     """The generated passwords, and a line of each private key."""
-    names = ("superuser", "replication", "api", "store", "etcd_root")
-    files = [*CREDENTIALS.glob("*"), *HOME.glob("site/*")]
+    names = ("superuser", "replication", "api", "store", "etcd_root", "pooler", "app", "deploy")
+    files = [*CREDENTIALS.rglob("*"), *HOME.glob("site/*")]
     passwords = {file.read_text().strip() for file in files if file.name in names}
     return passwords | {file.read_text().splitlines()[2] for file in files if file.suffix == ".key"}
 
@@ -187,12 +203,14 @@ class Run:
     def __init__(self, options="", command=PLAYBOOK, refusal=None):
         before = secrets()
         running = [host for host in EVERY_HOST if host.init()]
+        start = time.monotonic()
         with command_lines(running) as lines:
             as_admin(f"{command} {options} >playbook.log 2>&1 && echo 0 >status || echo 1 >status", seconds=1800)
+        self.seconds = time.monotonic() - start
         self.output = (HOME / "playbook.log").read_text()
         LOGS.mkdir(exist_ok=True)
         with open(LOGS / "playbooks.log", "a") as log:
-            print(f"$ {command} {options}\n{self.output}", file=log)
+            print(f"$ {command} {options}  # {self.seconds:.0f} s\n{self.output}", file=log)
         journals = "".join(on_each(running, lambda host: host.run("journalctl --output cat")))
         for place, text in (("the output", self.output), ("a process list", "".join(lines)), ("a journal", journals)):
             require(not any(secret in text for secret in before | secrets()), f"a secret is in {place}")
@@ -202,6 +220,14 @@ class Run:
         else:
             require(not has_failed, f"the playbook failed:\n{self.output[-2500:]}")
         self.changed = sum(map(int, re.findall(r" : ok=\d+ +changed=(\d+)", self.output)))
+
+    def report(self):
+        """The lines with which the run ends."""
+        return self.output.split("Show what has changed")[-1].split("PLAY RECAP")[0]
+
+    def permission(self):
+        """The option that a refusal offers."""
+        return re.search(r'-e matriarch_allow_removal=[^\s"]+', self.output)[0]
 
     def require_no_change(self):
         tasks = [task.split("]")[0] for task in self.output.split("TASK [") if "\nchanged: " in task]

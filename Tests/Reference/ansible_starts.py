@@ -2,6 +2,7 @@
 
 import os
 import re
+import subprocess
 import time
 
 import ansible_cluster as cluster
@@ -9,9 +10,10 @@ import ansible_site as site
 import manual
 import yaml
 from ansible_site import Run, require
-from hosts import APPLICATION, MEMBERS, on_each, wait
+from hosts import APPLICATION, MEMBERS, ROOT, SHARE, on_each, wait
 from patroni_cluster import UNIT
 
+RELEASE = "0bad75f9"
 PATRONI_FILE = "/etc/patroni/config.yml"
 STORE_FILES = "/var/lib/zookeeper/version-2 /etc/zookeeper/conf/zoo.cfg /var/lib/etcd/* /etc/default/etcd /etc/etcd"
 
@@ -36,13 +38,15 @@ def create():
     inventory = site.INVENTORY + f"matriarch_backup_directory={site.ARCHIVE}\n"
     site.write_inventory(inventory)
     start = time.monotonic()
-    end = Run("--diff").output.split("Show the members")[-1]
-    require("Quorum Standby" in end and "port=5000" in end, f"the run ends without the members or the command: {end}")
+    end = Run("--diff").report()
+    require(re.search(r"pg\d: Matriarch \d.*Quorum Standby", end), f"the run ends without the versions: {end}")
     minutes = (time.monotonic() - start) / 60
     roles = sorted(row["Role"] for row in cluster.members().values())
     require(roles == ["Leader", "Quorum Standby", "Quorum Standby"], f"the roles are {roles}")
-    connect = manual.commands(site.SECTION, "psql").strip()
-    require(site.as_admin(connect + " -Atc 'select pg_is_in_recovery()'") == "f\n", "HAProxy leads to a standby")
+    site.as_admin(manual.commands(site.SECTION, "psql"))
+    printed = re.search(r'"(PGPASSWORD=.* user=app .*)"', end)[1]
+    require(site.as_admin(printed + " -Atc 'table greetings'") == "hello\n", "the tutorial's row is missing")
+    require(cluster.psql(cluster.leader(), "show shared_buffers") != "128MB", "the memory settings are the defaults")
     require_secured()
     require_shared_memory_after_logout()
     cluster.create_table()
@@ -55,7 +59,7 @@ def create():
 def require_secured():
     """What a client without credentials gets from the cluster that the test has just made."""
     primary = cluster.leader()
-    plain = APPLICATION.output(f"psql -w 'host={primary.address} user=postgres sslmode=disable' -c ''")
+    plain = APPLICATION.output(f"psql -w 'host={site.VIRTUAL_ADDRESS} port=5000 user=postgres sslmode=disable' -c ''")
     require("no encryption" in plain, f"PostgreSQL without TLS: {plain}")
     request = "POST /reload HTTP/1.0\\r\\nContent-Length: 0\\r\\n\\r\\n"
     answer = APPLICATION.output(f"printf '{request}' | openssl s_client -quiet -connect {primary.address}:8008")
@@ -82,7 +86,7 @@ def require_shared_memory_after_logout():
 
 def erase(keep_store=False):
     """Removes the cluster and Matriarch from all hosts. Debian's packages stay, which saves time."""
-    units = "matriarch patroni haproxy" + ("" if keep_store else " zookeeper etcd")
+    units = "matriarch patroni haproxy keepalived pgbouncer" + ("" if keep_store else " zookeeper etcd")
     store = "" if keep_store else STORE_FILES
     on_each(site.EVERY_HOST, lambda host: host.output(f"""
         for unit in {units}; do
@@ -95,7 +99,7 @@ def erase(keep_store=False):
         ipcrm --all
         dpkg --purge matriarch
         rm -rf /etc/ansible/facts.d /etc/matriarch /etc/patroni /var/lib/postgresql/* /run/postgresql/.s.PGSQL.* {store}
-        rm -f /etc/apt/sources.list.d/matriarch.list
+        rm -f /etc/apt/sources.list.d/matriarch.list /etc/keepalived/keepalived.conf /etc/pgbouncer/pgbouncer.ini
         : >/etc/haproxy/haproxy.cfg"""))
     site.as_admin("rm -rf credentials")
     site.set_variables("{}")
@@ -141,7 +145,7 @@ def replace_patroni():
     streaming = "select count(*) from pg_stat_replication where sync_state = 'quorum'"
     wait("Patroni's standbys stream", lambda: cluster.psql(cluster.leader(), streaming) == "2", 240, every=2)
     cluster.create_table()
-    site.write_inventory(re.sub(r"(?s)\[matriarch_zookeeper].*(?=\[all:vars])", "", site.INVENTORY))
+    site.write_inventory(re.sub(r"(?s)\[matriarch_zookeeper].*(?=\[all:vars])", "", site.RELEASED_INVENTORY))
     command = manual.block("ansible.md", "Replacing Patroni", "sh").strip()
     target = f"host={','.join(host.address for host in MEMBERS)} {cluster.LOGIN} target_session_attrs=read-write"
     with cluster.writing(switchovers=1, target=target) as client:
@@ -156,6 +160,24 @@ def replace_patroni():
     Run(command=command).require_no_change()
     return (f"a member whose agent failed returned to Patroni; then Matriarch replaced all three; {client.summary}; "
             "a second run has changed=0")
+
+
+def upgrade_collection():
+    """A cluster of a released collection, whose control node has only ansible-core."""
+    erase()
+    site.write_inventory(site.RELEASED_INVENTORY)
+    subprocess.run(["git", "archive", "-o", SHARE / "released.tar", RELEASE, "examples/ansible"], cwd=ROOT, check=True)
+    site.as_admin("tar xf /mnt/share/released.tar\nansible-galaxy collection install --force ./examples/ansible")
+    Run()
+    cluster.create_table()
+    before = [host.run("grep -v primary_start_timeout /etc/matriarch/matriarch.yml") for host in MEMBERS]
+    steps = manual.block("upgrades.md", "With Ansible", "sh").strip()
+    with cluster.writing(switchovers=0, allows_errors=False) as client:
+        run = Run(command=f"export ANSIBLE_COLLECTIONS_SCAN_SYS_PATH=false\n{steps}")
+    after = [host.run("grep -v primary_start_timeout /etc/matriarch/matriarch.yml") for host in MEMBERS]
+    require(after == before, f"the members' files have changed: {run.report()}")
+    APPLICATION.run("test ! -e /etc/keepalived -a ! -e /etc/pgbouncer")
+    return f"the cluster and the inventory of {RELEASE} work, and get none of the new parts; {client.summary}"
 
 
 def require_working_cluster():

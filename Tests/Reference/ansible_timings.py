@@ -57,9 +57,9 @@ def power_cut(with_store_leader):
     return lose_leader()
 
 
-def lose_leader():
+def lose_leader(target=None):
     leader = cluster.leader()
-    with cluster.writing(switchovers=1) as client:
+    with cluster.writing(switchovers=1, target=target) as client:
         leader.cut_power()
         client.await_commit()
     leader.switch_on()

@@ -188,7 +188,7 @@ boot() {
         "$(echo "$libraries"/ld-linux-*.so.?)" --library-path "$libraries/systemd:$libraries" \
             "$WORK/root/usr/bin/systemd-nspawn" --boot --keep-unit \
             --directory="$host/fs" --machine="h$number" --register=no --network-namespace-path="/run/netns/$NAME-$number" \
-            --bind="$WORK/share:/mnt/share" "${binds[@]/#/--bind-ro=}" --capability=CAP_IPC_LOCK \
+            --bind="$WORK/share:/mnt/share" "${binds[@]/#/--bind-ro=}" --capability=CAP_IPC_LOCK,CAP_NET_ADMIN \
             --resolv-conf=off --link-journal=no --console=read-only || status=$?
     done
 }

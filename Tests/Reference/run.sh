@@ -33,7 +33,7 @@ PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-ps
     etcd-client prometheus krb5-kdc krb5-admin-server faketime openssl pgbackrest postgresql-15-cron)
 # The hosts for Ansible have only what it needs to log in, and the writer's driver. They install the rest themselves.
 EMPTY_HOST=(openssh-server python3 python3-apt python3-psycopg2)
-MIRROR=(postgresql zookeeper haproxy etcd-server etcd-client ansible-core openssh-client openssl "${LIBRARIES[@]}")
+MIRROR=(postgresql zookeeper haproxy keepalived pgbouncer etcd-server etcd-client ansible openssh-client openssl "${LIBRARIES[@]}")
 
 if [[ " $* " == *' '@(-h|--help)' '* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
@@ -69,7 +69,7 @@ wrap_programs() (
     rm -rf "$tree"
     install -D -t "$tree/usr/bin" "$MATRIARCH_BIN"/matriarch{,-guard}
     mkdir -p "$tree"/{DEBIAN,usr/lib/systemd/system,usr/share/doc/matriarch/examples}
-    cp -r "$ROOT/examples/ansible" "$tree/usr/share/doc/matriarch/examples/"
+    cp -rL "$ROOT/examples/ansible" "$tree/usr/share/doc/matriarch/examples/"
     sed s,/usr/local/bin/,/usr/bin/, "$ROOT/examples/matriarch.service" >"$tree/usr/lib/systemd/system/matriarch.service"
     ldd "$MATRIARCH_BIN/matriarch" | sed -n 's,.* => \(/.*/swift/[^ ]*\) .*,\1,p' | xargs -r cp -L -t "$tree/usr/lib"
     printf '%s\n' 'Package: matriarch' 'Version: 0' "Architecture: $(dpkg --print-architecture)" 'Maintainer: none' \
