@@ -1,6 +1,7 @@
 import AgentConfiguration
 import ClusterModel
 import Logging
+import PluginInterfaces
 import Testing
 
 @testable import AgentRuntime
@@ -58,5 +59,14 @@ struct MigrationFileTests {
                 #expect(beginning.file == nil, "\(text)")
             }
         }
+    }
+
+    @Test(arguments: [(1, 500, true), (31, 1, true), (32, 1, false), (1, 501, false)])
+    func otherKeysMustFitTheNewStore(count: Int, bytes: Int, fit: Bool) {
+        let limits = StoreLimits(
+            bytesPerValue: 1000, bytesPerTransaction: 1000, operationsPerTransaction: 63, versionsIncludeCreation: true)
+        let keys = Dictionary(
+            uniqueKeysWithValues: (0..<count).map { ("key\($0)", [UInt8](repeating: 0, count: bytes)) })
+        #expect(Agent.excess(of: keys, over: limits)?.contains("such as key0") == (fit ? nil : true))
     }
 }

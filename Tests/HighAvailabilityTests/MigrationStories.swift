@@ -166,6 +166,22 @@ struct MigrationStories {
         #expect(cluster.run(until: moved, within: .seconds(40)) != nil, "\(cluster.story())")
     }
 
+    @Test(arguments: 1..<16)
+    func `failsafe mode keeps the primary if the old store hangs while the leases are aligned`(second: Int) throws {
+        let (cluster, leader, _) = try calmCluster { settings, _ in
+            settings.bootstrapConfiguration?["failsafe_mode"] = true
+        }
+        let started = cluster[leader].postgres.run?.started
+        cluster.migrate()
+        cluster.stores[1].longest = .seconds(10)
+        cluster.run(for: .seconds(second))
+        cluster.fault = { _, effect in
+            if case .store(let link, _) = effect, link.store == 0 { .lost } else { nil }
+        }
+        cluster.run(for: .seconds(40))
+        #expect(cluster.primary == leader && cluster[leader].postgres.run?.started == started, "\(cluster.story())")
+    }
+
     @Test func `standbys that follow late stay synchronous, and listed for failsafe mode`() throws {
         let (cluster, _, others) = try failsafeCluster()
         cluster.migrate()

@@ -78,6 +78,10 @@ extension Agent {
         } catch {
             return OperatorAnswer(.notProcessable, "the new store's section is invalid: \(error)")
         }
+        if let why = Self.excess(of: machine.status.view?.otherKeys ?? [:], over: made.limits) {
+            await made.close()
+            return OperatorAnswer(.conditionsNotMet, why)
+        }
         let found: NextStore.Content
         switch await look(ClusterStore(store: made), within: .seconds(10)) {
         case .success(let view):
@@ -114,6 +118,17 @@ extension Agent {
         logger.notice("prepared for migration \(id) to the store '\(name)'")
         await before?.store.close()
         return answer
+    }
+
+    /// Why the keys that other programs have put beside the cluster's cannot be copied. They may use half of the transaction.
+    static func excess(of keys: [String: [UInt8]], over limits: StoreLimits) -> String? {
+        let bytes = keys.values.map(\.count).reduce(0, +)
+        let mostBytes = min(limits.bytesPerValue, limits.bytesPerTransaction / 2)
+        guard keys.count > limits.operationsPerTransaction / 2 || bytes > mostBytes else { return nil }
+        let largest = keys.sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }.prefix(3).map(\.key.printable)
+        return
+            "the cluster's path has \(keys.count) further keys with \(bytes) bytes, such as \(largest.joined(separator: ", ")), "
+            + "which the new store cannot take in one transaction: move other programs' keys elsewhere"
     }
 
     /// The store section in the configuration, whichever store the agent uses.

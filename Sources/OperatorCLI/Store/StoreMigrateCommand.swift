@@ -222,7 +222,7 @@ struct StoreMigrateCommand: AsyncParsableCommand {
             {
                 if status.moved == id { return }
                 if status.running == nil, status.leader != nil, status.markID != id {
-                    throw CommandFailure("the migration was cancelled: \(why)")
+                    throw CommandFailure("the migration was cancelled, and the cluster is still in the old store")
                 }
             }
         } while try await follower.pause()

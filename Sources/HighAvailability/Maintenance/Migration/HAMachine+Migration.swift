@@ -130,6 +130,15 @@ extension HAMachine {
             return world.earliest(renewalLimit, lastCut, useful)
         }
         guard world.now < lastCut, world.isViewFresh else { return renewalLimit }
+        // No grant can help a leader that has sent the switch, so it is not sent to a store that may be hanging already.
+        if world.isFailsafeOn, world.now - world.store.lastSeenAt > .milliseconds(100) {
+            world.store.reads.want()
+            return world.earliest(renewalLimit, lastCut)
+        }
+        if let copied = migration.copied, copied.otherKeys != view.otherKeys {
+            cancelMigration("another program has changed a key since it was copied: try again")
+            return nil
+        }
         // All keys that were copied are compared, because a change since then would be lost. The members that still use
         // the old store change nothing afterwards: the versions that they know are gone. To Patroni it looks paused.
         var left = view.configuration ?? JSONObject()
