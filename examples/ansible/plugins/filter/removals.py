@@ -4,16 +4,15 @@ import dataclasses
 import ipaddress
 import re
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Optional, Union
+from typing import Any
 
-Network = Union[ipaddress.IPv4Network, ipaddress.IPv6Network]
 # The name by which the operator allows a removal, and its description.
 Removal = tuple[str, str]
 SERVICES = {"archive": "the archiving of WAL into {}", "address": "the virtual address {}",
             "pgbouncer": "pgbouncer on port {}"}
 
 
-def network(text: str) -> Optional[Network]:
+def network(text: str) -> "ipaddress.IPv4Network | ipaddress.IPv6Network | None":
     try:
         return ipaddress.ip_network(text, strict=False)
     except ValueError:
