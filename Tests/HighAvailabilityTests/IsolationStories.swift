@@ -95,6 +95,27 @@ struct IsolationStories {
         #expect(scene.serves(false, within: .seconds(5)), "\(scene.cluster.story())")
     }
 
+    @Test func `it stops although it has not read its own write that made the standbys synchronous`() throws {
+        let scene = try Scene()
+        let sync = try #require(scene.cluster.store.sync?.value)
+        scene.cluster.cutStore(scene.leader)
+        scene.loseStandbys()
+        scene.leader.machine?.world.synchrony.elects(sync)
+        scene.leader.machine?.world.changeView { $0.sync.standbys = [] }
+        #expect(scene.serves(false, within: .seconds(5)), "\(scene.cluster.story())")
+    }
+
+    @Test func `an answer does not replace the heartbeats of a connection that has ended`() {
+        var peers = PeerTable()
+        var status = PeerStatus(name: "pg2", askedAt: .distantPast, state: .running)
+        peers.noteDisconnected("pg2", at: .distantPast)
+        peers.heard(status)
+        #expect(peers.unheard == ["pg2"])
+        status.isUnasked = true
+        peers.heard(status)
+        #expect(peers.unheard.isEmpty)
+    }
+
     enum Harmless: CaseIterable {
         case storeAlone, standbysAlone, storeAndOneStandby, storeAndAgents, withoutTakeovers, afterGrants
     }

@@ -9,6 +9,8 @@ package struct PeerTable: Hashable, Sendable {
     private var unreachable: [String: Instant] = [:]
     /// Since when the heartbeat of a member has been late, or its connection gone.
     private(set) var late: [String: Instant] = [:]
+    /// The members whose connection has ended, and is not open again. They may answer a request, but send no heartbeats.
+    private var disconnected: Set<String> = []
     /// The members that this one keeps a connection to.
     private(set) var watched: [PeerAddress] = []
     /// The view from which they were taken.
@@ -45,6 +47,7 @@ package struct PeerTable: Hashable, Sendable {
         known[status.name] = status
         unreachable[status.name] = nil
         late[status.name] = nil
+        if status.isUnasked { disconnected.remove(status.name) }
     }
 
     /// Takes an answer after which the member has said more by itself. Only its position counts, which was measured for us.
@@ -64,6 +67,14 @@ package struct PeerTable: Hashable, Sendable {
     mutating func noteLate(_ name: String, at now: Instant) {
         if late[name] == nil { late[name] = now }
     }
+
+    mutating func noteDisconnected(_ name: String, at now: Instant) {
+        noteLate(name, at: now)
+        disconnected.insert(name)
+    }
+
+    /// The members of which no heartbeat shows that they can be reached.
+    var unheard: Set<String> { disconnected.union(late.keys) }
 
     mutating func notePunctual(_ name: String) {
         late[name] = nil
@@ -93,6 +104,7 @@ package struct PeerTable: Hashable, Sendable {
         measured = measured.filter { names.contains($0.key) }
         unreachable = unreachable.filter { names.contains($0.key) }
         late = late.filter { names.contains($0.key) }
+        disconnected.formIntersection(names)
         return true
     }
 

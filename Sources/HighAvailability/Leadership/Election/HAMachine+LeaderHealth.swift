@@ -95,7 +95,7 @@ extension HAMachine {
 
     /// The connection to a member has ended.
     mutating func connectionEnded(_ name: String) {
-        world.peers.noteLate(name, at: world.now)
+        world.peers.noteDisconnected(name, at: world.now)
         guard let leader = world.watchedLeader, leader.name == name else { return }
         world.leaderHealth.noteLate(leader.fence, since: world.now)
     }

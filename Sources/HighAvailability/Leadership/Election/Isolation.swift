@@ -75,11 +75,13 @@ struct Isolation: Hashable, Sendable {
 extension World {
     /// Whether none of the other agents is heard, although they could take over.
     fileprivate var mayBeReplacedUnheard: Bool {
-        guard mayTakeOver, !peers.late.isEmpty, let view, term?.isFrozen == false, isSynchronous, !isGranted else {
-            return false
-        }
-        return otherMembers.allSatisfy { peers.lateSince($0.name) != nil }
-            && TakeoverReadiness.mayReplace(describedMember, view, settings.synchronous)
+        guard mayTakeOver, let view, term?.isFrozen == false, isSynchronous, !isGranted else { return false }
+        let unheard = peers.unheard
+        guard !unheard.isEmpty, otherMembers.allSatisfy({ unheard.contains($0.name) }) else { return false }
+        // The last write of `sync` may have arrived without its response.
+        var written = view
+        written.sync = synchrony.election ?? view.sync
+        return [view, written].contains { TakeoverReadiness.mayReplace(describedMember, $0, settings.synchronous) }
     }
 }
 
