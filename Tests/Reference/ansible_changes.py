@@ -37,6 +37,7 @@ def refuse_changes():
                              ("matriarch_parameters: {max_conections: 9}", "max_connections"),
                              ("matriarch_dynamic_settings: {takeover_afer: 1}", "takeover_after")):
         Run(f"-e '{{{variables}}}'", refusal=f"did you mean {meant}?").require_no_change()
+    Run(f"-e matriarch_virtual_address={SPARE.address}", refusal="already has the address").require_no_change()
     Run("--limit pg1", refusal="without --limit").require_no_change()
     site.write_inventory(inventory.replace("pg3 ansible_host=10.0.0.3\n", "").replace(
         "pg[1:3]", "pg[1:2]\npg3 ansible_host=10.0.0.3"))
@@ -49,8 +50,8 @@ def refuse_changes():
         Run(refusal="The cluster is paused").require_no_change()
     finally:
         MEMBERS[0].as_postgres("matriarch resume --wait")
-    return ("another name, lost credentials, another store password, three typos, --limit, a forgotten member and a "
-            "pause are refused")
+    return ("another name, lost credentials, another store password, three typos, an address in use, --limit, a "
+            "forgotten member and a pause are refused")
 
 
 def list_spare():
@@ -156,6 +157,10 @@ def create_databases():
         again = Run("--diff -vvv", site.SETTINGS)
         again.require_no_change()
         require("w:rd" not in again.output, "a role's password is in the output")
+        site.set_variables(variables + "  - hostssl app app 10.9.0.0/24 scram-sha256\nvault_reports_password: other\n")
+        Run(command=site.SETTINGS, refusal="PostgreSQL rejects pg_hba.conf")
+        site.set_variables("matriarch_roles: [{name: app, password: null}]")
+        Run(command=site.SETTINGS, refusal="a text that is not empty").require_no_change()
         site.set_variables("{}")
         Run(Run(command=site.SETTINGS, refusal="hostssl app reports").permission(), site.SETTINGS)
     require(catalog() == ["C", "t", "pg_trgm"] and not reads(), "only the pg_hba rule may be gone")

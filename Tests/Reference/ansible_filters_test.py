@@ -49,6 +49,10 @@ class Removals(unittest.TestCase):
                  "host all all all reject", "host app bob all trust", "include more.conf"]
         self.assertEqual(lost(rules, rules), [])
 
+    def test_a_typo_can_be_corrected(self):
+        for right, wrong in (("sha-256", "sha256"), ("hostssl", "hostsl"), ("/24", "/244")):
+            self.assertEqual(lost([CLIENTS.replace(right, wrong)], [CLIENTS]), [], wrong)
+
     def test_only_a_former_member_loses_its_rules_silently(self):
         self.assertEqual(lost(MEMBER, []), [])
         self.assertEqual(len(lost(MEMBER, ["host all all all scram-sha-256"], ["10.0.0.3"])), 1)

@@ -79,7 +79,14 @@ def add_pgbouncer():
     require(APPLICATION.run(f"{login}'") == "later\n", "a later role cannot log in")
     require("SSL required" in APPLICATION.output(f"{login} sslmode=disable'"), "pgbouncer does not require TLS")
     require("authentication failed" in APPLICATION.output(f"{login} password=x'"), "pgbouncer accepts any password")
-    return "one variable adds pgbouncer, which requires TLS, and admits a role and a database that are created later"
+    Run("-e '{matriarch_pgbouncer_settings: {default_poolsize: 50}}'", refusal="default_poolsize").require_no_change()
+    cluster.leader().as_postgres("createdb -T template0 copy\npg_dump -x -O later | psql -q copy")
+    site.as_admin("rm credentials/main/pooler")
+    with cluster.writing(0, cluster.through_proxy(6432), allows_errors=False):
+        Run()
+    require(APPLICATION.run(f"{login} dbname=copy'") == "later\n", "no login to a restored database")
+    return ("one variable adds pgbouncer, which requires TLS, and admits a role and a database that are created later; "
+            "a wrong setting is refused, and its password is replaced")
 
 
 def hold_clients():

@@ -61,7 +61,7 @@
 
 # Before the members, whose scripts call it.
 - name: Set up pgbouncer
-  hosts: "{{ groups.prepare_runs_pgbouncer | default([]) or '!all' }}"
+  hosts: &poolers "{{ groups.prepare_runs_pgbouncer | default([]) or '!all' }}"
   become: true
   gather_facts: false
   any_errors_fatal: true
@@ -77,6 +77,18 @@
   vars: *connection
   roles:
     - matriarch.postgresql.member
+
+- name: Give pgbouncer the password that its role has now
+  hosts: *poolers
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars: *connection
+  tasks:
+    - name: Install the password
+      ansible.builtin.import_role:
+        name: matriarch.postgresql.pgbouncer
+        tasks_from: password
 
 - name: Upgrade the agents that run an older program than the installed one, the leader last
   hosts: "{{ groups.member_follows | default([]) + groups.member_leads | default([]) or '!all' }}"

@@ -8,6 +8,9 @@ from typing import Any
 
 # The name by which the operator allows a removal, and its description.
 Removal = tuple[str, str]
+KINDS = ("local", "host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc")
+METHODS = ("trust", "scram-sha-256", "md5", "password", "gss", "ident", "peer", "ldap", "radius", "cert", "pam",
+           "oauth")
 SERVICES = {"archive": "the archiving of WAL into {}", "address": "the virtual address {}",
             "pgbouncer": "pgbouncer on port {}"}
 
@@ -56,6 +59,11 @@ class Rule:
                 and (ours is None or theirs is None or ours.overlaps(theirs))
                 and may_share_name(self.databases, other.databases) and may_share_name(self.users, other.users))
 
+    def admits_anybody(self) -> bool:
+        """False for `reject`, and for a typo that the operator is correcting."""
+        has_valid_address = "/" not in self.address or network(self.address) is not None
+        return self.kind.startswith("include") or self.kind in KINDS and self.method in METHODS and has_valid_address
+
     def admits_like(self, other: "Rule") -> bool:
         return (self.method, self.options) == (other.method, other.options)
 
@@ -89,7 +97,7 @@ def lost_access(before: list[Rule], after: list[Rule], members: list[str]) -> It
     """PostgreSQL uses the first rule that matches, so a rule is also lost if a different one gets ahead of it."""
     for position, rule in enumerate(before):
         earlier = before[:position]
-        if rule.method == "reject" or any(other.includes(rule) for other in earlier):
+        if not rule.admits_anybody() or any(other.includes(rule) for other in earlier):
             continue
         if is_of_former_member(rule, before, members):
             continue
@@ -103,10 +111,10 @@ def lost_access(before: list[Rule], after: list[Rule], members: list[str]) -> It
 
 
 def is_of_former_member(rule: Rule, rules: list[Rule], members: list[str]) -> bool:
-    """A member's two rules leave with it. Whether it may leave is checked elsewhere."""
+    """A member's rules leave with it. Whether it may leave is checked elsewhere."""
     pair = [Rule.parse(f"hostssl {who} {rule.address} scram-sha-256") for who in ("replication replicator", "all all")]
     address, _, length = rule.address.partition("/")
-    return length == "32" and address not in members and rule in pair and all(one in rules for one in pair)
+    return length == "32" and address not in members and all(one in rules for one in pair)
 
 
 def certificate_names(text: str) -> set[str]:

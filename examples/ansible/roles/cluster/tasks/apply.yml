@@ -29,6 +29,13 @@
       vars:
         reloaded: "{{ ansible_play_hosts | map('extract', hostvars) | selectattr('prepare_was_member') | selectattr('member_reload', 'changed') | list }}"
 
+- name: Check that PostgreSQL accepts the pg_hba rules
+  ansible.builtin.script: check-rules.sh
+  changed_when: false
+
+- name: Finish the changes
+  run_once: true # noqa: run-once[task]
+  block:
     - name: List the members
       ansible.builtin.command: "{{ matriarch_command }} list --format json"
       register: cluster_list

@@ -16,12 +16,12 @@ matriarch_pooler_hosts: "{{ matriarch_haproxy_hosts if matriarch_pgbouncer | boo
 matriarch_all_pg_hba: >-
   {{ ['local all postgres peer', 'local all all scram-sha-256', 'local replication replicator scram-sha-256']
      + matriarch_member_addresses | matriarch.postgresql.each_in('hostssl replication replicator {}/32 scram-sha-256')
-     + matriarch_member_addresses | matriarch.postgresql.each_in('hostssl all all {}/32 scram-sha-256')
      + (matriarch_haproxy_addresses if matriarch_pgbouncer | bool else [])
        | matriarch.postgresql.each_in('hostssl all matriarch_pooler {}/32 scram-sha-256')
+     + (matriarch_member_addresses if matriarch_pg_hba else [])
+       | matriarch.postgresql.each_in('hostssl all postgres,replicator,matriarch_pooler {}/32 scram-sha-256')
      + matriarch_pg_hba
-     + matriarch_haproxy_addresses | reject('in', matriarch_member_addresses) | unique
-       | matriarch.postgresql.each_in('hostssl all all {}/32 scram-sha-256')
+     + (matriarch_member_addresses + matriarch_haproxy_addresses) | unique | matriarch.postgresql.each_in('hostssl all all {}/32 scram-sha-256')
      + matriarch_client_networks | matriarch.postgresql.each_in('hostssl all all {} scram-sha-256') }}
 
 matriarch_tls_directory: "{{ matriarch_certificate_directory or matriarch_credentials_directory }}"

@@ -36,13 +36,6 @@
   run_once: true # noqa: run-once[task]
   changed_when: false
 
-# Before a switchover, in which the hooks log in.
-- name: Create pgbouncer's role
-  ansible.builtin.include_role:
-    name: matriarch.postgresql.pgbouncer
-    tasks_from: logins
-  when: matriarch_pgbouncer | bool
-
 - name: Find the leader
   ansible.builtin.import_tasks: leader.yml
 
@@ -50,3 +43,10 @@
   ansible.builtin.group_by:
     key: member_{{ 'leads' if inventory_hostname == matriarch_leader else 'follows' }}
   changed_when: false
+
+# Before a switchover, in which the hooks log in.
+- name: Create pgbouncer's role
+  ansible.builtin.include_role:
+    name: matriarch.postgresql.pgbouncer
+    tasks_from: logins
+  when: matriarch_pgbouncer | bool

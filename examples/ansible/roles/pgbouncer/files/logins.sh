@@ -19,11 +19,20 @@ fi
 
 as_postgres -0 -c 'select datname from pg_database where datallowconn and datconnlimit <> -2' | while IFS= read -r -d '' database; do
     PGDATABASE=$database as_postgres --single-transaction -f - <<'SQL'
-select not coalesce(has_function_privilege('matriarch_pooler', to_regprocedure('matriarch_pooler.find_role(text)'), 'execute')
-                    and has_database_privilege('matriarch_pooler', current_database(), 'connect'), false) as is_needed \gset
+-- A restore of a dump can leave the function with another owner or other privileges.
+select not exists (
+    select from pg_proc
+    join pg_namespace on pg_namespace.oid = pronamespace
+    where nspname = 'matriarch_pooler' and proname = 'find_role' and proowner = nspowner and pg_get_userbyid(proowner) = user
+        and has_schema_privilege('matriarch_pooler', pronamespace, 'usage')
+        and has_function_privilege('matriarch_pooler', pg_proc.oid, 'execute')
+        and not has_function_privilege('public', pg_proc.oid, 'execute')
+        and has_database_privilege('matriarch_pooler', current_database(), 'connect')) as is_needed \gset
 \if :is_needed
-create schema if not exists matriarch_pooler;
-create or replace function matriarch_pooler.find_role(text) returns table (name name, secret text)
+drop function if exists matriarch_pooler.find_role(text);
+drop schema if exists matriarch_pooler;
+create schema matriarch_pooler;
+create function matriarch_pooler.find_role(text) returns table (name name, secret text)
     language sql security definer set search_path = pg_catalog, pg_temp as $$
     select rolname, rolpassword from pg_authid
     where rolname = $1 and rolcanlogin and not rolsuper and not rolreplication and coalesce(rolvaliduntil > now(), true) $$;

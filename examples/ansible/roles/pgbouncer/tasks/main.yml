@@ -45,17 +45,10 @@
     - { name: server.crt, source: "{{ inventory_hostname }}.crt" }
   diff: false
 
-- name: Install pgbouncer's own password
-  ansible.builtin.copy:
-    content: |
-      "matriarch_pooler" "{{ matriarch_secret | replace('"', '""') }}"
-    dest: /etc/pgbouncer/userlist.txt
-    owner: postgres
-    mode: "0600"
-  vars:
-    item: pooler
-  no_log: true
-  diff: false
+# The playbook replaces the password of a running pgbouncer later, just after that of its role.
+- name: Give a new pgbouncer its password
+  ansible.builtin.import_tasks: password.yml
+  when: "'pgbouncer' not in prepare_present"
 
 - name: Write pgbouncer's configuration
   ansible.builtin.template:
@@ -63,6 +56,7 @@
     dest: /etc/pgbouncer/pgbouncer.ini
     owner: postgres
     mode: "0640"
+    validate: sh -c {{ lookup('ansible.builtin.file', 'try-configuration.sh') | quote }} - %s
 
 - name: Reload pgbouncer if its files have changed
   ansible.builtin.script: "{{ role_path | quote }}/../member/files/reload.sh /var/lib/misc/matriarch-pgbouncer-reloaded pgbouncer"

@@ -65,6 +65,17 @@
           `ansible-galaxy collection install community.postgresql`.
       - found: "{{ matriarch_roles | map(attribute='name') | intersect(['postgres', 'replicator', 'matriarch_pooler']) | length > 0 }}"
         text: The roles postgres, replicator and matriarch_pooler belong to the playbook. Remove them from matriarch_roles.
+      - found: >-
+          {{ matriarch_roles | map(attribute='password', default='generated') | select('string') | select | list | length != matriarch_roles | length }}
+        text: Each password in matriarch_roles must be a text that is not empty. Put a number in quotes, or omit the password.
+      - found: "{{ matriarch_pgbouncer_settings | intersect(['listen_addr', 'listen_port', 'admin_users', 'auth_file']) | length > 0 }}"
+        text: The hooks depend on listen_addr, listen_port, admin_users and auth_file. Remove them from matriarch_pgbouncer_settings.
+      - found: >-
+          {{ 'address_responds' in prepare_present and matriarch_virtual_address not in
+             ansible_play_hosts | map('extract', hostvars, 'prepare_present') | map(attribute='address', default='') | list }}
+        text: >-
+          A host already has the address {{ matriarch_virtual_address }}. Choose an unused matriarch_virtual_address, or list that host
+          in matriarch_removed if it is a former proxy.
       - found: "{{ matriarch_pg_hba | length > 0 and matriarch_settings.postgresql.pg_hba is defined }}"
         text: postgresql.pg_hba in matriarch_settings replaces all rules. Move those of matriarch_pg_hba there.
       - found: >-
