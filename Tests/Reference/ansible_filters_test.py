@@ -57,6 +57,14 @@ class Removals(unittest.TestCase):
         self.assertEqual(lost(MEMBER, []), [])
         self.assertEqual(len(lost(MEMBER, ["host all all all scram-sha-256"], ["10.0.0.3"])), 1)
         self.assertEqual(len(lost(MEMBER[1:], [])), 1)
+        self.assertEqual(len(lost([*MEMBER, "host app bob 10.0.0.3/32 md5"], [])), 1)
+
+    def test_another_store(self):
+        present = {"store": {"etcd3": {"hosts": ["a:2379", "10.0.0.2:2379"]}}}
+        for store, expected in (({"etcd3": {"url": "https://a:2479"}}, []),
+                                ({"etcd3": {"hosts": "b:2379,10.0.0.3:2379"}}, ["store:etcd3"]),
+                                ({"consul": {"host": "a"}}, ["store:etcd3"])):
+            self.assertEqual(names(present, {"store": store}), expected)
 
     def test_a_password_in_a_rule_is_not_shown(self):
         found = removals({"pg_hba": ['host all all all ldap ldapbindpasswd="very secret"']}, {"pg_hba": []}, [])

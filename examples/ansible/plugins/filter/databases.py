@@ -22,6 +22,8 @@ def is_installed(collection: str) -> bool:
 
 def scram_secret(password: str, seed: str) -> str:
     """What PostgreSQL stores for a password, which so cannot reach its log. The same seed gives the same result."""
+    # A value from Ansible Vault is no str yet.
+    password = str(password)
     if re.fullmatch(r"SCRAM-SHA-256\$\d+:\S+\$\S+:\S+|md5[0-9a-f]{32}|", password):
         return password
     rules = importlib.import_module("ansible_collections.community.postgresql.plugins.module_utils.saslprep")

@@ -113,6 +113,8 @@ def lost_access(before: list[Rule], after: list[Rule], members: list[str]) -> It
 def is_of_former_member(rule: Rule, rules: list[Rule], members: list[str]) -> bool:
     """A member's rules leave with it. Whether it may leave is checked elsewhere."""
     pair = [Rule.parse(f"hostssl {who} {rule.address} scram-sha-256") for who in ("replication replicator", "all all")]
+    if rule not in pair and "matriarch_pooler" not in names(rule.users):
+        return False
     address, _, length = rule.address.partition("/")
     return length == "32" and address not in members and all(one in rules for one in pair)
 
@@ -124,6 +126,12 @@ def certificate_names(text: str) -> set[str]:
         address = network(name)
         found.add(f"{kind}:{address.network_address if address else name.lower()}")
     return found
+
+
+def servers_of(sections: Mapping[str, Any]) -> set[tuple[str, str]]:
+    """The kind of store with each host that its section names."""
+    return {(kind, host) for kind, section in sections.items() for key in ("host", "hosts", "url", "proxy", "srv")
+            for host in re.findall(r"[\w.-]+", re.sub(r"\w+://|:\d+|/[\w/]*", "", str((section or {}).get(key, ""))))}
 
 
 def rules_of(host: Mapping[str, Any]) -> list[Rule]:
@@ -141,6 +149,10 @@ def removals(present: Mapping[str, Any], wanted: Mapping[str, Any], members: lis
     if "names" in wanted:
         lost = certificate_names(present.get("names", "")) - certificate_names(wanted["names"])
         found += [(f"name:{name}", f"the name {name} in the certificates") for name in sorted(lost)]
+    if wanted.get("store"):
+        before, after = servers_of(present["store"]), servers_of(wanted["store"])
+        found += [(f"store:{kind}", f"all servers of the store {kind} (the playbook migrate_store moves a cluster)")
+                  for kind in present["store"] if kind not in wanted["store"] or before and not before & after]
     for service, text in SERVICES.items():
         if service in wanted and present.get(service) and str(present[service]) != str(wanted[service]):
             found.append((f"{service}:{present[service]}", text.format(present[service])))

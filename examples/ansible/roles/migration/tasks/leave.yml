@@ -36,13 +36,14 @@
   changed_when: false
   when: migration_agent.stdout == 'active'
 
-# The command refuses a store that the cluster has not left, and one whose leader key has not expired.
+# The command refuses a store that the cluster has not left, and one whose leader key has not expired. It runs on each
+# member, because after a manual migration only some may have had the old file.
 - name: Remove the old keys, now that every member has the new file
   ansible.builtin.command: "{{ matriarch_command }} store clear -c {{ migration_directory }}/old.yml --force"
-  run_once: true # noqa: run-once[task]
+  throttle: 1
   register: migration_clear
   changed_when: migration_clear.rc == 0
-  failed_when: migration_clear.rc != 0 and 'holds no keys' not in migration_clear.stderr
+  failed_when: migration_clear.rc != 0 and migration_clear.stderr is not search('holds no keys|has not moved away|is active in')
   until: "'still holds the leader key' not in migration_clear.stderr"
   retries: "{{ matriarch_timeout | int // 5 }}"
   delay: 5

@@ -8,7 +8,7 @@
 
 - name: Refuse a cluster that cannot migrate
   ansible.builtin.fail:
-    msg: The cluster must be running, and each member must have its file. Run the playbook cluster with the old store in the inventory.
+    msg: A migration requires a running cluster, and a configuration file on each member. Start the agents first.
   when: not migration_running or not matriarch_present_file | matriarch.postgresql.store_section
 
 - name: Migrate
@@ -36,7 +36,9 @@
   ansible.builtin.debug:
     msg: >-
       {{ ['The cluster uses ' ~ migration_section | first ~ ', which the files of all members name.']
-         + (["The old store's keys are removed. Its servers are still running."] if migration_clear is not skipped else [])
+         + (["The old store's keys are removed. Its servers are still running."] if has_cleared | bool else [])
          + matriarch_member_hosts | difference(migration_running) | matriarch.postgresql.each_in('The agent of {} is stopped, and can be started.') }}
+  vars:
+    has_cleared: "{{ matriarch_member_hosts | map('extract', hostvars, 'migration_clear') | select('changed') | list | length > 0 }}"
   run_once: true # noqa: run-once[task]
   when: not ansible_check_mode

@@ -12,6 +12,7 @@ if [ -n "$wanted" ] && dpkg --compare-versions "$version" gt "$wanted"; then ech
 echo "names=$(openssl x509 -in /etc/matriarch/member.crt -noout -ext subjectAltName 2>/dev/null | tail -n 1)"
 awk '/^MemTotal:/ { print "memory=" $2 }' /proc/meminfo
 if systemctl --quiet is-active matriarch; then echo has_agent=yes; fi
+if [ -d /etc/matriarch/secrets ]; then echo has_secrets=yes; fi
 if [ -d /usr/lib/python3/dist-packages/psycopg2 ]; then echo has_driver=yes; fi
 if runs_ours pgbouncer /etc/pgbouncer/pgbouncer.ini; then echo pgbouncer=6432; fi
 if runs_ours keepalived /etc/keepalived/keepalived.conf; then

@@ -38,13 +38,15 @@
       - found: "{{ prepare_was_migrating and (prepare_for != 'migrate_store' or prepare_has_other_store | bool) }}"
         text: >-
           A migration to the store {{ prepare_record.permanent.store | default('') }} has not finished. Run the playbook
-          matriarch.postgresql.migrate_store again, with that store in the inventory.
+          matriarch.postgresql.migrate_store again, with that store in the inventory. If it cannot finish, see "Moving to another store"
+          in docs/tasks/ansible.md.
       - found: >-
           {{ inventory_hostname in matriarch_store_hosts
              and prepare_stores[matriarch_store_kind] | default(prepare_permanent.store_servers) != prepare_permanent.store_servers }}
         text: >-
           {{ inventory_hostname }} runs {{ matriarch_store_kind }} with the servers
-          {{ prepare_stores[matriarch_store_kind] | default([]) | join(' ') }}, which this playbook cannot change.
+          {{ prepare_stores[matriarch_store_kind] | default([]) | join(' ') }}, which this playbook cannot change. If you have changed
+          or erased them by hand, correct store_servers and stores in /etc/ansible/facts.d/matriarch.fact.
       - found: >-
           {{ prepare_for == 'migrate_store' and prepare_new_roles | difference(['matriarch_' ~ matriarch_store_kind]) | length > 0
              or prepare_for == 'settings' and (prepare_new_roles | length > 0
@@ -66,7 +68,8 @@
       - found: "{{ matriarch_roles | map(attribute='name') | intersect(['postgres', 'replicator', 'matriarch_pooler']) | length > 0 }}"
         text: The roles postgres, replicator and matriarch_pooler belong to the playbook. Remove them from matriarch_roles.
       - found: >-
-          {{ matriarch_roles | map(attribute='password', default='generated') | select('string') | select | list | length != matriarch_roles | length }}
+          {{ matriarch_roles | selectattr('password', 'defined') | map(attribute='password') | map('default', none, true)
+             | reject('string') | reject('vault_encrypted') | list | length > 0 }}
         text: Each password in matriarch_roles must be a text that is not empty. Put a number in quotes, or omit the password.
       - found: "{{ matriarch_pgbouncer_settings | intersect(['listen_addr', 'listen_port', 'admin_users', 'auth_file']) | length > 0 }}"
         text: The hooks depend on listen_addr, listen_port, admin_users and auth_file. Remove them from matriarch_pgbouncer_settings.

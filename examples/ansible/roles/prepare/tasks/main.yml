@@ -42,7 +42,7 @@
 # Before anything is installed, so that a run that was interrupted can be repeated.
 - name: Record that the host belongs to this cluster
   ansible.builtin.include_tasks: record.yml
-  when: prepare_new_roles | length > 0 or prepare_record | length > 0 and prepare_was_slow == matriarch_is_fast | bool
+  when: prepare_new_roles | length > 0 or prepare_changed | length > 0 or prepare_record | length > 0 and prepare_was_slow == matriarch_is_fast | bool
 
 - name: Sort the hosts by whether they run keepalived and pgbouncer
   ansible.builtin.group_by:

@@ -14,7 +14,7 @@
   vars:
     record:
       roles: "{{ prepare_record.roles | default([]) + prepare_new_roles }}"
-      permanent: "{{ prepare_record.permanent if prepare_was_member and prepare_is_migrating is undefined else prepare_permanent }}"
+      permanent: "{{ prepare_record.permanent if prepare_has_other_store | bool and prepare_is_migrating is undefined else prepare_permanent }}"
       stores: >-
         {{ prepare_stores | combine({matriarch_store_kind: prepare_permanent.store_servers} if inventory_hostname in matriarch_store_hosts else {}) }}
       migrating: "{{ prepare_is_migrating | default(prepare_was_migrating) }}"

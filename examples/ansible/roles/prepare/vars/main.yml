@@ -17,7 +17,9 @@ prepare_permanent:
   address: "{{ matriarch_address }}"
 prepare_changed: "{{ prepare_record.permanent | default({}) | dict2items | reject('in', prepare_permanent | dict2items) | items2dict }}"
 prepare_store_keys: [store, store_servers]
-prepare_has_other_store: "{{ 'matriarch_members' in group_names and prepare_was_member and prepare_changed | intersect(prepare_store_keys) | length > 0 }}"
+# A member that was removed has no secrets, and can return to any store.
+prepare_has_other_store: >-
+  {{ 'matriarch_members' in group_names and 'has_secrets' in prepare_present and prepare_changed | intersect(prepare_store_keys) | length > 0 }}
 # The servers of each store that this host runs. After a migration, it may run two.
 prepare_stores: >-
   {{ prepare_record.stores | default({})
