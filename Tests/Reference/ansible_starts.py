@@ -98,6 +98,8 @@ def erase(keep_store=False):
         for unit in {units}; do systemctl stop $unit; done
         ipcrm --all
         dpkg --purge matriarch
+        systemctl reset-failed
+        systemctl daemon-reload
         rm -rf /etc/ansible/facts.d /etc/matriarch /etc/patroni /var/lib/postgresql/* /run/postgresql/.s.PGSQL.* {store}
         rm -f /etc/apt/sources.list.d/matriarch.list /etc/keepalived/keepalived.conf /etc/pgbouncer/pgbouncer.ini
         : >/etc/haproxy/haproxy.cfg"""))
