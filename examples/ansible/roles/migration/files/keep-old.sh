@@ -1,7 +1,6 @@
 #!/bin/sh
 # keep-old.sh DIRECTORY
 set -eu
-install -d -o postgres -m 700 "$1"
 cp -aT /etc/matriarch/secrets "$1/old"
 cp -a /etc/matriarch/matriarch.yml "$1/old.yml"
 sed -i "s,/etc/matriarch/secrets/,$1/old/,g" "$1/old.yml"

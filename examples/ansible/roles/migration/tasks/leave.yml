@@ -39,11 +39,13 @@
 # The command refuses a store that the cluster has not left, and one whose leader key has not expired. It runs on each
 # member, because after a manual migration only some may have had the old file.
 - name: Remove the old keys, now that every member has the new file
-  ansible.builtin.command: "{{ matriarch_command }} store clear -c {{ migration_directory }}/old.yml --force"
+  ansible.builtin.command:
+    cmd: "{{ matriarch_command }} store clear -c {{ migration_directory }}/old.yml --force"
+    removes: "{{ migration_directory }}/old.yml"
   throttle: 1
   register: migration_clear
-  changed_when: migration_clear.rc == 0
-  failed_when: migration_clear.rc != 0 and migration_clear.stderr is not search('holds no keys|has not moved away|is active in')
+  changed_when: migration_clear.stdout.endswith('removed')
+  failed_when: migration_clear.rc != 0 and 'holds no keys' not in migration_clear.stderr
   until: "'still holds the leader key' not in migration_clear.stderr"
   retries: "{{ matriarch_timeout | int // 5 }}"
   delay: 5

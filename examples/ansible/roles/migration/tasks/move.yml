@@ -1,8 +1,15 @@
 ---
+- name: Create the directory for the migration's files
+  ansible.builtin.file:
+    path: "{{ migration_directory }}"
+    state: directory
+    owner: postgres
+    mode: "0700"
+
 - name: Keep a copy of the old file and its passwords, with which the old keys are removed
   ansible.builtin.script: keep-old.sh {{ migration_directory }}
   changed_when: true
-  when: not prepare_was_migrating
+  when: migration_is_pending and not prepare_was_migrating
 
 - name: Put the new store's passwords beside it
   ansible.builtin.copy:
