@@ -238,7 +238,7 @@ let package = Package(
         // What every store must do: a product, for the tests of stores that are not ours.
         .target(
             name: "StoreConformance", dependencies: ["ClusterModel", "PluginInterfaces", "TestNetwork"],
-            path: "Tests/StoreConformance", swiftSettings: strict),
+            path: "Tests/Support/StoreConformance", swiftSettings: strict),
         tests(
             "StoreTests",
             [
@@ -266,37 +266,37 @@ let package = Package(
                 "MatriarchMain", "BuiltInPlugins", "AgentConfiguration", "AgentRuntime", "ClusterModel", "ClusterStore",
                 "ConfigurationTree", "HighAvailability", "PluginInterfaces", logging,
             ],
-            path: "Tests/CrashTestAgent", swiftSettings: strict),
-        // The idle members of many clusters, for Tests/Benchmarks/fleet.py.
+            path: "Tests/Support/CrashTestAgent", swiftSettings: strict),
+        // The idle members of many clusters, for Tests/Campaigns/Benchmarks/fleet.py.
         .executableTarget(
             name: "fleet-members",
             dependencies: [
                 "ClusterModel", "ClusterStore", "ConfigurationTree", "HighAvailability", "PluginInterfaces",
                 "ZooKeeperStore", logging,
             ],
-            path: "Tests/Benchmarks/FleetMembers", swiftSettings: strict),
+            path: "Tests/Campaigns/Benchmarks/FleetMembers", swiftSettings: strict),
         tests("FaultTests", ["fault-campaign", "ClusterHarness", "ClusterModel", "TestServers"]),
 
         // What `StoreConformance` needs of the rest: a proxy that simulates a bad network, and waiting.
         .target(
             name: "TestNetwork", dependencies: ["ClusterModel", "LocalCluster", "PluginInterfaces"],
-            path: "Tests/TestNetwork",
+            path: "Tests/Support/TestNetwork",
             swiftSettings: strict),
         // The servers that only tests need.
-        .target(name: "CClusterHarness", path: "Tests/CClusterHarness"),
+        .target(name: "CClusterHarness", path: "Tests/Support/CClusterHarness"),
         .target(
             name: "TestServers",
             dependencies: ["ClusterModel", "PluginInterfaces", "CClusterHarness", "LocalCluster", "TestNetwork"],
-            path: "Tests/TestServers", swiftSettings: strict),
+            path: "Tests/Support/TestServers", swiftSettings: strict),
 
         // Real clusters, and what is done to them.
         .target(
             name: "ClusterHarness", dependencies: ["ClusterModel", "CLibPQ", "CClusterHarness", "TestServers"],
-            path: "Tests/ClusterHarness", swiftSettings: strict),
+            path: "Tests/Support/ClusterHarness", swiftSettings: strict),
         .executableTarget(
             name: "fault-campaign", dependencies: ["ClusterHarness", "ClusterModel", "TestServers", argumentParser],
-            path: "Tests/FaultCampaign", exclude: ["README.md"], swiftSettings: strict),
-        // The fuzzing targets over the inputs that are kept; `Tests/Fuzzing` is a package of its own beside that.
+            path: "Tests/Campaigns/FaultCampaign", exclude: ["README.md"], swiftSettings: strict),
+        // The fuzzing targets over the inputs that are kept; `Tests/Campaigns/Fuzzing` is a package of its own beside that.
         .testTarget(
             name: "CorpusTests",
             dependencies: [
@@ -305,7 +305,7 @@ let package = Package(
                 "AgentRuntime", "RESTServer", "OperatorCLI", "CLibPQ", "ZooKeeperStore", "EtcdStore", "ConsulStore",
                 "EmbeddedStore", "ClusterReports",
                 "BaseBackupReplica", "ScriptHooks", logging,
-            ], path: "Tests/Fuzzing/Targets", swiftSettings: strict),
+            ], path: "Tests/Campaigns/Fuzzing/Targets", swiftSettings: strict),
     ],
     swiftLanguageModes: [.v6]
 )

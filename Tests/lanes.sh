@@ -42,19 +42,19 @@ run_part() {
         "$programs/fault-campaign" --report "$report"
         ;;
     few-faults) "$programs/fault-campaign" --report "$stage/report" --fault takeover-lost-host --fault stall-server --fault isolate-primary-3.0 ;;
-    audit) python3 -B "$ROOT/Tests/Audit/self_test.py" ;;
-    evidence) python3 -B "$ROOT/Tests/Evidence/self_test.py" ;;
-    ansible-filters) python3 -B "$ROOT/Tests/Reference/ansible_filters_test.py" ;;
+    audit) python3 -B "$ROOT/Tests/Campaigns/Audit/self_test.py" ;;
+    evidence) python3 -B "$ROOT/Tests/Tools/Evidence/self_test.py" ;;
+    ansible-filters) python3 -B "$ROOT/Tests/Campaigns/Reference/ansible_filters_test.py" ;;
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;
     demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
     # What PostgreSQL 15 does not have.
     version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests|ownFailoverSlot' ;;
     tenant-3.9) (use_zookeeper_39 "$stage/$1" && suite StoreTests.ZooKeeperTenantTests) ;;
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
-    lint) bash "$ROOT/Tests/Lint/run.sh" ;;
+    lint) bash "$ROOT/Tests/Tools/Lint/lint.sh" ;;
     manual) bash "$ROOT/examples/packages/manual.sh" "$stage/manual" ;;
     seeds) "$programs/matriarch-simulate" --count 100 && "$programs/matriarch-simulate" --lasting --count 50 ;;
-    planted-fit) bash "$ROOT/Tests/Mutations/run.sh" --check ;;
+    planted-fit) bash "$ROOT/Tests/run.sh" planted --check ;;
     plugins-build) bash "$ROOT/examples/custom-plugins/check.sh" --build ;;
     plugins) bash "$ROOT/examples/custom-plugins/check.sh" ;;
     *) suite "$1" ;;

@@ -9,10 +9,10 @@
 #   Tests/run.sh crashes [--events N] [--seed N] ...                    (Tests/run.sh crashes --help)
 #   Tests/run.sh backups [--bin DIR]                                    (scheduled backups with pgBackRest and S3)
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
-#   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/Sanitizers/run.sh --help)
-#   Tests/run.sh versions [13 14 ...]                                  (Tests/Versions/run.sh --help)
-#   Tests/run.sh extras [manual|recipes|kerberos|page|site|hosts|packages|systems]  (Tests/Extras/run.sh --help)
-#   Tests/run.sh fuzz [--target NAME] [--seconds N] [--list]            (Tests/Fuzzing/run.sh --help)
+#   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/run.sh sanitize --help)
+#   Tests/run.sh versions [13 14 ...]                                  (Tests/run.sh versions --help)
+#   Tests/run.sh extras [manual|recipes|kerberos|page|site|hosts|packages|systems]  (Tests/run.sh extras --help)
+#   Tests/run.sh fuzz [--target NAME] [--seconds N] [--list]            (Tests/run.sh fuzz --help)
 #
 #   short    the default: pure, most of stores, the system tests of elections and data, 150 seeds, the demo, and
 #            the linters. The parts run side by side; a system test whose course does not depend on the store uses ZooKeeper
@@ -23,7 +23,7 @@
 #   stores   the tests that start a ZooKeeper, an etcd, a Consul, a PostgreSQL or the guard of their own
 #   system   real clusters of three members on each store, with faults
 #   faults   real faults on real clusters on a ZooKeeper ensemble of three, judged by their clients, with a report and a
-#            picture for each (Tests/FaultCampaign/README.md): a short list of some three minutes
+#            picture for each (Tests/Campaigns/FaultCampaign/README.md): a short list of some three minutes
 #   simulate twenty thousand seeds of the simulator, in a release build; other options are those of matriarch-simulate,
 #            such as --lasting for runs in which one fault is never repaired
 #   upgrade  a living cluster of the previous release becomes one of this release, member by member, and goes back. REF is
@@ -45,7 +45,7 @@
 #   --synchronous M  synchronous_mode of the clusters: true or quorum. Then no fault may lose an acknowledged write
 #   --subscriber N   change the leader N times under a logical subscriber (PostgreSQL 17 or later), instead of the faults;
 #                    with --change KIND, --slot KIND, --seed N and --unmanaged
-#   --profile NAME   plain (the default), or production: the clusters are as sites run them (Tests/Profile/README.md)
+#   --profile NAME   plain (the default), or production: the clusters are as sites run them (Tests/Support/Profile/README.md)
 #   --kerberos       ZooKeeper requires a Kerberos ticket
 #   --report DIR     where the report goes (.build/fault-report)
 #   --loopback       no network namespaces even where the machine allows them: the cuts are not run
@@ -83,13 +83,15 @@ done
 selection=short allow_skip=0 narrowed='' lists=0 zookeeper=3.8
 options=() campaign=()
 case ${1:-} in
-sanitize) exec bash "$ROOT/Tests/Sanitizers/run.sh" "${@:2}" ;;
-versions) exec bash "$ROOT/Tests/Versions/run.sh" "${@:2}" ;;
-extras) exec bash "$ROOT/Tests/Extras/run.sh" "${@:2}" ;;
-sites) exec bash "$ROOT/Tests/Sites/run.sh" "${@:2}" ;;
-audit | archive | crashes | backups) exec bash "$ROOT/Tests/Audit/run.sh" "$@" ;;
-evidence) exec python3 -B "$ROOT/Tests/Evidence/evidence.py" "${@:2}" ;;
-fuzz) exec bash "$ROOT/Tests/Fuzzing/run.sh" "${@:2}" ;;
+sanitize) exec bash "$ROOT/Tests/Tools/Sanitizers/sanitize.sh" "${@:2}" ;;
+versions) exec bash "$ROOT/Tests/Tools/Versions/versions.sh" "${@:2}" ;;
+extras) exec bash "$ROOT/Tests/Campaigns/Extras/extras.sh" "${@:2}" ;;
+sites) exec bash "$ROOT/Tests/Campaigns/Sites/sites.sh" "${@:2}" ;;
+audit | archive | crashes | backups) exec bash "$ROOT/Tests/Campaigns/Audit/campaigns.sh" "$@" ;;
+evidence) exec python3 -B "$ROOT/Tests/Tools/Evidence/evidence.py" "${@:2}" ;;
+fuzz) exec bash "$ROOT/Tests/Campaigns/Fuzzing/fuzz.sh" "${@:2}" ;;
+planted) exec python3 -B "$ROOT/Tests/Campaigns/Mutations/mutate.py" "${@:2}" ;;
+lint) exec bash "$ROOT/Tests/Tools/Lint/lint.sh" ;;
 pure | stores | system | faults | simulate | upgrade | short | long | all)
     selection=$1
     shift

@@ -179,7 +179,7 @@ NEEDS_TO_TEST=(
     'libpostgresql-jdbc-java|[[ -e /usr/share/java/postgresql.jar ]]'
 )
 
-# The production profile (Tests/Profile). The package of pg_cron is that for Debian's own PostgreSQL.
+# The production profile (Tests/Support/Profile). The package of pg_cron is that for Debian's own PostgreSQL.
 NEEDS_PROFILE=(
     'pgbackrest|command -v pgbackrest'
     'postgresql-15-cron|[[ -e $("$(postgres_bin)/pg_config" --pkglibdir)/pg_cron.so ]]'

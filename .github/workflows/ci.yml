@@ -41,7 +41,7 @@ jobs:
             .build/patroni
             .build/lint
             .build/postgresql
-          key: dependencies-${{ hashFiles('Package.swift', 'Tests/setup.sh', 'Tests/Lint/requirements.txt') }}
+          key: dependencies-${{ hashFiles('Package.swift', 'Tests/setup.sh', 'Tests/Tools/Lint/requirements.txt') }}
       - run: .ci/run
 
   # Every step of `Tests/run.sh evidence`, in groups, because a job may take six hours at most. Without the cache, it also

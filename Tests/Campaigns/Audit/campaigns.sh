@@ -1,0 +1,68 @@
+#!/usr/bin/env bash
+# campaigns.sh audit|archive|crashes|backups [OPTION...]
+# Builds Matriarch, unless --bin or MATRIARCH_BIN names a directory with its programs, and runs that campaign.
+set -uo pipefail
+HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+ROOT=$(cd "$HERE/../../.." && pwd)
+# shellcheck source=../../setup.sh
+source "$ROOT/Tests/setup.sh"
+export PYTHONPATH=$ROOT/Tests/Support/Profile
+
+script=$HERE/campaign.py
+if [[ ${1:-} == archive ]]; then script=$HERE/archiving.py; fi
+if [[ ${1:-} == crashes ]]; then script=$HERE/crashes.py; fi
+if [[ ${1:-} == backups ]]; then script=$HERE/backups.py; fi
+programs=${MATRIARCH_BIN:-} options=()
+shift
+while (($#)); do
+    case $1 in
+    --bin)
+        (($# > 1)) || fail_setup '--bin needs a value' 'A directory with matriarch and matriarch-guard.'
+        programs=$2
+        shift
+        ;;
+    --bin=*) programs=${1#*=} ;;
+    *) options+=("$1") ;;
+    esac
+    shift
+done
+set -- ${options[@]+"${options[@]}"}
+
+if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec python3 -B "$script" --help; fi
+((EUID == 0)) || fail_setup 'the campaign needs root' 'Each member runs in namespaces of its own.'
+ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_TO_AUDIT[@]}"
+if [[ " $* " == *' --profile'[\ =]'production '* ]]; then ensure_installed "${NEEDS_PROFILE[@]}"; fi
+python=python3
+if [[ $script == */archiving.py ]]; then
+    ensure_installed 'pgbackrest|command -v pgbackrest' 'barman|command -v barman' 'rsync|command -v rsync' \
+        'python3-yaml|/usr/bin/python3 -c "import yaml"'
+    python=/usr/bin/python3
+fi
+ensure_account
+if [[ -z $programs ]]; then
+    ensure_swift
+    ensure_installed "${NEEDS_TO_BUILD[@]}"
+    heartbeat 'building' build_debug || fail_setup 'the build failed (see above)'
+    programs=$("${SWIFT_BUILD[@]}" --package-path "$ROOT" --show-bin-path)
+fi
+stage=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-programs.XXXXXX")
+trap 'rm -rf "$stage"' EXIT
+stage_programs "$programs" "$stage"
+if [[ $script == */backups.py ]]; then
+    ensure_installed 'python3-yaml|/usr/bin/python3 -c "import yaml"' 'openssl|command -v openssl'
+    command -v micromamba >/dev/null || fail_setup 'micromamba is missing' 'It fetches PostgreSQL 18 and MinIO from conda-forge.'
+    # pgBackRest 2.45 of Debian 12 cannot read PostgreSQL 16 or later.
+    tools=$ROOT/.build/backup-tools
+    as_account test -x "$ROOT" || tools=$stage/tools
+    if [[ ! -e $tools/complete ]]; then
+        rm -rf "$tools"
+        { quiet_heartbeat 'fetching pgBackRest from Debian 13' unpack_foreign "$tools" usr/bin trixie pgbackrest &&
+            quiet_heartbeat 'fetching PostgreSQL 18 and MinIO' \
+                micromamba create -q -y -p "$tools/conda" -c conda-forge postgresql=18 minio-server &&
+            chmod -R a+rX "$tools" && : >"$tools/complete"; } || fail_setup 'the tools could not be fetched (see above)'
+    fi
+    /usr/bin/python3 -B "$script" --bin "$stage" --pg-bin "$tools/conda/bin" --pgbackrest "$tools/usr/bin/pgbackrest" \
+        --minio "$tools/conda/bin/minio" --account "$MATRIARCH_ACCOUNT" "$@"
+    exit
+fi
+"$python" -B "$script" --bin "$stage" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" "$@"

@@ -1,0 +1,84 @@
+"""What the Ansible collection counts as taken away. Needs no hosts and no Ansible."""
+
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "examples/ansible/plugins/filter"))
+from removals import removals  # noqa: E402
+
+CLIENTS = "hostssl app alice 10.1.0.0/24 scram-sha-256"
+MEMBER = ["hostssl replication replicator 10.0.0.3/32 scram-sha-256", "hostssl all all 10.0.0.3/32 scram-sha-256"]
+
+
+def names(present, wanted, members=()):
+    return [one["name"] for one in removals(present, wanted, list(members))]
+
+
+def lost(before, after, members=()):
+    return names({"pg_hba": before}, {"pg_hba": after}, members)
+
+
+class Removals(unittest.TestCase):
+    def test_access_that_stays(self):
+        for after in (
+            [CLIENTS + "  # a comment", "# another"],
+            ["host all all all scram-sha-256"],
+            ["hostssl app,other bob,alice 10.0.0.0 255.0.0.0 scram-sha-256"],
+            ["hostssl app bob all reject", "host all all 10.2.0.0/16 reject", "host all all ::/0 reject", CLIENTS],
+            [CLIENTS, "host all all all reject"],
+        ):
+            self.assertEqual(lost([CLIENTS], after), [], after)
+
+    def test_access_that_is_lost(self):
+        for after in (
+            [],
+            [CLIENTS.replace("/24", "/25")],
+            [CLIENTS.replace("alice", "bob")],
+            [CLIENTS.replace("scram-sha-256", "cert")],
+            [CLIENTS.replace("hostssl", "hostnossl")],
+            [CLIENTS + " clientcert=verify-full"],
+            ["host all all 10.1.0.7/32 reject", CLIENTS],
+            ["host all +staff all reject", CLIENTS],
+            ["host all all ::/0 scram-sha-256"],
+        ):
+            self.assertEqual(len(lost([CLIENTS], after)), 1, after)
+
+    def test_unchanged_rules_lose_nothing(self):
+        rules = ["local all postgres peer", "local all all md5", "host all all 10.1.0.7/32 reject", CLIENTS,
+                 "host all all all reject", "host app bob all trust", "include more.conf"]
+        self.assertEqual(lost(rules, rules), [])
+
+    def test_a_typo_can_be_corrected(self):
+        for right, wrong in (("sha-256", "sha256"), ("hostssl", "hostsl"), ("/24", "/244")):
+            self.assertEqual(lost([CLIENTS.replace(right, wrong)], [CLIENTS]), [], wrong)
+
+    def test_only_a_former_member_loses_its_rules_silently(self):
+        self.assertEqual(lost(MEMBER, []), [])
+        self.assertEqual(len(lost(MEMBER, ["host all all all scram-sha-256"], ["10.0.0.3"])), 1)
+        self.assertEqual(len(lost(MEMBER[1:], [])), 1)
+        self.assertEqual(len(lost([*MEMBER, "host app bob 10.0.0.3/32 md5"], [])), 1)
+
+    def test_another_store(self):
+        present = {"store": {"etcd3": {"hosts": ["a:2379", "10.0.0.2:2379"]}}}
+        for store, expected in (({"etcd3": {"url": "https://a:2479"}}, []),
+                                ({"etcd3": {"hosts": "b:2379,10.0.0.3:2379"}}, ["store:etcd3"]),
+                                ({"consul": {"host": "a"}}, ["store:etcd3"])):
+            self.assertEqual(names(present, {"store": store}), expected)
+
+    def test_a_password_in_a_rule_is_not_shown(self):
+        found = removals({"pg_hba": ['host all all all ldap ldapbindpasswd="very secret"']}, {"pg_hba": []}, [])
+        self.assertEqual([one["name"] for one in found], ["access:host:all:all:all:ldap"])
+        self.assertNotIn("secret", str(found))
+
+    def test_names_in_either_notation(self):
+        present = {"names": "  IP Address:10.0.0.1, IP Address:0:0:0:0:0:0:0:1, DNS:DB.example.com, DNS:old"}
+        self.assertEqual(names(present, {"names": "IP:10.0.0.1,IP:::1,DNS:db.example.com"}), ["name:DNS:old"])
+
+    def test_only_what_the_run_touches_is_compared(self):
+        present = {"version": "0.4.0", "is_newer": "yes", "archive": "/mnt/wal", "names": "DNS:db"}
+        self.assertEqual(names(present, {"version": "0.3.0"}), ["downgrade:0.4.0:0.3.0"])
+        self.assertEqual(names(present, {"archive": ""}), ["archive:/mnt/wal"])
+
+
+unittest.main()

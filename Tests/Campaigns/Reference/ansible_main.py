@@ -1,0 +1,79 @@
+"""The test of the Ansible collection: runs the steps that the command line asks for. Started by reference.sh."""
+
+import collections
+import signal
+import sys
+import time
+
+import ansible_changes as changes
+import ansible_proxies as proxies
+import ansible_site as site
+import ansible_starts as starts
+import ansible_stores as stores
+import ansible_timings as timings
+import hosts
+import options
+
+
+def upgrade_from_repository():
+    """The cluster was installed from the package file."""
+    site.write_inventory(site.with_repository(site.inventory()))
+    return changes.upgrade_package()
+
+
+Step = collections.namedtuple("Step", "name run")
+# The steps up to "replace" need the cluster of "create", and those after "etcd" need its cluster or store.
+STEPS = [
+    Step("other-data", starts.refuse_other_data),
+    Step("create", starts.create),
+    Step("power-cut", timings.measure),
+    Step("calm", timings.stay_calm),
+    Step("again", changes.run_again),
+    Step("refusals", changes.refuse_changes),
+    Step("lockout", changes.refuse_lockout),
+    Step("databases", changes.create_databases),
+    Step("address", proxies.move_address),
+    Step("pgbouncer", proxies.add_pgbouncer),
+    Step("pgbouncer-hold", proxies.hold_clients),
+    Step("pgbouncer-off", proxies.remove_pgbouncer),
+    Step("move", stores.move_to_etcd),
+    Step("move-back", stores.move_back),
+    Step("add", changes.add_member),
+    Step("parameter", changes.change_parameter),
+    Step("package", upgrade_from_repository),
+    Step("downgrade", changes.downgrade_package),
+    Step("credentials", changes.rotate_credentials),
+    Step("remove", changes.remove_member),
+    Step("lost", changes.forget_lost_member),
+    Step("replace", changes.replace_store_host),
+    Step("patroni", starts.replace_patroni),
+    Step("released", starts.upgrade_collection),
+    Step("etcd", starts.create_with_etcd),
+    Step("etcd-power-cut", timings.measure),
+    Step("etcd-calm", timings.stay_calm),
+    Step("etcd-replace", changes.replace_store_host),
+    Step("site", starts.create_with_site_store),
+]
+
+
+def main():
+    chosen = options.parse()
+    steps = options.select(STEPS, chosen.only or ["*"])
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
+    try:
+        if not chosen.resume:
+            site.boot()
+        site.install_collection()
+        with site.serve_repository():
+            for step in steps:
+                start = time.monotonic()
+                print(f"ok: {step.name}: {step.run()} ({time.monotonic() - start:.0f} s)")
+        return 0
+    except hosts.Failure as failure:
+        print(f"FAILED: {failure}")
+        return 1
+    finally:
+        print(f"Logs: {hosts.save_logs('end', hosts=site.EVERY_HOST)}")
+
+
+sys.exit(main())
