@@ -16,6 +16,8 @@ let computing = strict + (isOptimized ? [.unsafeFlags(["-O"])] : [])
 let isLean = Context.environment["MATRIARCH_LEAN_BUILD"] != nil
 let waiting = strict + (isLean ? [.unsafeFlags(["-Onone"], .when(configuration: .release))] : [])
 
+let argumentParserPackage = Package.Dependency.package(
+    url: "https://github.com/apple/swift-argument-parser", from: "1.8.0")
 let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
 let httpClient = Target.Dependency.product(name: "AsyncHTTPClient", package: "async-http-client")
 let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
@@ -30,7 +32,7 @@ let serviceLifecycle = Target.Dependency.product(name: "ServiceLifecycle", packa
 let systemPackage = Target.Dependency.product(name: "SystemPackage", package: "swift-system")
 let subprocess = Target.Dependency.product(name: "Subprocess", package: "swift-subprocess")
 
-func core(
+func module(
     _ name: String, _ dependencies: [Target.Dependency] = [], settings: [SwiftSetting] = strict
 ) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: settings)
@@ -47,6 +49,26 @@ func plugin(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .testTarget(name: name, dependencies: dependencies, swiftSettings: strict)
 }
+
+// The model, the rules, the simulator and their tests. They need no server, and no library for networks.
+let core: [Target] = [
+    .target(name: "CLeaseGuard"),
+    // The version, in C because the guard needs it too.
+    .target(name: "CVersion"),
+    module("ClusterModel", settings: computing),
+    module("HighAvailability", ["ClusterModel", "CVersion"], settings: computing),
+    module("Simulation", ["ClusterModel", "HighAvailability", "CLeaseGuard"], settings: computing),
+    .target(
+        name: "SimulatedCampaigns", dependencies: ["ClusterModel", "HighAvailability", "Simulation", "CLeaseGuard"],
+        path: "Tests/Campaigns/Simulator/SimulatedCampaigns", swiftSettings: strict),
+    .executableTarget(
+        name: "matriarch-simulate",
+        dependencies: ["SimulatedCampaigns", "Simulation", "ClusterModel", "HighAvailability", argumentParser],
+        path: "Tests/Campaigns/Simulator/matriarch-simulate", swiftSettings: strict),
+    tests("ClusterModelTests", ["ClusterModel"]),
+    tests("HighAvailabilityTests", ["HighAvailability", "ClusterModel", "Simulation", "SimulatedCampaigns"]),
+    tests("SimulationTests", ["SimulatedCampaigns", "Simulation", "HighAvailability", "ClusterModel"]),
+]
 
 let package = Package(
     name: "matriarch",
@@ -70,7 +92,7 @@ let package = Package(
         .default(enabledTraits: ["ZooKeeper", "Etcd", "Consul"]),
     ],
     dependencies: [
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0"),
+        argumentParserPackage,
         .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.14.0"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.0"),
@@ -81,52 +103,46 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-system", from: "1.5.0"),
         .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.2", traits: []),
     ],
-    targets: [
+    targets: core + [
         // C: system libraries and the few Linux calls that Swift cannot spell.
         .systemLibrary(
             name: "CLibPQ", path: "Sources/CLibPQ", pkgConfig: "libpq", providers: [.apt(["libpq-dev"])]),
         .systemLibrary(
             name: "CLibYAML", path: "Sources/CLibYAML", pkgConfig: "yaml-0.1", providers: [.apt(["libyaml-dev"])]),
-        .target(name: "CLeaseGuard", path: "Sources/CLeaseGuard"),
         .target(name: "CLocalCluster", path: "Sources/CLocalCluster"),
-        // The version, in C because the guard needs it too.
-        .target(name: "CVersion", path: "Sources/CVersion"),
 
-        // The core, from what a cluster is to what a person sees.
-        core("ClusterModel", settings: computing),
-        core("HighAvailability", ["ClusterModel", "CVersion"], settings: computing),
-        core("Simulation", ["ClusterModel", "HighAvailability", "CLeaseGuard"], settings: computing),
-        core("ConfigurationTree"),
-        core("SystemServices", ["ClusterModel"]),
+        // The product, from the configuration to what a person sees.
+        module("ConfigurationTree"),
+        module("SystemServices", ["ClusterModel"]),
         // Apart from `SystemServices`, so that what needs no TLS or HTTP need not compile NIO and BoringSSL.
-        core("NetworkClients", ["ClusterModel", "SystemServices", httpClient, nioCore, nioHTTP, nioPosix, nioSSL]),
-        core("PluginInterfaces", ["ClusterModel", "ConfigurationTree", "SystemServices", logging]),
-        core(
+        module("NetworkClients", ["ClusterModel", "SystemServices", httpClient, nioCore, nioHTTP, nioPosix, nioSSL]),
+        module("PluginInterfaces", ["ClusterModel", "ConfigurationTree", "SystemServices", logging]),
+        module(
             "AgentConfiguration",
             ["ClusterModel", "SystemServices", "ConfigurationTree", "HighAvailability", "CLibYAML"],
             settings: waiting),
-        core("ClusterStore", ["ClusterModel", "PluginInterfaces"]),
-        core(
+        module("ClusterStore", ["ClusterModel", "PluginInterfaces"]),
+        module(
             "ChildProcesses",
             [
                 "ClusterModel", "SystemServices", "ConfigurationTree", "PluginInterfaces", subprocess, systemPackage,
                 logging,
             ]),
-        core("PostgresControl", ["ClusterModel", "SystemServices", "PluginInterfaces", "CLibPQ", logging]),
-        core(
+        module("PostgresControl", ["ClusterModel", "SystemServices", "PluginInterfaces", "CLibPQ", logging]),
+        module(
             "PeerClient",
             [
                 "ClusterModel", "HighAvailability", "SystemServices", "NetworkClients", "PluginInterfaces", httpClient,
                 nioCore, nioHTTP, nioPosix, nioSSL, logging,
             ]),
-        core("LeaseGuard", ["ClusterModel", "SystemServices", "CLeaseGuard", logging]),
+        module("LeaseGuard", ["ClusterModel", "SystemServices", "CLeaseGuard", logging]),
         // Processes and store servers on one machine: for `matriarch demo` and the tests.
-        core("LocalCluster", ["ClusterModel", "SystemServices", "CLocalCluster"], settings: waiting),
+        module("LocalCluster", ["ClusterModel", "SystemServices", "CLocalCluster"], settings: waiting),
         // Plain C. The flag keeps the linker from adding Swift's runtime, which would cost the guard its small locked memory.
         .executableTarget(
             name: "matriarch-guard", dependencies: ["CLeaseGuard", "CVersion"], path: "Sources/matriarch-guard",
             linkerSettings: [.unsafeFlags(["-enable-experimental-feature", "Embedded"])]),
-        core(
+        module(
             "AgentRuntime",
             [
                 "ClusterModel", "SystemServices", "HighAvailability", "PluginInterfaces", "AgentConfiguration",
@@ -140,29 +156,26 @@ let package = Package(
                 hummingbirdCore, httpTypes, nioCore, nioHTTP, nioPosix, nioSSL, logging, serviceLifecycle,
             ], resources: ["html", "css", "js"].map { .embedInCode("Page/page.\($0)") }, swiftSettings: strict),
         // What the members report, explained for operators: the page's back end, the rule codes and what-if.
-        core(
+        module(
             "ClusterReports",
             [
                 "ClusterModel", "HighAvailability", "Simulation", "AgentConfiguration", "ChildProcesses", "PeerClient",
                 "PluginInterfaces",
             ], settings: waiting),
-        core(
+        module(
             "OperatorCLI",
             [
                 "ClusterModel", "SystemServices", "HighAvailability", "Simulation", "AgentConfiguration",
                 "ConfigurationTree", "ClusterStore", "ChildProcesses", "LeaseGuard", "LocalCluster", "PluginInterfaces",
                 "PeerClient", "PostgresControl", "ClusterReports", argumentParser, logging,
             ], settings: waiting),
-        core(
+        module(
             "MatriarchMain",
             [
                 "ClusterModel", "SystemServices", "HighAvailability", "PluginInterfaces", "AgentConfiguration",
                 "ClusterStore", "PostgresControl", "PeerClient", "LeaseGuard", "AgentRuntime", "RESTServer",
                 "OperatorCLI", "ChildProcesses", "ClusterReports", argumentParser, logging, serviceLifecycle,
             ]),
-        .executableTarget(
-            name: "matriarch-simulate",
-            dependencies: ["Simulation", "ClusterModel", "HighAvailability", argumentParser], swiftSettings: strict),
         .executableTarget(
             name: "matriarch", dependencies: ["MatriarchMain", "BuiltInPlugins"], swiftSettings: strict),
 
@@ -208,9 +221,6 @@ let package = Package(
             path: "Plugins/BuiltIn", swiftSettings: strict),
 
         // Tests, one folder per target.
-        tests("ClusterModelTests", ["ClusterModel"]),
-        tests("HighAvailabilityTests", ["HighAvailability", "ClusterModel", "Simulation"]),
-        tests("SimulationTests", ["Simulation", "HighAvailability", "ClusterModel"]),
         tests(
             "AgentConfigurationTests",
             ["AgentConfiguration", "ConfigurationTree", "ClusterModel", "HighAvailability", "Simulation"]),
@@ -309,3 +319,11 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
+
+// `Tests/run.sh rules` and the planted faults build only the core.
+if Context.environment["MATRIARCH_CORE_ONLY"] != nil {
+    package.products = []
+    package.traits = []
+    package.dependencies = [argumentParserPackage]
+    package.targets = core
+}

@@ -68,7 +68,8 @@ SWIFT_BUILD=(env SWIFT_DETERMINISTIC_HASHING=1 MATRIARCH_LEAN_BUILD=1)
 SWIFT_BUILD+=(GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4000:glibc.malloc.top_pad=67108864 swift build)
 # Without what only a debugger needs, and without the compiler's checks of itself. The machine code is the same.
 LEAN_BUILD=(-debug-info-format none -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify)
-SWIFT_RELEASE_BUILD=("${SWIFT_BUILD[@]}" "${LEAN_BUILD[@]}" -c release)
+SWIFT_PLAIN_BUILD=("${SWIFT_BUILD[@]}" "${LEAN_BUILD[@]}")
+SWIFT_RELEASE_BUILD=("${SWIFT_PLAIN_BUILD[@]}" -c release)
 # What a plain `swift build` has built stays as it is. Otherwise the rules are optimized, because their tests compute.
 is_lean=0
 if [[ ${CI:-} == true ]] || ! grep -qs '"-g"' "$ROOT"/.build/{debug,plugin-tools}.yaml; then
@@ -88,6 +89,15 @@ build_debug() {
 
 # build_release OPTION...: `swift build -c release`.
 build_release() { build_with_headers -O2 "$ROOT/.build/standard.pch" "${SWIFT_RELEASE_BUILD[@]}" --package-path "$ROOT" "$@"; }
+
+# build_core OPTION...: only the model, the rules, the simulator and their tests, into $CORE/.build. The package is reached
+# through links, so that this build leaves the Package.resolved and the objects of the whole package alone.
+CORE=$ROOT/.build/core
+SWIFT_CORE_BUILD=(env MATRIARCH_CORE_ONLY=1 "${SWIFT_PLAIN_BUILD[@]}")
+build_core() {
+    mkdir -p "$CORE" && ln -sf -t "$CORE" "$ROOT"/{Package.swift,Sources,Tests} &&
+        "${SWIFT_CORE_BUILD[@]}" --package-path "$CORE" "$@"
+}
 
 # build_demo OPTION...: the fastest first build, into $DEMO_BUILD/release. The release configuration compiles each module
 # in one piece and writes no index, and here it does not optimize. After a change it is slower than a debug build.

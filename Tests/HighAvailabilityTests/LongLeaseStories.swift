@@ -1,4 +1,5 @@
 import ClusterModel
+import SimulatedCampaigns
 import Simulation
 import Testing
 

@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import HighAvailability
+import SimulatedCampaigns
 import Simulation
 import Testing
 

@@ -1,5 +1,6 @@
 import ClusterModel
 import HighAvailability
+import SimulatedCampaigns
 import Simulation
 import Testing
 

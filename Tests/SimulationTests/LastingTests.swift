@@ -1,4 +1,5 @@
 import HighAvailability
+import SimulatedCampaigns
 import Simulation
 import Testing
 

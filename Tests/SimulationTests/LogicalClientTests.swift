@@ -1,3 +1,4 @@
+import SimulatedCampaigns
 import Simulation
 import Testing
 

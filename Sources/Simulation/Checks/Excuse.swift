@@ -1,5 +1,3 @@
-import Glibc
-
 /// A reason for which a check lets something pass that it would otherwise report. The raw value describes it.
 ///
 /// Every use is counted, and a campaign of `matriarch-simulate` fails if an excuse is used far more often than recorded.
@@ -69,49 +67,12 @@ package enum Excuse: String, CaseIterable, Sendable {
     case noMajority = "a failover needs an order, because too few members answer for failsafe_majority"
 }
 
-/// In how many runs of a campaign each excuse was used.
-package struct ExcuseCounts: Sendable {
-    /// By this factor the share of the runs with an excuse may grow.
-    private static let tolerance = 1.5
-    /// How likely it is at most that chance alone makes an excuse exceed its ceiling.
-    private static let chance = 1e-6
-
-    package private(set) var runs: Int
-    package private(set) var uses: [Excuse: Int]
-
-    package init(runs: Int = 0, _ uses: [Excuse: Int] = [:]) {
-        (self.runs, self.uses) = (runs, uses)
-    }
-
-    package mutating func add(run excuses: [Excuse: Int]) {
-        runs += 1
-        for excuse in excuses.keys { uses[excuse, default: 0] += 1 }
-    }
-
-    /// The excuses that these runs have used far more often than the recorded ones.
-    ///
-    /// Both counts are samples. If the share has grown by just the tolerance, each use in either falls into this one with
-    /// the probability `expected`. Chernoff's bound limits the chance that so many do, whatever the numbers of runs are.
-    package func exceeding(_ recorded: ExcuseCounts) -> [Excuse] {
-        let weight = Self.tolerance * Double(runs)
-        let expected = weight / (weight + Double(recorded.runs))
-        return Excuse.allCases.filter { excuse in
-            let (now, before) = (Double(uses[excuse] ?? 0), Double(recorded.uses[excuse] ?? 0))
-            guard now > expected * (now + before) else { return false }
-            func surprise(_ count: Double, _ probability: Double) -> Double {
-                count == 0 ? 0 : count * log(count / (now + before) / probability)
-            }
-            return surprise(now, expected) + surprise(before, 1 - expected) > -log(Self.chance)
-        }
-    }
-}
-
 extension SimulatedCluster {
     /// Counts one use of an excuse.
-    func excuse(_ excuse: Excuse) { excuses[excuse, default: 0] += 1 }
+    package func excuse(_ excuse: Excuse) { excuses[excuse, default: 0] += 1 }
 
     /// Returns whether the excuse applies, and counts it if so. Call it only when the check would otherwise fail.
-    func isExcused(_ excuse: Excuse, if applies: Bool) -> Bool {
+    package func isExcused(_ excuse: Excuse, if applies: Bool) -> Bool {
         if applies { self.excuse(excuse) }
         return applies
     }

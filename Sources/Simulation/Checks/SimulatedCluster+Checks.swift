@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 import HighAvailability
 
 /// The term of a leader that its standbys have ended. It may accept writes, but must not complete them.
@@ -133,5 +133,5 @@ extension SimulatedCluster {
 
 extension ModelStore {
     /// The term that the leader key stands for.
-    var leaderTerm: Fence? { leader.map { Fence(era: era, number: $0.version.created) } }
+    package var leaderTerm: Fence? { leader.map { Fence(era: era, number: $0.version.created) } }
 }

@@ -2,10 +2,10 @@ import ClusterModel
 import HighAvailability
 
 /// The writes that clients were told are safe: the highest acknowledged position on each branch.
-struct AcknowledgedWrites {
+package struct AcknowledgedWrites {
     /// The highest position acknowledged on each branch, when, and whether synchronous standbys had it by then.
     var highest: [Int: (lsn: LSN, at: Instant, isSynchronous: Bool)] = [:]
-    var count = 0
+    package var count = 0
     var lostBytes: UInt64 = 0
     /// When an operator changed `synchronous_mode`. Nil once a primary has made commits wait since.
     var modeChangedAt: Instant?
@@ -137,6 +137,21 @@ extension SimulatedCluster {
         }
         tally["promotions", default: 0] += 1
         digest?.note(now, member.name, "promoted", "\(postgres.branch.timeline) \(postgres.lsn)")
+    }
+
+    /// Whether no member can know that this one lacks commits: some data has gone back since they were acknowledged, and it
+    /// has all WAL that the store knows of.
+    func restoreHidesLoss(since acknowledgedAt: Instant, from member: SimulatedMember) -> Bool {
+        all.contains { $0.wentBackAt.map { $0 >= acknowledgedAt } == true } && hasPublishedWAL(member)
+    }
+
+    /// Whether a member has the published WAL that it needs to lead, or only to vote.
+    package func hasPublishedWAL(_ member: SimulatedMember, toLead: Bool = true) -> Bool {
+        guard let published = store.status?.value.acknowledged else { return true }
+        let needed = max(toLead ? published.position : .zero, published.confirmed[member.name] ?? .zero)
+        let postgres = member.postgres
+        if postgres.branch.timeline == published.timeline { return postgres.lsn >= needed }
+        return postgres.past.last { $0.branch.timeline == published.timeline }?.end ?? .zero >= needed
     }
 }
 

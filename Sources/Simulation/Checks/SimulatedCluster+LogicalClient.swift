@@ -3,11 +3,8 @@ import HighAvailability
 
 /// The guarantees for a logical replication client: every leader has what it has received, and no standby delays it for long.
 extension SimulatedCluster {
-    /// The time to detect a standby that is lost or stands still, and five seconds to remove it.
-    private static let longestClientDelay: Duration = .seconds(2 + 5)
-
     /// Gives all members PostgreSQL 18. Asynchronous mode requires the setting, and the synchronous modes imply it.
-    func manageStandbySlots(explicitly: Bool) {
+    package func manageStandbySlots(explicitly: Bool) {
         for member in all {
             member.postgres.version = 180_001
             member.postgres.standbySlots = ModelStandbySlots()
@@ -32,7 +29,7 @@ extension SimulatedCluster {
     }
 
     /// The members that the store allows to lead; nil if it allows all.
-    var admittedMembers: [SimulatedMember]? {
+    package var admittedMembers: [SimulatedMember]? {
         guard let sync = store.sync?.value, let configuration = store.configuration?.value else { return nil }
         if ClusterMode(configuration: configuration).isSynchronous {
             return sync.isEmpty ? nil : all.filter { sync.admits($0.name) }
@@ -42,12 +39,14 @@ extension SimulatedCluster {
     }
 
     /// The primary that holds the leader key.
-    var leadingPrimary: SimulatedMember? { all.first { $0.postgres.run?.isPrimary == true && holdsLeaderKey($0) } }
+    package var leadingPrimary: SimulatedMember? {
+        all.first { $0.postgres.run?.isPrimary == true && holdsLeaderKey($0) }
+    }
 
     // MARK: - Safety
 
     /// The client reads what the primaries let it have, and the leader must have all of that.
-    func checkLogicalClient() {
+    package func checkLogicalClient() {
         guard var client = logicalClient else { return }
         for source in all where source.canAcknowledge { read(from: source, &client) }
         if let leader = leadingPrimary { judge(leader, &client) }
@@ -103,54 +102,5 @@ extension SimulatedCluster {
         return admitted.allSatisfy {
             client.isCovered(by: $0.postgres) && ($0 === leader || value.names.contains($0.name))
         }
-    }
-
-    // MARK: - Liveness
-
-    /// In a healthy cluster the client is up to date, the standbys are eligible, and the configuration stays as it is.
-    func judgeSettledLogicalClient(_ living: [SimulatedMember]) {
-        let took = run(until: { $0.isLogicalClientSettled(living) || !$0.violations.isEmpty }, within: .seconds(60))
-        guard took != nil else {
-            return complain(
-                "the logical client is behind or a standby is ineligible in a healthy cluster: "
-                    + "synchronized_standby_slots is '\(leadingPrimary?.postgres.standbySlots?.inEffect ?? "")', "
-                    + "/sync is \(store.sync?.value.storedValue().serialized() ?? "absent")")
-        }
-        let (term, before) = (store.leaderTerm, living.map { $0.counts["startJob", default: 0] })
-        run(for: .seconds(6))
-        // A quorum that still grows takes a few steps for each standby.
-        for (member, jobs) in zip(living, before) where member.counts["startJob", default: 0] > jobs + living.count {
-            if isExcused(.leaderChangedLate, if: store.leaderTerm != term) { return }
-            complain("\(member.name) keeps reloading its configuration in a healthy cluster")
-        }
-    }
-
-    private func isLogicalClientSettled(_ living: [SimulatedMember]) -> Bool {
-        guard let client = logicalClient, client.gap == nil, let leader = leadingPrimary, isHealthy(living),
-            client.has(leader.postgres.lsn, of: leader.postgres), let admitted = admittedMembers
-        else { return false }
-        if leader.settings.synchronous.isOn { return admitted.count > 1 }
-        return living.allSatisfy { member in
-            member.settings.tags.isNoFailover || member !== leader && member.postgres.run?.upstream != leader.name
-                || admitted.contains { $0 === member }
-        }
-    }
-
-    /// A standby has just been lost or has stopped receiving WAL. The client must continue without it, unless commits wait too.
-    func judgeLogicalClientContinues(without standby: SimulatedMember) {
-        guard let leader = leadingPrimary else { return }
-        let term = store.leaderTerm
-        clientsWrite(100)
-        let position = leader.postgres.lsn
-        // If commits wait for several standbys, their number is lowered first, in a step of its own.
-        let limit = Self.longestClientDelay + .seconds(leader.settings.synchronous.count > 1 ? 2 : 0)
-        let took = run(
-            until: { $0.logicalClient?.has(position, of: leader.postgres) == true || !$0.violations.isEmpty },
-            within: limit)
-        guard took == nil, !isExcused(.leaderChangedLate, if: store.leaderTerm != term) else { return }
-        let mayWait =
-            leader.settings.synchronous.isStrict || leader.settings.synchronous.isZoneStrict || !standby.isHostDown
-        if isExcused(.clientWaitsWithCommits, if: mayWait && !isAcknowledged(by: leader)) { return }
-        complain("the logical client still waits for \(standby.name) after \(limit.milliseconds) ms")
     }
 }

@@ -9,12 +9,12 @@ extension SimulatedCluster {
     }
 
     /// Whether a restore is committed from which this member's data does not descend.
-    func lacksRestore(_ member: SimulatedMember) -> Bool {
+    package func lacksRestore(_ member: SimulatedMember) -> Bool {
         restoredBranch.map { member.postgres.end(ofBranch: $0.number) == .zero } ?? false
     }
 
     /// No number is used twice. A store that lost its data has no records of promotions, and the terms tell the timelines apart.
-    func judgeNumber(of branch: ModelPostgres.Branch, madeOn node: SimulatedMember) {
+    package func judgeNumber(of branch: ModelPostgres.Branch, madeOn node: SimulatedMember) {
         if let other = makers[branch.timeline], other != branch.number,
             !isExcused(.lostPromotionRecord, if: exchangedAt != .distantPast)
         {

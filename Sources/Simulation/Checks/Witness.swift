@@ -1,21 +1,21 @@
-import ClusterModel
-import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 /// What one instance of an agent was told, and what it has asked for.
 ///
 /// Where a promise depends on what a member can know, the checks consult this record. They never ask the state machine,
 /// because a machine that has forgotten something would excuse itself.
-struct Witness {
+package struct Witness {
     // MARK: - What it was told
 
     /// The newest term in its files, in a view of the store, or of its own.
-    private(set) var newestTerm = Fence.none
+    package private(set) var newestTerm = Fence.none
     /// Whether the last configuration that it has read pauses the cluster.
-    private(set) var isPaused = false
+    package private(set) var isPaused = false
     /// Whether the leader's member key said that it is paused, when this member last read it.
-    private(set) var isLeaderPaused = false
+    package private(set) var isLeaderPaused = false
     /// Whether it has read the cluster's system identifier in the store.
-    private(set) var hasSeenCluster = false
+    package private(set) var hasSeenCluster = false
     /// When it last lost its connection to the store. An answer to an earlier request may be outdated.
     private var disconnectedAt = Instant.distantPast
     /// Whether the last sample of its PostgreSQL showed a standby.
@@ -23,15 +23,15 @@ struct Witness {
     /// When the last grant that another member has given it expires, by its own clock.
     private(set) var grantedUntil = Instant.distantPast
     /// The leader in its last view of the store.
-    private(set) var leader: String?
+    package private(set) var leader: String?
     /// The timeline of the restore that is in force in that view.
     private(set) var restoredTimeline: Timeline?
     /// Whom a leader has named as its successor, until it says otherwise or another term begins.
-    private(set) var handover: (leader: String, notice: HandoverNotice)?
+    package private(set) var handover: (leader: String, notice: HandoverNotice)?
     /// Whether an operator has asked it to reinitialize its data.
     private(set) var wasAskedToReinitialize = false
     /// How often PostgreSQL has exited on a part of a timeline with the present data.
-    private(set) var exits = 0
+    package private(set) var exits = 0
     /// Whether a rewind of the present data has failed.
     private(set) var hasFailedRewind = false
     /// The failover for a crash in its last view of the store.
@@ -43,21 +43,21 @@ struct Witness {
     // MARK: - What it has asked for
 
     /// The term for which it has given its guard a deadline, until it ends that term.
-    private(set) var term: Fence?
+    package private(set) var term: Fence?
     /// Whether it has asked for PostgreSQL to be stopped since that term began.
     private(set) var isStopping = false
     /// Its last transaction to take the leader key, until it gives the key up.
-    private(set) var claim: (id: EffectID, session: SessionID?, isAnswered: Bool)?
+    package private(set) var claim: (id: EffectID, session: SessionID?, isAnswered: Bool)?
     /// The promotions that were part of that transaction.
     private(set) var announced: PromotionRecords?
     /// Its last request to renew the lease, if it was sent during the present term.
     private(set) var renewal: EffectID?
     /// The record of grants that it found at its start, or has written since.
-    private(set) var grants: GrantRecord?
+    package private(set) var grants: GrantRecord?
     /// The store to which it has sent a cut-over, until that migration ends.
-    private(set) var cutOverFrom: Int?
+    package private(set) var cutOverFrom: Int?
     /// Whether it has logged that the key `failsafe` does not list it.
-    private(set) var hasReportedUnlisted = false
+    package private(set) var hasReportedUnlisted = false
 
     /// - Parameter home: the store that the member uses, as its connections number it.
     mutating func note(_ event: Event, home: Int, at now: Instant) {

@@ -1,9 +1,9 @@
-import ClusterModel
+package import ClusterModel
 import HighAvailability
 
 /// Segments, their status files and the archiver, in clusters that have ``walArchive``.
 extension SimulatedCluster {
-    func beginArchiving(_ archive: ModelArchive) {
+    package func beginArchiving(_ archive: ModelArchive) {
         walArchive = archive
         var round = 0
         func tick() {
@@ -19,7 +19,7 @@ extension SimulatedCluster {
         tick()
     }
 
-    func walSurvey(_ node: SimulatedMember) -> WALSurvey {
+    package func walSurvey(_ node: SimulatedMember) -> WALSurvey {
         let postgres = node.postgres
         let steps = postgres.past.map { TimelineAncestry.Step(timeline: $0.branch.timeline, switchpoint: $0.end) }
         var survey = WALSurvey(

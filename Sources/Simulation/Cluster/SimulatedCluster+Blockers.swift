@@ -1,20 +1,27 @@
-import ClusterModel
-import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 /// The replay of a standby that lags behind what it has received.
-struct ModelReplay: Hashable {
+package struct ModelReplay: Hashable {
     /// Bytes per millisecond. Real servers replay between a fifth and five times as fast.
     static let rate: UInt64 = 50 << 10
 
     /// Where replay stood at `since`.
-    var from: LSN
-    var since: Instant
-    var wait: ReplayWait?
-    var isPaused = false
+    package var from: LSN
+    package var since: Instant
+    package var wait: ReplayWait?
+    package var isPaused: Bool
+
+    package init(from: LSN, since: Instant, wait: ReplayWait? = nil, isPaused: Bool = false) {
+        self.from = from
+        self.since = since
+        self.wait = wait
+        self.isPaused = isPaused
+    }
 
     var standsStill: Bool { wait != nil || isPaused }
 
-    func position(at now: Instant, received: LSN) -> LSN {
+    package func position(at now: Instant, received: LSN) -> LSN {
         if standsStill { return min(from, received) }
         return min(received, LSN(from.bytes + Self.rate * UInt64(clamping: (now - since).milliseconds)))
     }
@@ -36,12 +43,12 @@ extension ModelPostgres {
 /// Queries, WAL clients and archives that hold up a promotion or a shutdown.
 extension SimulatedCluster {
     /// A report on this standby blocks replay from now on.
-    func blockReplay(on node: SimulatedMember, backlog: UInt64 = 0, by backend: Backend) {
+    package func blockReplay(on node: SimulatedMember, backlog: UInt64 = 0, by backend: Backend) {
         let from = LSN(node.postgres.lsn.bytes - min(backlog, node.postgres.lsn.bytes))
         node.postgres.run?.replay = ModelReplay(from: from, since: now, wait: ReplayWait(.lock, backends: [backend]))
     }
 
-    func signalBackends(_ node: SimulatedMember, cancel: [Int32], terminate: [Int32]) {
+    package func signalBackends(_ node: SimulatedMember, cancel: [Int32], terminate: [Int32]) {
         guard !node.isServerFrozen, var run = node.postgres.run else { return }
         for successor in all where successor.namedBy == node.name && terminate.contains(senderID(of: successor)) {
             guard reachable(node, successor), !successor.isFrozen, successor.hasMachine,
@@ -62,13 +69,13 @@ extension SimulatedCluster {
         node.postgres.run = run
     }
 
-    func resumeReplay(_ node: SimulatedMember) {
+    package func resumeReplay(_ node: SimulatedMember) {
         guard node.postgres.run?.replay?.isPaused == true else { return }
         node.postgres.run?.replay?.isPaused = false
         node.postgres.run?.replay?.since = now
     }
 
-    func askArchive(_ node: SimulatedMember, _ id: EffectID, _ timeline: Timeline, within limit: Duration) {
+    package func askArchive(_ node: SimulatedMember, _ id: EffectID, _ timeline: Timeline, within limit: Duration) {
         let hangs = node.postgres.hangingCommand == .restore
         let hasTimeline = !hangs && node.postgres.archive?.contains(timeline) == true
         deliver(node, .archiveAsked(id, hasTimeline: hasTimeline), after: hangs ? limit : .milliseconds(30))
@@ -87,7 +94,9 @@ extension SimulatedCluster {
     }
 
     /// The process ID of the WAL sender that serves this standby.
-    func senderID(of standby: SimulatedMember) -> Int32 { Int32(1000 + (all.firstIndex { $0 === standby } ?? 0)) }
+    package func senderID(of standby: SimulatedMember) -> Int32 {
+        Int32(1000 + (all.firstIndex { $0 === standby } ?? 0))
+    }
 
     /// A shutdown does not begin its checkpoint until the clients that do not confirm are gone.
     func waitForSenders(_ node: SimulatedMember, since: Instant, _ done: @escaping () -> Void) {

@@ -1,9 +1,9 @@
-import ClusterModel
-import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 /// Performs the machines' effects, as the runtime does in production.
 extension SimulatedCluster {
-    func begin(_ node: SimulatedMember, _ effect: Effect) {
+    package func begin(_ node: SimulatedMember, _ effect: Effect) {
         // Simulated members take only `standby_cluster` from the store, and only if their agents can change it.
         if case .applyConfiguration(let configuration, _) = effect {
             guard otherSite != nil else { return }
@@ -207,7 +207,7 @@ extension SimulatedCluster {
         }
     }
 
-    func commit(
+    package func commit(
         _ node: SimulatedMember, _ id: EffectID, _ change: ClusterChange, _ place: Int, _ sender: StoreLinkID,
         _ fault: Mishap?, tellsVersions: Bool = false
     ) {
@@ -330,7 +330,7 @@ extension Effect {
         return Mirror(reflecting: self).children.first?.label ?? "\(self)"
     }
 
-    var identifier: EffectID? {
+    package var identifier: EffectID? {
         switch self {
         case .store(_, let effect): effect.identifier
         case .startJob(let id, _), .persistMarker(let id, _), .persistGrant(let id, _),

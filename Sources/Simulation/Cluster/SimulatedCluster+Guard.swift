@@ -1,12 +1,12 @@
-import CLeaseGuard
-import ClusterModel
-import HighAvailability
+package import CLeaseGuard
+package import ClusterModel
+package import HighAvailability
 
 /// The guards of the members. They run the rules of the real one; here is only what carries them out.
 extension SimulatedCluster {
     // MARK: - What the agent wants
 
-    func arm(
+    package func arm(
         _ node: SimulatedMember, _ fence: Fence, _ deadlines: LeaseDeadlines, succeeds: Bool = false,
         shortens: Bool = false
     ) {
@@ -20,7 +20,7 @@ extension SimulatedCluster {
         }
     }
 
-    func endTerm(_ node: SimulatedMember) {
+    package func endTerm(_ node: SimulatedMember) {
         guard node.guardian.isUp else { return }
         node.guardian.endPage()
         readPage(node)
@@ -67,7 +67,7 @@ extension SimulatedCluster {
 
     /// Tells a guard that runs what has happened, or asks it. Returns why it refuses.
     @discardableResult
-    func ask(
+    package func ask(
         _ node: SimulatedMember, _ kind: mg_event_kind, _ mode: mg_mode = MG_MODE_NONE, _ fence: Fence? = nil,
         lasting duration: Duration = .zero
     ) -> String? {

@@ -87,6 +87,18 @@ extension SimulatedCluster {
         if node.job?.job.stopsRunningServer == true, node.postgres.hangsInStop { return .shuttingDown(flushed: nil) }
         return node.postgres.run?.isReady == true ? .answered(flushed: position, isAwaited: false) : .noAnswer
     }
+
+    /// Tells an agent what it measures on its host: the free space, and whether the watchdog works.
+    package func reportHost(of node: SimulatedMember) {
+        if node.settings.minimumFreeSpace > 0 {
+            let least = min(node.settings.minimumFreeSpace, 1 << 56)
+            let bytes = node.isShortOfSpace ? least / 2 : least * 10
+            deliverInOrder(node, .diskMeasured([FreeSpace(path: "/data", bytes: bytes, holdsWAL: true)]))
+        }
+        if node.settings.requiresWatchdog {
+            deliverInOrder(node, .watchdogChecked(node.isWatchdogBroken ? "no such device" : nil))
+        }
+    }
 }
 
 extension Job {

@@ -1,9 +1,9 @@
-import ClusterModel
-import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 /// Failsafe by majority: candidates ask members to turn away, and what those promise.
 extension SimulatedCluster {
-    func askToTurnAway(
+    package func askToTurnAway(
         _ node: SimulatedMember, _ id: EffectID, _ peers: [PeerAddress], _ request: TurnAwayRequest, _ within: Duration
     ) {
         tally["canvasses", default: 0] += 1
@@ -11,7 +11,7 @@ extension SimulatedCluster {
     }
 
     /// Whether as many members as the list asks for are bound until then by their grants to this one.
-    func isBacked(_ member: SimulatedMember, by list: FailsafeList, until end: Instant) -> Bool {
+    package func isBacked(_ member: SimulatedMember, by list: FailsafeList, until end: Instant) -> Bool {
         let bound = list.members.keys.count { $0 == member.name || member.round?.granted[$0].map { $0 >= end } == true }
         return bound == list.members.count || list.majorityLeader == member.name && bound * 2 > list.members.count
     }

@@ -199,7 +199,7 @@ extension SimulatedCluster {
     // MARK: - Guard and server processes
 
     /// Stops the guard's process. Its own timer ends it, and PostgreSQL with it, unless the agent is faster.
-    func freezeGuard(_ node: SimulatedMember) {
+    package func freezeGuard(_ node: SimulatedMember) {
         guard node.guardian.isUp, !node.isGuardFrozen else { return }
         node.isGuardFrozen = true
         watchFrozenGuard(node)
@@ -227,14 +227,14 @@ extension SimulatedCluster {
         }
     }
 
-    func thawGuard(_ node: SimulatedMember) {
+    package func thawGuard(_ node: SimulatedMember) {
         guard node.isGuardFrozen else { return }
         node.isGuardFrozen = false
         catchUp(node)
     }
 
     /// The guard dies. The death signal ends PostgreSQL, and the agent starts another guard.
-    func killGuard(_ node: SimulatedMember) {
+    package func killGuard(_ node: SimulatedMember) {
         guard node.guardian.isUp, !node.isHostDown else { return }
         node.isGuardFrozen = false
         node.guardian = ModelGuard()
@@ -274,13 +274,13 @@ extension SimulatedCluster {
     }
 
     /// Stops all PostgreSQL processes. The guard runs, and kills them at K.
-    func freezeServer(_ node: SimulatedMember) {
+    package func freezeServer(_ node: SimulatedMember) {
         guard node.postgres.run != nil else { return }
         watchHealth(node)
         node.isServerFrozen = true
     }
 
-    func thawServer(_ node: SimulatedMember) {
+    package func thawServer(_ node: SimulatedMember) {
         guard node.isServerFrozen else { return }
         node.isServerFrozen = false
         // The guard's SIGQUIT is pending. Other servers are judged as if they ignored it, because their lease has room for that.
@@ -368,7 +368,7 @@ extension SimulatedCluster {
         for member in all where member.storeReachable { joinStore(member) }
     }
 
-    func reachable(_ a: SimulatedMember, _ b: SimulatedMember) -> Bool {
+    package func reachable(_ a: SimulatedMember, _ b: SimulatedMember) -> Bool {
         !a.isHostDown && !b.isHostDown && !a.isolated.contains(b.name) && !b.isolated.contains(a.name)
             && !a.deafTo.contains(b.name) && !b.deafTo.contains(a.name) && !a.isHostPaused && !b.isHostPaused
     }

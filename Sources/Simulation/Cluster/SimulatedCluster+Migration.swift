@@ -1,10 +1,10 @@
-import ClusterModel
-import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 /// Migrations to another store.
 extension SimulatedCluster {
     /// A member starts to use the next store.
-    func changeStores(_ node: SimulatedMember, _ id: String, keepingSession keeps: Bool) {
+    package func changeStores(_ node: SimulatedMember, _ id: String, keepingSession keeps: Bool) {
         let number = node.home + 1
         if keeps { endSession(node, node.home, false) }
         node.home = number
@@ -21,7 +21,7 @@ extension SimulatedCluster {
     }
 
     /// The migration record on this member's disk.
-    func record(of node: SimulatedMember) -> MigrationRecord? {
+    package func record(of node: SimulatedMember) -> MigrationRecord? {
         if let prepared = node.prepared, prepared.number == node.home + 1 {
             return MigrationRecord(id: prepared.id, isOver: false, isConfigured: node.isPreparedConfigured)
         }
@@ -47,7 +47,7 @@ extension SimulatedCluster {
         start(node)
     }
 
-    func isCutOver(_ change: ClusterChange) -> Bool {
+    package func isCutOver(_ change: ClusterChange) -> Bool {
         change.writes.contains { write in
             if case .putMigration(let mark?) = write { mark.state == .moved } else { false }
         }
@@ -58,11 +58,11 @@ extension SimulatedCluster {
         guard let trial = cutOverTrial, !isHealed else { return nil }
         cutOverTrial = nil
         tally["late cut-overs", default: 0] += 1
-        if trial.choice % 2 == 0 {
+        if trial.restartsAgent {
             after(.milliseconds(2)) { [unowned self, unowned node] in self.killAgent(node) }
             after(.milliseconds(30)) { [unowned self, unowned node] in self.start(node, resume: true) }
         }
-        return .late(trial.lasts)
+        return .late(trial.delay)
     }
 
     /// The store has accepted the cut-over: from now on the next store is the active one.
@@ -111,10 +111,6 @@ extension SimulatedCluster {
                 "\(node.name): the deadline at the cut-over outlives the new store's promise by "
                     + "\((node.global(deadlines.end) - session.promised).milliseconds) ms")
         }
-    }
-
-    func beginMigration(_ fault: Fault) {
-        if ruling < 3 { migrate(to: fault.choice >> 8 % 2 == 0 ? stores[0].model : .etcd) }
     }
 
     /// An operator moves the cluster: prepares the members one after another, then sends the request to the leader.
@@ -171,7 +167,7 @@ extension SimulatedCluster {
         }
     }
 
-    func cutOne(_ node: SimulatedMember, _ number: Int) {
+    package func cutOne(_ node: SimulatedMember, _ number: Int) {
         guard node.cutFrom.insert(number).inserted else { return }
         node.proofs[number] = []
         if node.home == number { tell(node, .disconnected("connection lost"), after: .milliseconds(5)) }

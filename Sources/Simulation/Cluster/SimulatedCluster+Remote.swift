@@ -31,7 +31,7 @@ extension SimulatedCluster {
     }
 
     /// Old data is removed for a copy only while another member serves, so one member that may lead must have room.
-    func makeRoomForRemoteData(on living: [SimulatedMember]) {
+    package func makeRoomForRemoteData(on living: [SimulatedMember]) {
         let fit = living.filter { !$0.settings.tags.isNoFailover && $0.postgres.identifier != nil }
         guard remote != nil, let first = fit.first, isExcused(.noRoomAnywhere, if: fit.allSatisfy(\.postgres.lacksRoom))
         else { return }

@@ -1,10 +1,10 @@
-import ClusterModel
+package import ClusterModel
 import HighAvailability
 
 /// Streaming replication.
 extension SimulatedCluster {
     /// Standbys receive the WAL of their upstream if they can reach it and its timeline continues theirs.
-    func replicate() {
+    package func replicate() {
         // Twice, because a cascading standby receives what its upstream has just received.
         for _ in 0..<2 {
             var moved = false
@@ -104,7 +104,7 @@ extension SimulatedCluster {
     }
 
     /// The slots of a server, and which members stream from them.
-    func slots(of node: SimulatedMember) -> [ReplicationSlot] {
+    package func slots(of node: SimulatedMember) -> [ReplicationSlot] {
         node.postgres.slots.sorted { $0.key < $1.key }.map { name, position in
             let isActive = all.contains {
                 $0.postgres.isStreaming && $0.postgres.run?.upstream == node.name && $0.postgres.run?.slot == name

@@ -2,13 +2,13 @@ import ClusterModel
 import HighAvailability
 
 /// The directories of in-place restores on a member's disk.
-struct ModelRestorePlace {
+package struct ModelRestorePlace {
     /// The directory that waits for its cut-over.
-    var sealed: (id: String, data: ModelPostgres)?
+    package var sealed: (id: String, data: ModelPostgres)?
     /// The restore that was installed last.
     var installed: String?
     /// The data that cut-overs have replaced, oldest first.
-    var former: [ModelPostgres] = []
+    package var former: [ModelPostgres] = []
 }
 
 /// The jobs of an in-place restore.

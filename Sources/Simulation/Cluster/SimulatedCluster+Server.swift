@@ -1,12 +1,12 @@
 import CLeaseGuard
 import ClusterModel
-import HighAvailability
+package import HighAvailability
 
 /// Jobs that work on PostgreSQL.
 extension SimulatedCluster {
     typealias Later = (Duration, @escaping () -> Void) -> Void
 
-    func stopServer(_ node: SimulatedMember, _ mode: StopMode) {
+    package func stopServer(_ node: SimulatedMember, _ mode: StopMode) {
         if mode == .immediate, node.isGuardFrozen { replaceStalledGuard(node, node.instance) }
         guard let started = node.postgres.run?.started else { return }
         if mode == .fast { return cleanStop(node) {} }
@@ -29,13 +29,13 @@ extension SimulatedCluster {
         }
     }
 
-    func crash(_ node: SimulatedMember, exit: String) {
+    package func crash(_ node: SimulatedMember, exit: String) {
         node.postgres.crash()
         silent(node, exit: exit)
     }
 
     /// `checkpointed`: called when a primary has written its shutdown checkpoint. It then takes a moment to end.
-    func cleanStop(_ node: SimulatedMember, checkpointed: (() -> Void)? = nil, _ done: @escaping () -> Void) {
+    package func cleanStop(_ node: SimulatedMember, checkpointed: (() -> Void)? = nil, _ done: @escaping () -> Void) {
         guard let started = node.postgres.run?.started else { return done() }
         if node.postgres.run?.walClients.isEmpty == false {
             return waitForSenders(node, since: now) { [unowned self, unowned node] in
@@ -80,13 +80,13 @@ extension SimulatedCluster {
 
     // MARK: - Jobs
 
-    func end(_ node: SimulatedMember, _ id: EffectID, _ end: JobEnd) {
+    package func end(_ node: SimulatedMember, _ id: EffectID, _ end: JobEnd) {
         guard let running = node.job, running.id == id, running.instance == node.instance else { return }
         node.job = nil
         deliverInOrder(node, .jobEnded(id, end))
     }
 
-    func cancelJob(_ node: SimulatedMember, _ id: EffectID) {
+    package func cancelJob(_ node: SimulatedMember, _ id: EffectID) {
         guard let running = node.job, running.id == id, !node.clingsToJobs else { return }
         if node.hangingJobs?(running.job) == true { return }
         if node.stateDisk.isHanging, running.job.stateDirectoryUse != .nothing {
@@ -103,7 +103,7 @@ extension SimulatedCluster {
         }
     }
 
-    func startJob(_ node: SimulatedMember, _ id: EffectID, _ job: Job, _ fault: Mishap?) {
+    package func startJob(_ node: SimulatedMember, _ id: EffectID, _ job: Job, _ fault: Mishap?) {
         if node.job != nil { complain("\(node.name): \(job.name) while a job runs") }
         node.job = (id, job, node.instance)
         node.jobInputs = node.machine?.jobInputs

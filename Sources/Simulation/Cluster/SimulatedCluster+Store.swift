@@ -1,5 +1,5 @@
-import ClusterModel
-import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 extension SimulatedCluster {
     // MARK: - Store
@@ -88,7 +88,7 @@ extension SimulatedCluster {
         }
     }
 
-    func openSession(
+    package func openSession(
         _ node: SimulatedMember, _ place: Int, _ lifetime: Duration, _ resume: Bool,
         failed: @escaping (String) -> Event,
         opened: @escaping (SessionFacts) -> Event
@@ -130,7 +130,7 @@ extension SimulatedCluster {
     }
 
     /// The second session becomes the only one.
-    func changeSessions(_ node: SimulatedMember, _ link: StoreLinkID) {
+    package func changeSessions(_ node: SimulatedMember, _ link: StoreLinkID) {
         let number = node.home
         guard node.second == link else { return complain("\(node.name): changes to a session that it does not have") }
         let former = node.sessions[number]
@@ -176,7 +176,7 @@ extension SimulatedCluster {
         after(lasts / 3) { [unowned self, unowned node] in self.beat(node, place, instance, session) }
     }
 
-    func read(
+    package func read(
         _ node: SimulatedMember, _ number: Int, _ fault: Mishap?, failed: @escaping (String) -> Event,
         _ seen: @escaping (ClusterView) -> Event
     ) {
@@ -207,7 +207,7 @@ extension SimulatedCluster {
         }
     }
 
-    func commit(
+    package func commit(
         _ node: SimulatedMember, _ place: Int, _ fault: Mishap?, _ isSeen: Bool,
         _ apply: @escaping (SessionID?) -> ChangeOutcome, _ event: @escaping (ChangeOutcome) -> Event
     ) {
@@ -241,7 +241,7 @@ extension SimulatedCluster {
         }
     }
 
-    func renew(
+    package func renew(
         _ node: SimulatedMember, _ place: Int, _ holding: Bool, _ within: Duration, _ fault: Mishap?,
         _ renewed: @escaping (RenewalOutcome) -> Event
     ) {
@@ -276,7 +276,7 @@ extension SimulatedCluster {
     }
 
     /// Consul's way to free the key of a leader that is gone: asked, and looked at one lifetime after the answer.
-    func expireLeader(
+    package func expireLeader(
         _ node: SimulatedMember, _ number: Int, _ leader: ClusterView.Leader, _ fault: Mishap?,
         _ expired: @escaping (ChangeOutcome) -> Event
     ) {

@@ -4,7 +4,7 @@ package import HighAvailability
 extension SimulatedCluster {
     // MARK: - The story
 
-    func complain(_ text: String) {
+    package func complain(_ text: String) {
         let known = "ms: " + text
         if violations.count < 20, violations.last?.hasSuffix(known) != true {
             violations.append("\(elapsed.milliseconds) \(known)")

@@ -1,10 +1,10 @@
 import ClusterModel
-import HighAvailability
+package import HighAvailability
 
 /// Synchronous replication as PostgreSQL does it, with what goes wrong there.
 extension SimulatedCluster {
     /// An operator changes `synchronous_mode`. Every agent hears of it.
-    func change(synchronousMode mode: SynchronousSettings.Mode) {
+    package func change(synchronousMode mode: SynchronousSettings.Mode) {
         store.setConfiguration("synchronous_mode", mode == .quorum ? "quorum" : .bool(mode == .on))
         noteChange(synchronousMode: mode)
         for member in all {
@@ -36,7 +36,7 @@ extension SimulatedCluster {
         }
     }
 
-    func proveSynchronous(_ node: SimulatedMember, _ id: EffectID, _ names: String, isFirst: Bool) {
+    package func proveSynchronous(_ node: SimulatedMember, _ id: EffectID, _ names: String, isFirst: Bool) {
         let started = node.postgres.run?.started
         after(isFirst ? .milliseconds(40) : .milliseconds(5)) { [unowned self, unowned node] in
             guard node.canAcknowledge, node.postgres.run?.started == started, node.postgres.standbyNames.text == names
@@ -71,7 +71,7 @@ extension SimulatedCluster {
     }
 
     /// A synchronous standby keeps its old data, and in a strict mode it stays synchronous until another can take its place.
-    func makeRoomOnAwaitedStandbys() {
+    package func makeRoomOnAwaitedStandbys() {
         let named = all.filter { store.sync?.value.standbys.contains($0.name) == true }
         for node in named where node.postgres.lacksRoom && node.settings.synchronous.isStrict {
             guard isExcused(.noRoomOnAwaitedStandby, if: !node.postgres.isStreaming) else { continue }
@@ -97,7 +97,7 @@ extension SimulatedCluster {
     }
 
     /// Whether PostgreSQL acknowledges what was written last.
-    func isAcknowledged(by node: SimulatedMember) -> Bool {
+    package func isAcknowledged(by node: SimulatedMember) -> Bool {
         let names = node.postgres.standbyNames
         guard node.postgres.isWaiting, names.number > 0 else { return true }
         let wanted = names.folded

@@ -40,7 +40,7 @@ package final class SimulatedCluster {
         _read { yield stores[ruling] }
         _modify { yield &stores[ruling] }
     }
-    var members: [String: SimulatedMember] = [:]
+    package var members: [String: SimulatedMember] = [:]
     /// In a fixed order, because the order of a dictionary differs from run to run.
     package private(set) var all: [SimulatedMember] = []
     package var names: [String] { all.map(\.name) }
@@ -67,33 +67,33 @@ package final class SimulatedCluster {
     /// How long a client needs to notice that the servers are gone.
     static let outageNoticed: Duration = .milliseconds(300)
     /// Stores that are stopped while the others run.
-    var stoppedStores: Set<Int> = []
+    package var stoppedStores: Set<Int> = []
     /// The number of migrations that were started.
     var attempts = 0
     /// How long the store needs for an answer.
     package var storeDelay: Duration = .milliseconds(2)
     /// How many messages between members get lost, and how many arrive twice, in thousandths.
-    var wordsLost: UInt64 = 0
-    var wordsTwice: UInt64 = 0
-    /// Whether all decisions are kept for the story, or only the newest.
+    package var wordsLost: UInt64 = 0
+    package var wordsTwice: UInt64 = 0
     /// nil: segments are not modelled.
-    var walArchive: ModelArchive?
+    package var walArchive: ModelArchive?
     /// From where the checks expect WAL to be archived, and whether a file may be torn.
-    var archivesFrom = LSN(.max)
-    var hasLostHost = false
+    package var archivesFrom = LSN(.max)
+    package var hasLostHost = false
     /// How long a primary waits for its standbys and its archiver after its shutdown checkpoint.
     package var lingers: Duration = .milliseconds(25)
+    /// Whether all decisions are kept for the story, or only the newest.
     package var keepsStory = true
     /// The names under which servers that are no members stream from each primary. They have everything at once.
     package var strangers: [String] = []
     /// Connections that each primary still shows although their clients have left, until they are terminated.
     package var staleSenders: [PostgresSample.Sender] = []
     /// The writes that clients were told are safe.
-    var clients = AcknowledgedWrites()
+    package var clients = AcknowledgedWrites()
     /// nil in the runs without logical replication.
-    var logicalClient: ModelLogicalClient?
+    package var logicalClient: ModelLogicalClient?
     /// Operators' requests to living agents that have no answer yet.
-    var open: [RequestID: (member: String, instance: Int, at: Instant)] = [:]
+    package var open: [RequestID: (member: String, instance: Int, at: Instant)] = [:]
     /// How often two members could acknowledge at once while a residual risk was tried on one of them.
     package var residualDoubles = 0
     /// The same while a server wrote that an operator had started or promoted.
@@ -102,53 +102,54 @@ package final class SimulatedCluster {
     package var tally: [String: Int] = [:]
     /// How often a check let something pass, by reason.
     package internal(set) var excuses: [Excuse: Int] = [:]
-    var costs: [Cost: Int] = [:]
+    package var costs: [Cost: Int] = [:]
     /// Sums up what the run shows from outside. Nil if it is not wanted.
-    var digest: StoryDigest?
+    package var digest: StoryDigest?
     /// What machines did not ask to be woken for; nil if that is not checked.
-    var lateWork: Set<String>?
+    package var lateWork: Set<String>?
     /// Called for every fault, decision and promotion as it happens.
     package var onLine: ((String) -> Void)?
     /// The member that had received everything when the leader key was released to it, the branch that ended there, and
     /// its end. If no member takes the leader key, the old primary may come back and write beyond that position.
     var confirmed: (name: String, branch: ModelPostgres.Branch, end: LSN)?
     /// How many restarts lose the record of grants, in percent.
-    var grantsLost: UInt64 = 0
+    package var grantsLost: UInt64 = 0
     /// How long a disk may be busy with other work before it writes a marker.
-    var diskBusy: Duration = .zero
-    /// The fault for the next cut-over of a migration.
-    var cutOverTrial: Fault?
+    package var diskBusy: Duration = .zero
+    /// How late the next cut-over of a migration arrives, and whether its agent is restarted meanwhile.
+    package var cutOverTrial: (delay: Duration, restartsAgent: Bool)?
     /// Requests for a grant, or to turn away, that have no answer yet.
-    var asked: [RequestID: (holder: String, instance: Int, effect: EffectID, from: String, at: Instant, event: Event)] =
-        [:]
+    package var asked:
+        [RequestID: (holder: String, instance: Int, effect: EffectID, from: String, at: Instant, event: Event)] =
+            [:]
     /// When the store's data was last replaced.
     var exchangedAt = Instant.distantPast
     /// Whether a delayed transaction still takes effect after its session was resumed on another connection.
-    var requestsOutliveConnections = false
+    package var requestsOutliveConnections = false
     /// Requests sent before this instant went to servers that no longer exist.
     var requestsCountFrom = Instant.distantPast
     /// The previous list of members in the store.
     var lastListed: FailsafeList?
     /// The member whose PostgreSQL last became a primary.
-    weak var lastPrimary: SimulatedMember?
+    package weak var lastPrimary: SimulatedMember?
     /// Where the shutdown checkpoints of primaries have ended.
     var shutdownEnds: Set<LSN> = []
     /// No more faults happen.
-    var isHealed = false
+    package var isHealed = false
     /// Whether an administrator has ever limited the length of sessions.
-    var hasLimitedSessions = false
+    package var hasLimitedSessions = false
 
     /// The branch that each timeline number belongs to. No number is used twice.
     var makers: [Timeline: Int] = [:]
     /// The branch of the last in-place restore that was committed, unless an operator has revoked it.
-    var restoredBranch: ModelPostgres.Branch?
+    package var restoredBranch: ModelPostgres.Branch?
     /// The branches that operators have created by promoting a standby.
     var branchesByHand: Set<Int> = []
 
     private var queue = SimulatedEvents()
     private var lastBranch = 0
-    var lastRequest: UInt64 = 0
-    private(set) var steps = 0
+    package var lastRequest: UInt64 = 0
+    package private(set) var steps = 0
 
     /// Far more events than the worst faults cause on one member.
     private static let mostEventsInASecond = 3000
@@ -191,16 +192,16 @@ package final class SimulatedCluster {
 
     // MARK: - Time
 
-    func after(_ delay: Duration, _ action: @escaping () -> Void) {
+    package func after(_ delay: Duration, _ action: @escaping () -> Void) {
         queue.push(now + delay + (jitter > .zero ? random.duration(upTo: jitter) : .zero), action)
     }
 
-    func at(_ instant: Instant, _ action: @escaping () -> Void) {
+    package func at(_ instant: Instant, _ action: @escaping () -> Void) {
         queue.push(max(now, instant), action)
     }
 
     /// Handles the next event. Returns false if it is later than the limit.
-    func step(until limit: Instant) -> Bool {
+    package func step(until limit: Instant) -> Bool {
         guard let next = queue.first, next <= limit, let action = queue.pop() else {
             now = max(now, limit)
             return false
@@ -260,7 +261,7 @@ package final class SimulatedCluster {
 
     package func signalAll() { signalAll(ruling) }
 
-    func signalAll(_ number: Int) {
+    package func signalAll(_ number: Int) {
         for member in all where member.home == number && answers(member, number) {
             tell(member, .changed, after: .milliseconds(1))
         }
@@ -273,7 +274,7 @@ package final class SimulatedCluster {
     }
 
     /// Whether a store answers a member.
-    func answers(_ member: SimulatedMember, _ number: Int) -> Bool {
+    package func answers(_ member: SimulatedMember, _ number: Int) -> Bool {
         !member.isStoreCut && !member.cutFrom.contains(number) && !isStoreStopped && !stoppedStores.contains(number)
     }
 
@@ -393,7 +394,7 @@ package final class SimulatedCluster {
         for other in all where other.watches.contains(member.name) { tell(other, status, of: member) }
     }
 
-    func newBranch() -> Int {
+    package func newBranch() -> Int {
         lastBranch += 1
         return lastBranch
     }

@@ -4,22 +4,22 @@ package import HighAvailability
 /// A host with an agent and its state machine, a guard, a PostgreSQL and a clock.
 package final class SimulatedMember {
     /// An operator may change it.
-    package internal(set) var name: String
-    let index: Int
+    package var name: String
+    package let index: Int
     package var settings: MachineSettings
     package var apiURL: String
     package var machine: HAMachine?
     /// Whether the agent runs. Kept here because this is checked at every event, and asking the machine copies it.
-    var hasMachine = false
+    package var hasMachine = false
     /// Counts the agent's starts, because messages for an earlier instance must not reach the next one.
-    var instance = 0
+    package var instance = 0
     /// Counts how often a session was opened or resumed, by store. Late requests of an earlier owner are refused.
     var connections: [Int: Int] = [:]
     package var handled = 0
     var wakeNumber = 0
     package var postgres = ModelPostgres()
-    var wal = ModelWAL()
-    var restorePlace = ModelRestorePlace()
+    package var wal = ModelWAL()
+    package var restorePlace = ModelRestorePlace()
     package var guardian = ModelGuard()
     /// Counts the guard's plans to look at the clock, because only the last one counts.
     var guardLooks = 0
@@ -33,9 +33,9 @@ package final class SimulatedMember {
     package var sessions: [Int: SessionID] = [:]
     /// The number of its connection to the store that it uses, and its second one while it changes its session.
     var linkSession = 0
-    var second: StoreLinkID?
+    package var second: StoreLinkID?
     /// What the machine knows of its sessions.
-    var facts: [Int: SessionFacts] = [:]
+    package var facts: [Int: SessionFacts] = [:]
     /// The index of the store that it uses. The first is 0.
     package var home = 0
     /// The index in the record on its disk, and the one at this instance's start.
@@ -47,24 +47,24 @@ package final class SimulatedMember {
     var isPreparedConfigured = false
     var movedBy: String?
     /// Stores that it cannot reach, while it reaches others.
-    var cutFrom: Set<Int> = []
+    package var cutFrom: Set<Int> = []
     package var isStoreCut = false
     package var storeReachable: Bool { !isStoreCut && !cutFrom.contains(home) }
     /// The members' slot names on its disk.
-    var slotNames: [String] = []
+    package var slotNames: [String] = []
     /// The record on its disk of a timeline that is not the remote cluster's.
-    var twin: Timeline?
-    var wasRenamed = false
+    package var twin: Timeline?
+    package var wasRenamed = false
     /// When a fault last kept its PostgreSQL from working, or its agent from seeing that.
     var impededAt = Instant.distantPast
     /// The record on its disk that its data was replaced.
-    var isIncomplete = false
+    package var isIncomplete = false
     /// It reports that its copies of logical slots are not ready, even if its machine says otherwise.
     var hasUnprovenSlots = false
     /// The value of `synchronous_standby_names` that the agent's jobs write.
-    var standbyNames: String?
+    package var standbyNames: String?
     /// The value of `synchronized_standby_slots` that the running job writes.
-    var standbySlots: String?
+    package var standbySlots: String?
     /// Those of the last job, from when it began.
     var jobInputs: JobInputs?
     /// PostgreSQL does not start with its configured settings.
@@ -80,20 +80,20 @@ package final class SimulatedMember {
     /// The host was rebooted, so it cannot know how much of a grant is left.
     var isBootedAnew = false
     /// The latest term from which it has told a candidate that it turns away.
-    var turnedAwayFrom = Fence.none
-    var stateDisk = ModelStateDisk()
+    package var turnedAwayFrom = Fence.none
+    package var stateDisk = ModelStateDisk()
     /// Whether `state_dir` has its current session, so that the next instance of the agent can resume it.
     var isSessionSaved = true
     /// When its data was last replaced with an older state.
-    var wentBackAt: Instant?
+    package var wentBackAt: Instant?
     /// The disk of its data has less than `minimum_free_space`.
-    var isShortOfSpace = false
+    package var isShortOfSpace = false
     package var isWatchdogBroken = false
     /// Nothing is started on this host any more.
-    var staysDown = false
-    var cannotStartGuard = false
+    package var staysDown = false
+    package var cannotStartGuard = false
     /// After how many more events its agent is restarted.
-    var eventsUntilRestart: Int?
+    package var eventsUntilRestart: Int?
     /// The version of `initialize` from an unfinished bootstrap, on its disk.
     package var bootstrapVersion: EntryVersion?
     /// The dynamic configuration on its disk.
@@ -109,26 +109,26 @@ package final class SimulatedMember {
     /// The agent's process is stopped.
     package var isFrozen = false
     /// The guard's process is stopped.
-    var isGuardFrozen = false
+    package var isGuardFrozen = false
     /// Every process of PostgreSQL is stopped.
-    var isServerFrozen = false
-    package internal(set) var sickness: Sickness?
+    package var isServerFrozen = false
+    package var sickness: Sickness?
     /// What waits for the disk of the data, in its order.
     var blockedByDisk: [() -> Void] = []
     /// Its agent's health checks, while they are simulated.
     var healthChecks: ModelHealthChecks?
     /// The instance of the agent that ran when the sickness began.
-    var sickenedInstance = 0
+    package var sickenedInstance = 0
     /// The timelines that an operator has created here, or whose promotion the agent has begun without seeing it end.
     var doubtfulTimelines: Set<Int64> = []
     /// When its agent has last checked a healthy server, and how much WAL that had; nil: a moment ago.
-    var lastChecked: (at: Instant, flushed: LSN)?
+    package var lastChecked: (at: Instant, flushed: LSN)?
     /// Jobs of this kind do nothing, and do not end when they are cancelled.
-    var hangingJobs: ((Job) -> Bool)?
+    package var hangingJobs: ((Job) -> Bool)?
     /// The whole machine is stopped, including its timers.
-    var isHostPaused = false
+    package var isHostPaused = false
     /// A residual risk is being tried on this host, so its acknowledgements are counted separately.
-    var isExcused = false
+    package var isExcused = false
     var inbox: [Event] = []
     /// The second in which events are counted, and how many events there were before it.
     var hasteSince: Instant = .distantPast
@@ -141,7 +141,7 @@ package final class SimulatedMember {
     package var deafTo: Set<String> = []
     var watches: Set<String> = []
     var lastWord: PeerStatus?
-    var job: (id: EffectID, job: Job, instance: Int)?
+    package var job: (id: EffectID, job: Job, instance: Int)?
     /// Its jobs do not end when they are cancelled: they wait for a dead disk.
     package var clingsToJobs = false
     package var answers: [RequestID: [OperatorAnswer]] = [:]
@@ -160,20 +160,20 @@ package final class SimulatedMember {
     package var refusals: [String] = []
     package var hooksTake: Duration = .milliseconds(50)
     /// It is connected to a follower of the store, so only the renewal two before the latest proves the session.
-    var isViaFollower = false
+    package var isViaFollower = false
     /// How late the store's answers arrive. Requests are not delayed.
-    var answersLate: Duration = .zero
+    package var answersLate: Duration = .zero
     /// When the renewals of each store's session were sent, the latest last.
     var proofs: [Int: [Instant]] = [:]
     /// How many nanoseconds this host's clock is ahead, and how much too fast it runs, in millionths.
-    var clockOffset: Int64 = 0
-    var clockDrift: Int64 = 0
+    package var clockOffset: Int64 = 0
+    package var clockDrift: Int64 = 0
     /// The position in the store when this member took the leader key. Nil if an operator chose the member.
     var boundAtAcquisition: LSN?
     /// An extra delay for everything that reaches this member, which decides the order between members.
-    var turn: Duration = .zero
+    package var turn: Duration = .zero
     /// How far an operator has set this host's wall clock forward.
-    var wallOffset: Duration = .zero
+    package var wallOffset: Duration = .zero
     /// Its last term, if the standbys have ended it.
     var replaced: ReplacedTerm?
     /// When it last ran a primary without a guard that another member could not reach.
@@ -181,17 +181,17 @@ package final class SimulatedMember {
     /// Why another member was allowed to take the leader key while no guard enforced a lease here.
     var passedOver: Excuse?
     /// What the present instance of its agent was told and has asked for.
-    var witness = Witness()
+    package var witness = Witness()
     /// The run of PostgreSQL that an operator started or promoted, and until when nobody could have stopped it.
     var byHand: (started: Int, until: Instant)?
     /// The agent is restarted after it has exited, as a supervisor does.
     package var isSupervised = false
 
     /// No guard enforces a lease here, and all members know it, because the cluster is paused.
-    var isUnfenced: Bool { guardian.isSuspended }
+    package var isUnfenced: Bool { guardian.isSuspended }
 
     /// Whether a client that is connected here can get a commit acknowledged at this moment.
-    var canAcknowledge: Bool {
+    package var canAcknowledge: Bool {
         postgres.isWritable && !isHostDown && !isServerFrozen && !isHostPaused && !isDiskBroken
     }
 
@@ -216,7 +216,7 @@ package final class SimulatedMember {
     }
 
     /// What its agent tells the others; nil if none runs.
-    func status(askedAt: Instant) -> PeerStatus? {
+    package func status(askedAt: Instant) -> PeerStatus? {
         // Called in place, because copying a machine is expensive.
         var status = machine?.peerStatus(askedAt: askedAt)
         if hasUnprovenSlots {
@@ -227,7 +227,7 @@ package final class SimulatedMember {
     }
 
     /// This host's clock at an instant of the simulation.
-    func local(_ instant: Instant) -> Instant {
+    package func local(_ instant: Instant) -> Instant {
         if clockDrift == 0, clockOffset == 0 { return instant }
         let elapsed = instant.nanoseconds - SimulatedCluster.origin.nanoseconds
         return Instant(

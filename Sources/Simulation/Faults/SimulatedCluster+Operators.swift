@@ -10,40 +10,7 @@ extension SimulatedCluster {
     /// How soon the guard of a standby notices that somebody has promoted it, and stops it.
     private static let promotionSeenWithin: Duration = .milliseconds(1100)
 
-    func beginAct(_ fault: Fault, _ node: SimulatedMember) {
-        // Operators are at work on a host that works.
-        guard !node.isHostDown, !node.isHostPaused else { return }
-        var draw = SplitMix(seed: fault.choice)
-        // `pg_ctl restart` may be faster than the agent's own start, or slower.
-        let pause: Duration =
-            draw.percent(50) ? draw.duration(upTo: .milliseconds(15)) : draw.duration(upTo: .milliseconds(200))
-        func startAfter(_ delay: Duration) {
-            after(delay) { [unowned self, unowned node] in self.startByHand(node) }
-        }
-        switch fault.kind {
-        case .stopByHand:
-            cleanStop(node) {}
-            // During a pause nobody else starts it again.
-            startAfter(fault.lasts)
-        case .startByHand: startWhenDown(node, until: now + fault.lasts)
-        case .restartByHand: cleanStop(node) { startAfter(pause) }
-        case .killByHand:
-            crashPostgres(node)
-            startAfter(pause)
-        case .promoteByHand: promoteByHand(node)
-        case .renameMember: rename(node, resume: draw.percent(70))
-        default: break
-        }
-    }
-
     // MARK: - PostgreSQL's own programs
-
-    /// An operator who sees that a server is down, and starts it.
-    private func startWhenDown(_ node: SimulatedMember, until end: Instant) {
-        if node.postgres.run == nil { return startByHand(node) }
-        guard now < end else { return }
-        after(.milliseconds(20)) { [unowned self, unowned node] in self.startWhenDown(node, until: end) }
-    }
 
     /// `pg_ctl start`. The server follows whom its files name.
     package func startByHand(_ node: SimulatedMember) {
@@ -134,7 +101,7 @@ extension SimulatedCluster {
     // MARK: - Judging
 
     /// Whether a member holds the leader key, under its name or under an earlier one.
-    func holdsLeaderKey(_ node: SimulatedMember) -> Bool {
+    package func holdsLeaderKey(_ node: SimulatedMember) -> Bool {
         guard let name = store.leader?.value.name else { return false }
         return name == node.name || members[name] === node
     }
@@ -173,42 +140,5 @@ extension SimulatedCluster {
         if node.postgres.run?.isForeign == true { return Self.noticedWithin + ttl + .milliseconds(100) }
         // The guard leaves a standby leader to its agent, which looks once in each `loop_wait`.
         return Self.promotionSeenWithin + (remote?.isSupervised == true ? node.settings.loopWait * 2 : .zero)
-    }
-
-    // MARK: - A new name
-
-    /// A cluster has no leader, and a renamed member reports that the key `failsafe` does not list it. The operator does
-    /// what that message says, and turns failsafe mode off. Returns whether that was the case.
-    func turnFailsafeOffIfUnlisted(_ living: [SimulatedMember]) -> Bool {
-        let isUnlisted = living.contains {
-            $0.wasRenamed && $0.witness.hasReportedUnlisted && store.failsafe?.value[$0.name] == nil
-        }
-        guard isExcused(.unlistedName, if: store.leader == nil && isUnlisted) else { return false }
-        onLine?("OPERATOR: failsafe mode is off")
-        for setting in ["failsafe_mode", "failsafe_majority"] {
-            store.setConfiguration(setting, false, ifLost: all.first?.settings.bootstrapConfiguration)
-        }
-        signalAll()
-        return true
-    }
-
-    /// The agent ends without its PostgreSQL, gets another name in its file, and starts again.
-    func rename(_ node: SimulatedMember, resume: Bool) {
-        // `/sync` and `/failsafe` go by names. A renamed member is a new one there: without another that they know, it
-        // has to wait for an operator.
-        let isListed = all.contains { $0 !== node && store.failsafe?.value[$0.name] != nil }
-        guard node.machine != nil, store.sync == nil, isListed || store.failsafe == nil else { return }
-        node.wasRenamed = true
-        killAgent(node)
-        let old = node.name
-        node.name = old.hasSuffix("b") ? String(old.dropLast()) : old + "b"
-        // Whoever knows the old name still reaches the same host.
-        members[node.name] = node
-        for other in all where other.postgres.run?.upstream == old { other.postgres.run?.upstream = node.name }
-        onLine?("\(old): an operator has named it \(node.name)")
-        after(.milliseconds(200)) { [unowned self, unowned node] in
-            // The saved session has the keys of the old name.
-            self.start(node, resume: resume)
-        }
     }
 }

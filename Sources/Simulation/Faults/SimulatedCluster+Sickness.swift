@@ -42,7 +42,10 @@ extension SimulatedMember {
     var servesOldSessions: Bool { canAcknowledge && !takesConnections }
 
     /// Whether a client that connects now can commit, on a member that the operator considers healthy.
-    var servesNewClients: Bool { canAcknowledge && takesConnections && sickness != .ownCheckFails }
+    package var servesNewClients: Bool { canAcknowledge && takesConnections && sickness != .ownCheckFails }
+
+    /// Whether its PostgreSQL cannot work. A check of the operator's that fails does not show that.
+    package var isStalled: Bool { sickness != nil && sickness != .ownCheckFails }
 }
 
 /// Stalls.

@@ -2,8 +2,8 @@ import ClusterModel
 import HighAvailability
 
 /// The disk of a member's `state_dir`. The data directory is on another disk, which these faults do not affect.
-struct ModelStateDisk {
-    enum Condition {
+package struct ModelStateDisk {
+    package enum Condition {
         case working
         /// Files can be read and removed, but not written.
         case full
@@ -11,7 +11,7 @@ struct ModelStateDisk {
         case hanging
     }
 
-    var condition = Condition.working
+    package var condition = Condition.working
     /// The calls that are blocked, in their order.
     var blocked: [() -> Void] = []
     /// When the writes that are queued have ended.
@@ -22,7 +22,7 @@ struct ModelStateDisk {
 
 /// Writes to `state_dir`, with the outcome that each has in the real agent.
 extension SimulatedCluster {
-    func setStateDisk(of node: SimulatedMember, _ condition: ModelStateDisk.Condition) {
+    package func setStateDisk(of node: SimulatedMember, _ condition: ModelStateDisk.Condition) {
         let isNewlyFull = condition == .full && node.stateDisk.condition != .full
         node.stateDisk.condition = condition
         // With a quota, or a file system that has become read-only, only a failed write shows it.

@@ -1,4 +1,4 @@
-import CLeaseGuard
+package import CLeaseGuard
 package import ClusterModel
 package import HighAvailability
 
@@ -9,7 +9,7 @@ package struct ModelGuard {
     static var waitsForItsLog: Bool { false }
 
     package var isUp = true
-    private(set) var rules = mg_rules()
+    package private(set) var rules = mg_rules()
     /// What the agent has written, and whether the guard has read it.
     private var page = mg_offer()
     private var isPageRead = true
@@ -27,7 +27,7 @@ package struct ModelGuard {
     var endedTerm: Fence? { mg_term_is_none(rules.lease.over) ? nil : Fence(rules.lease.over) }
 
     /// Whether the term's deadlines cannot change any more.
-    var isFrozen: Bool { rules.lease.frozen }
+    package var isFrozen: Bool { rules.lease.frozen }
 
     /// The deadlines in effect.
     package var deadlines: LeaseDeadlines? {
@@ -52,7 +52,7 @@ package struct ModelGuard {
     }
 
     /// The promote signal was sent. The server may become a primary at any moment, whatever `pg_control` says.
-    var hasPromoted: Bool { rules.mode == MG_MODE_PROMOTING }
+    package var hasPromoted: Bool { rules.mode == MG_MODE_PROMOTING }
     /// A server runs, or its processes are left.
     var isWatching: Bool { rules.life != MG_SILENT }
     /// It lets a primary run without a deadline, because of a pause.
@@ -62,7 +62,7 @@ package struct ModelGuard {
     }
 
     /// When the kernel ends a guard that does not run any more; nil: never.
-    func ownEnd(at now: Instant) -> Instant? {
+    package func ownEnd(at now: Instant) -> Instant? {
         let end = withUnsafePointer(to: rules) { mg_rules_own_end($0, now.nanoseconds) }
         return end == 0 ? nil : Instant(nanoseconds: end)
     }
@@ -77,7 +77,7 @@ package struct ModelGuard {
 
     // MARK: - Events
 
-    mutating func take(_ event: mg_event) -> mg_orders {
+    package mutating func take(_ event: mg_event) -> mg_orders {
         var event = event
         return mg_rules_take(&rules, &event)
     }
@@ -97,7 +97,7 @@ package struct ModelGuard {
     // MARK: - The page, as the agent writes it
 
     /// Returns whether anything was written.
-    mutating func offer(_ fence: Fence, _ deadlines: LeaseDeadlines, succeeds: Bool, shortens: Bool) -> Bool {
+    package mutating func offer(_ fence: Fence, _ deadlines: LeaseDeadlines, succeeds: Bool, shortens: Bool) -> Bool {
         let term = mg_term(fence)
         guard mg_term_compare(term, page.over) > 0, mg_term_compare(term, page.term) >= 0 else { return false }
         if mg_term_compare(term, page.term) == 0 {
@@ -154,7 +154,7 @@ package struct ModelGuard {
 }
 
 extension mg_event {
-    init(_ kind: mg_event_kind, at now: Instant) {
+    package init(_ kind: mg_event_kind, at now: Instant) {
         self.init()
         self.kind = kind
         self.now = now.nanoseconds

@@ -22,27 +22,27 @@ package struct ModelPostgres {
         /// The commands of a recovery that it was started without.
         var leftOut: Set<RecoveryCommand> = []
         /// Whether it has read settings without `restore_command` for a switchover.
-        var bypassesArchive = false
+        package var bypassesArchive = false
         /// How its replay lags behind what it has received; nil if it does not.
-        var replay: ModelReplay?
+        package var replay: ModelReplay?
         /// The end of a segment whose switch it has replayed, perhaps before the rest has arrived.
         var switchedTo = LSN.zero
         /// The clients of its WAL that do not confirm, so that its shutdown waits for them.
-        var walClients: [WALClient] = []
+        package var walClients: [WALClient] = []
         /// Whether a fast shutdown has begun that waits for them.
         var refusesWrites = false
         /// How long its start, its recovery or its promotion still has to replay WAL, which the agent can see.
-        var workLeft = Duration.zero
+        package var workLeft = Duration.zero
         /// Whether that work is the recovery of a primary that has crashed.
         var recoversFromCrash = false
         /// Whether the postmaster recovers by itself from the crash of one backend.
         var hasCrashedBackend = false
         /// Whether it has got the signal to promote, and has not forgotten it.
-        var isPromoting = false
+        package var isPromoting = false
         /// Whether it was started to stay on its timeline.
         var hasFixedTimeline = false
         /// Whether clients have taken all connections, so that the agent gets none.
-        var isFull = false
+        package var isFull = false
         /// Whether the cost of killing it has been counted.
         var isKillCounted = false
         /// Whether it answers queries.
@@ -74,20 +74,20 @@ package struct ModelPostgres {
     }
 
     /// How every promotion on a host fails.
-    enum PromotionFailure {
+    package enum PromotionFailure {
         /// The promote signal cannot be given, or `pre_promote` fails if there is one.
         case beforeSignal
         /// PostgreSQL gets the signal, and crashes before it has created the timeline.
         case crash
 
-        init(choice: UInt64) { self = (choice >> 8) % 2 == 0 ? .beforeSignal : .crash }
+        package init(choice: UInt64) { self = (choice >> 8) % 2 == 0 ? .beforeSignal : .crash }
     }
 
     /// PostgreSQL's own `wal_retrieve_retry_interval`.
     package static let retryInterval: Duration = .seconds(5)
 
     package var identifier: String?
-    var version = 150_018
+    package var version = 150_018
     /// What the agent is told. The simulated clients always wait for the standbys.
     var synchronousCommit = SynchronousCommit.on
     package var branch = Branch(timeline: Timeline(1), number: 0)
@@ -107,7 +107,7 @@ package struct ModelPostgres {
     package var isStreaming = false
     /// The last branch that an operator has created here.
     var branchByHand: Branch?
-    var isPromotedByHand: Bool { branchByHand == branch }
+    package var isPromotedByHand: Bool { branchByHand == branch }
     /// Whether `post_bootstrap` has succeeded on this cluster.
     package var isPrepared = false
 
@@ -116,29 +116,29 @@ package struct ModelPostgres {
     package var stopTakes: Duration = .milliseconds(50)
     package var promoteTakes: Duration = .milliseconds(80)
     var cloneTakes: Duration = .milliseconds(500)
-    var rewindTakes: Duration = .milliseconds(300)
+    package var rewindTakes: Duration = .milliseconds(300)
     /// How long each start, crash recovery and promotion replays WAL. Unlike a delay by `startTakes`, that shows progress.
-    var replayTakes = Duration.zero
+    package var replayTakes = Duration.zero
     package var startFailures = 0
-    var promotionFailure: PromotionFailure?
+    package var promotionFailure: PromotionFailure?
     package var scriptFailures = 0
     package var scriptTakes: Duration = .milliseconds(100)
     package var isReplicationHeld = false
     /// It cannot stream from any server.
     package var isCutOff = false
     /// A promotion waits for the WAL receiver until the server ends.
-    var hasFrozenReceiver = false
+    package var hasFrozenReceiver = false
     package var hangsInStop = false
     /// This command of a recovery never ends, so neither does the recovery.
     package var hangingCommand: RecoveryCommand?
     /// These commands of a recovery make a promotion exit.
     package var fatalCommands: Set<RecoveryCommand> = []
     /// Whether it has a `restore_command`, and the timelines whose histories that finds; nil if it has none.
-    var archive: Set<Timeline>?
+    package var archive: Set<Timeline>?
     /// How many bytes lie between the last commit and the shutdown checkpoint, as with `archive_mode`.
-    var segmentRest: UInt64 = 0
+    package var segmentRest: UInt64 = 0
     /// How many bytes it receives in 20 ms while its upstream shuts down; nil: all at once.
-    var linkRate: UInt64?
+    package var linkRate: UInt64?
     package var rewindEnd: JobEnd?
     /// The same for a new copy.
     package var cloneEnd: JobEnd?
@@ -157,7 +157,9 @@ package struct ModelPostgres {
     /// The positions of replication slots, by name. WAL from these positions on is kept.
     package var slots: [String: LSN] = [:]
     /// nil before version 17.
-    var standbySlots: ModelStandbySlots?
+    package var standbySlots: ModelStandbySlots?
+
+    package init() {}
 
     package var isWritable: Bool { run?.isPrimary == true && run?.isReady == true && run?.refusesWrites == false }
 
@@ -173,7 +175,7 @@ package struct ModelPostgres {
     private var recordedTimeline: Timeline { recoveryPoint?.timeline ?? branch.timeline }
 
     /// A restartpoint, a clean stop and a promotion do that.
-    mutating func updateControlFile() {
+    package mutating func updateControlFile() {
         (recoveryPoint, hasCrashedLate) = (nil, false)
     }
 
@@ -257,7 +259,7 @@ package struct ModelPostgres {
         run?.workLeft = replayTakes
     }
 
-    mutating func crash() {
+    package mutating func crash() {
         hasCrashedLate = recoveryPoint != nil
         hasFrozenReceiver = false
         guard let run else { return }
@@ -291,7 +293,7 @@ package struct ModelPostgres {
         isStreaming = false
     }
 
-    mutating func change(_ change: SlotChange) {
+    package mutating func change(_ change: SlotChange) {
         switch change {
         case .create(let name):
             guard slots[name] == nil else { return }
@@ -303,7 +305,7 @@ package struct ModelPostgres {
         }
     }
 
-    mutating func copy(_ other: ModelPostgres) {
+    package mutating func copy(_ other: ModelPostgres) {
         identifier = other.identifier
         branch = other.branch
         lsn = other.lsn

@@ -16,9 +16,9 @@ package struct ModelStore {
         var created: Duration
         var openedFor: Duration
         /// The lifetime for which its client asks now.
-        var asked: Duration
+        package var asked: Duration
         /// The shortest lifetime that any server may give it.
-        var granted: Duration { min(lifetime, created) }
+        package var granted: Duration { min(lifetime, created) }
         /// The store never ends the session before this instant, so deadlines may rely on it. Most stores end it later.
         var promised: Instant
         /// Counts what shows that its holder is alive: proofs, and that it was resumed.
@@ -41,7 +41,7 @@ package struct ModelStore {
 
     private var draw: UInt64 = 0x9E37
     /// The era in the store's key, or 0 if there is none.
-    var era: UInt32 { eraEntry?.value ?? 0 }
+    package var era: UInt32 { eraEntry?.value ?? 0 }
     package var revision: UInt64 = 100
     package var sessions: [SessionID: Session] = [:]
     private var lastSession = 0
@@ -58,7 +58,7 @@ package struct ModelStore {
     package var failsafe: Entry<[String: String]>?
     /// The leader that needs only a majority of them.
     package var majorityLeader: String?
-    var failsafeList: FailsafeList? { failsafe.map { FailsafeList($0.value, majorityLeader: majorityLeader) } }
+    package var failsafeList: FailsafeList? { failsafe.map { FailsafeList($0.value, majorityLeader: majorityLeader) } }
     package var eraEntry: Entry<UInt32>?
     package var migration: Entry<MigrationMark>?
     package var otherKeys: [String: [UInt8]] = [:]
@@ -77,7 +77,7 @@ package struct ModelStore {
     }
 
     /// Another instance resumes a session, with the lifetime for which it was opened.
-    mutating func resume(_ id: SessionID, at now: Instant) {
+    package mutating func resume(_ id: SessionID, at now: Instant) {
         guard let session = sessions[id] else { return }
         sessions[id]?.asked = session.openedFor
         negotiate(id, at: now)
@@ -153,7 +153,7 @@ package struct ModelStore {
     }
 
     /// Deletes the leader key unless its holder has shown since that it is alive.
-    mutating func expireLeader(_ leader: ClusterView.Leader, signs: Int) -> ChangeOutcome {
+    package mutating func expireLeader(_ leader: ClusterView.Leader, signs: Int) -> ChangeOutcome {
         guard let session = leader.session, self.leader?.version == leader.version,
             self.leader?.value.session == session, sessions[session]?.signs == signs
         else { return .refused("the lease is renewed") }
@@ -388,14 +388,14 @@ package struct ModelStore {
     }
 
     /// The servers lost all data, including the sessions. Their revisions start again.
-    mutating func empty() {
+    package mutating func empty() {
         var fresh = ModelStore()
         keep(&fresh)
         self = fresh
     }
 
     /// The servers were restored from an older state. The sessions in it are alive again, with a new lifetime.
-    mutating func setBack(to older: ModelStore, at now: Instant) {
+    package mutating func setBack(to older: ModelStore, at now: Instant) {
         var older = older
         keep(&older)
         self = older

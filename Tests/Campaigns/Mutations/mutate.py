@@ -1,4 +1,8 @@
-"""Builds the state machine with switchable faults, and tests that the simulator finds each of them."""
+"""Builds the state machine with switchable faults, and tests that the simulator finds each of them.
+
+A fault counts as found if the expected check reports it in a run that passes without the fault.
+Status: 0 every fault was found; 1 one was not; 2 the set-up failed, or an entry is incomplete or does not fit the source.
+"""
 
 import argparse
 import ast
@@ -17,7 +21,10 @@ from mutations import MUTATIONS, Found
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 COPY = ROOT / ".build" / "mutations"
-MODULES = ["CLeaseGuard", "CVersion", "ClusterModel", "HighAvailability", "Simulation", "matriarch-simulate"]
+# The sources of the simulator, in which faults can be planted.
+FOLDERS = [
+    *(f"Sources/{name}" for name in ("CLeaseGuard", "CVersion", "ClusterModel", "HighAvailability", "Simulation")),
+    "Tests/Campaigns/Simulator"]
 
 SWITCH = """import Glibc
 
@@ -35,33 +42,6 @@ int planted(int number) {
     if (chosen < 0) chosen = atoi(getenv("MATRIARCH_PLANTED") ? getenv("MATRIARCH_PLANTED") : "0");
     return chosen == number;
 }
-"""
-
-PACKAGE = """// swift-tools-version: 6.2
-import PackageDescription
-
-let strict: [SwiftSetting] = [
-    .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"),
-]
-let package = Package(
-    name: "mutations",
-    dependencies: [PARSER],
-    targets: [
-        .target(name: "CLeaseGuard"),
-        .target(name: "CVersion"),
-        .target(name: "ClusterModel", swiftSettings: strict),
-        .target(name: "HighAvailability", dependencies: ["ClusterModel", "CVersion"], swiftSettings: strict),
-        .target(
-            name: "Simulation", dependencies: ["ClusterModel", "HighAvailability", "CLeaseGuard"],
-            swiftSettings: strict),
-        .executableTarget(
-            name: "matriarch-simulate",
-            dependencies: ["Simulation", .product(name: "ArgumentParser", package: "swift-argument-parser")],
-            swiftSettings: strict),
-    ],
-    swiftLanguageModes: [.v6]
-)
 """
 
 
@@ -102,8 +82,8 @@ def write(path: pathlib.Path, text: str) -> None:
 def plant(records: bool) -> dict[pathlib.Path, str]:
     """Returns the sources with every fault in them. Fails if an entry is incomplete, or does not fit the source."""
     sources = {}
-    for module in MODULES:
-        for file in sorted((ROOT / "Sources" / module).rglob("*.[sch]*")):
+    for folder in FOLDERS:
+        for file in sorted((ROOT / folder).rglob("*.[sch]*")):
             text = file.read_text()
             sources[file.relative_to(ROOT)] = "int planted(int number);\n" + text if file.suffix == ".c" else text
     problems = []
@@ -116,7 +96,7 @@ def plant(records: bool) -> dict[pathlib.Path, str]:
             problems.append(f"{fault.name}: it lacks `by` or `at`; run this with --record --only {fault.name}")
         edit = (fault.path, fault.find, fault.replace)
         for path, old, new in [edit] if isinstance(fault.find, str) else zip(*edit, strict=True):
-            key = pathlib.Path("Sources") / path
+            key = pathlib.Path(path if path.startswith("Tests/") else f"Sources/{path}")
             text = sources.get(key, "")
             if text.count(old) == 1:
                 sources[key] = text.replace(old, new.replace("@", f"planted({number})"))
@@ -132,21 +112,20 @@ def plant(records: bool) -> dict[pathlib.Path, str]:
 def build(sources: dict[pathlib.Path, str], optimizes: bool) -> pathlib.Path:
     """Builds the copy, and returns its simulator."""
     kept = {COPY / path for path in sources}
-    for old in (COPY / "Sources").rglob("*.[sch]*") if (COPY / "Sources").exists() else []:
+    for old in [file for folder in FOLDERS for file in (COPY / folder).rglob("*.[sch]*")]:
         if old not in kept:
             old.unlink()
     for path, text in sources.items():
         write(COPY / path, text)
-    # The main build has usually fetched it already.
-    fetched = ROOT / ".build" / "checkouts" / "swift-argument-parser"
-    parser = (
-        f'.package(path: "../checkouts/{fetched.name}")' if fetched.exists()
-        else '.package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0")')
-    write(COPY / "Package.swift", PACKAGE.replace("PARSER", parser))
+    write(COPY / "Package.swift", (ROOT / "Package.swift").read_text())
+    # The manifest names the tests too. They are not built.
+    for tests in ROOT.glob("Tests/*Tests"):
+        (COPY / "Tests" / tests.name).unlink(missing_ok=True)
+        (COPY / "Tests" / tests.name).symlink_to(tests)
     # A release build compiles each module in one process. Without optimization that is the cheapest build there is.
     scratch = COPY / ".build" / ("optimized" if optimizes else "unoptimized")
     command = [
-        "bash", "-c", 'ROOT=$0; source "$ROOT/Tests/setup.sh"; "${SWIFT_RELEASE_BUILD[@]}" "$@"', ROOT,
+        "bash", "-c", 'ROOT=$0; source "$ROOT/Tests/setup.sh"; "${SWIFT_CORE_BUILD[@]}" -c release "$@"', ROOT,
         "--product", "matriarch-simulate", "--scratch-path", scratch, *([] if optimizes else ["-Xswiftc", "-Onone"])]
     done = subprocess.run(command, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:

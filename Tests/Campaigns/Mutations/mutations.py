@@ -1085,7 +1085,7 @@ MUTATIONS = [
      "the last deadline of a term that was handed over kills archive_command",
      Found("schedules --only 'archive: the last command'", by="a planned stop has torn", at=0)),
     # The simulator's own leniency.
-    ("last-failover-excused", "Simulation/Checks/Recovery.swift",
+    ("last-failover-excused", "Tests/Campaigns/Simulator/SimulatedCampaigns/Checks/Recovery.swift",
      "if: heirs.isEmpty)", "if: @ || heirs.isEmpty)",
      "an excuse applies so widely that the last check of a run never happens",
      Found("--count 150", by="the excuse noHeir is used far more often", at=1)),
