@@ -2,6 +2,9 @@
 # Builds Matriarch and runs its tests; installs what they need.
 #
 #   Tests/run.sh [short|long|all|pure|stores|system|faults|simulate] [options of swift test] [--allow-skip]
+#   Tests/run.sh rules [--filter RE]
+#   Tests/run.sh planted [--only NAME...] [--check] ...                 (Tests/run.sh planted --help)
+#   Tests/run.sh lint
 #   Tests/run.sh evidence [--only STEP]... [--list]                     (Tests/run.sh evidence --help)
 #   Tests/run.sh upgrade [REF] [options of swift test]
 #   Tests/run.sh audit [--seed N] [--rounds N] [--upgrade-to DIR] ...   (Tests/run.sh audit --help)
@@ -19,6 +22,7 @@
 #   long     what `short` leaves out (Tests/lanes.sh has the list): the other tests with servers, the short list of faults,
 #            and examples/custom-plugins/check.sh
 #   all      short and long
+#   rules    builds and tests only the core: the model, the state machine and the simulator. It needs nothing but Swift
 #   pure     the tests without servers
 #   stores   the tests that start a ZooKeeper, an etcd, a Consul, a PostgreSQL or the guard of their own
 #   system   real clusters of three members on each store, with faults
@@ -73,7 +77,8 @@ LAST_RELEASE=a6b11bed
 # Every other target with tests needs no server. Those that only compute keep every thread of Swift's for a minute, and
 # have a process of their own: the rest have clocks and connections, and would be late through no fault of theirs. For
 # the same reason those run one at a time.
-COMPUTING=(CorpusTests AgentConfigurationTests ClusterModelTests HighAvailabilityTests SimulationTests)
+RULES=(ClusterModelTests HighAvailabilityTests SimulationTests)
+COMPUTING=(CorpusTests AgentConfigurationTests "${RULES[@]}")
 PURE=()
 for target in "$ROOT"/Tests/*Tests; do
     target=${target##*/}
@@ -92,7 +97,7 @@ evidence) exec python3 -B "$ROOT/Tests/Tools/Evidence/evidence.py" "${@:2}" ;;
 fuzz) exec bash "$ROOT/Tests/Campaigns/Fuzzing/fuzz.sh" "${@:2}" ;;
 planted) exec python3 -B "$ROOT/Tests/Campaigns/Mutations/mutate.py" "${@:2}" ;;
 lint) exec bash "$ROOT/Tests/Tools/Lint/lint.sh" ;;
-pure | stores | system | faults | simulate | upgrade | short | long | all)
+rules | pure | stores | system | faults | simulate | upgrade | short | long | all)
     selection=$1
     shift
     ;;
@@ -101,7 +106,7 @@ pure | stores | system | faults | simulate | upgrade | short | long | all)
     exit 0
     ;;
 '' | -*) ;;
-*) fail_setup "no such selection: $1" 'One of: short, long, all, pure, stores, system, faults, simulate, upgrade, evidence, audit, sites, archive, crashes, backups, extras, sanitize, versions, fuzz. See Tests/run.sh --help.' ;;
+*) fail_setup "no such selection: $1" 'See Tests/run.sh --help.' ;;
 esac
 # From here on `all` stands for each of the three, and `extent` tells which.
 extent=$selection
@@ -149,7 +154,7 @@ while (($#)); do
     shift
 done
 
-if ((${#options[@]})) && [[ $extent == @(short|long) ]]; then
+if ((${#options[@]})) && [[ $extent == @(short|long|rules) ]]; then
     fail_setup "$extent does not take ${options[0]}" 'Options of swift test need one of: pure, stores, system, all.'
 fi
 if ((${#campaign[@]})) && [[ $selection != faults ]]; then
@@ -159,8 +164,8 @@ fi
 cd "$ROOT"
 report=${report:-$ROOT/.build/fault-report}
 ensure_swift
-ensure_installed "${NEEDS_TO_BUILD[@]}"
-if [[ $selection != pure && $selection != simulate ]]; then
+if [[ $selection != rules ]]; then ensure_installed "${NEEDS_TO_BUILD[@]}"; fi
+if [[ $selection != @(rules|pure|simulate) ]]; then
     ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_TEST[@]}"
     ensure_account
 fi
@@ -188,7 +193,8 @@ for option in ${options[@]+"${options[@]}"}; do
     esac
 done
 
-build=(build_debug)
+build=(build_debug) built=$ROOT/.build/debug/matriarchPackageTests.xctest
+if [[ $selection == rules ]]; then build=(build_core) built=$CORE/.build/debug/matriarchPackageTests.xctest; fi
 if ((${#build_options[@]})); then build=("${SWIFT_BUILD[@]}" "${build_options[@]}"); fi
 
 # The tests end what they start; should their process crash, what it left behind works in this directory.
@@ -232,7 +238,7 @@ end_part() {
     part_began=$SECONDS
 }
 
-# Many seeds of the simulated world: a release build of four small modules, and a program of its own.
+# Many seeds of the simulated world: a release build of the core, and a program of its own.
 run_simulation() {
     local arguments=("$@") status
     [[ " ${arguments[*]-} " == *' --count'* || ${1:--} != -* ]] || arguments+=(--count 20000)
@@ -357,8 +363,7 @@ run_suites() {
     say "Testing: $title ($*)"
     # `swift test` keeps every other build out while it runs, so the tests' program is started itself; not where there are
     # options that only `swift test` knows.
-    local program=(swift test --skip-build --disable-xctest) built
-    built=$("${SWIFT_BUILD[@]}" --show-bin-path 2>/dev/null)/matriarchPackageTests.xctest
+    local program=(swift test --skip-build --disable-xctest)
     if ((!${#options[@]})) && [[ -x $built ]]; then program=("$built" --testing-library swift-testing); fi
     # Into a pipe the tests' program writes colours, which `account` would not understand.
     export NO_COLOR=1
@@ -439,7 +444,7 @@ account_faults() {
 
 # `swift test` keeps others of its kind out, so lanes start the tests' program themselves. Options that only `swift test`
 # knows have one part run after another.
-program=$("${SWIFT_BUILD[@]}" --show-bin-path 2>/dev/null)/matriarchPackageTests.xctest
+program=$built
 if [[ $selection == all ]] && ((!${#options[@]})) && [[ -x $program ]]; then
     export NO_COLOR=1 MATRIARCH_STORES=${MATRIARCH_STORES:-one}
     say 'Testing, with parts side by side'
@@ -448,6 +453,7 @@ if [[ $selection == all ]] && ((!${#options[@]})) && [[ -x $program ]]; then
 fi
 
 case $selection in
+rules) run_suites rules -- "${RULES[@]}" ;;
 pure | all)
     run_suites 'pure, computing' -- "${COMPUTING[@]}"
     run_suites 'pure, with clocks' --no-parallel -- "${PURE[@]}"
