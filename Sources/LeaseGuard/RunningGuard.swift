@@ -1,4 +1,5 @@
 import CLeaseGuard
+import SystemServices
 
 /// The protections of a running guard that depend on the resource limits of the process that started it.
 ///
@@ -16,9 +17,8 @@ package struct RunningGuard {
         func words(_ text: some StringProtocol) -> [String] {
             text.split(whereSeparator: \.isWhitespace).map { String($0) }
         }
-        // The nice value is field 19. The name in field 2 may contain spaces, and ends with the last parenthesis.
         guard let locked = words(status).drop(while: { $0 != "VmLck:" }).dropFirst().first.flatMap({ Int($0) }),
-            let end = stat.lastIndex(of: ")"), let nice = words(stat[end...]).dropFirst(17).first.flatMap({ Int($0) }),
+            let nice = ProcessFacts(stat: stat)?.nice,
             let adjustment = words(oomAdjustment).first.flatMap({ Int($0) })
         else { return nil }
         degraded =

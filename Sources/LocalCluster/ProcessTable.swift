@@ -8,18 +8,10 @@ package func livingPid(inFile path: String) -> pid_t? {
     return isAlive(pid) ? pid : nil
 }
 
-package func isAlive(_ pid: pid_t) -> Bool {
-    guard let status = readText("/proc/\(pid)/stat"), let end = status.lastIndex(of: ")") else { return false }
-    let state = status[end...].dropFirst(2).first
-    return state != "Z" && state != "X"
-}
+package func isAlive(_ pid: pid_t) -> Bool { ProcessFacts.read(pid)?.isDead == false }
 
 /// The children of a process (of its threads).
-package func children(of pid: pid_t) -> [pid_t] {
-    (SystemFiles.processIDs(in: "/proc/\(pid)/task") ?? []).flatMap { thread in
-        (readText("/proc/\(pid)/task/\(thread)/children") ?? "").split(separator: " ").compactMap { pid_t($0) }
-    }
-}
+package func children(of pid: pid_t) -> [pid_t] { ProcessFacts.children(of: pid) }
 
 /// All that descends from a process, itself not.
 package func descendants(of pid: pid_t) -> [pid_t] {
@@ -43,15 +35,7 @@ package func describeProcess(_ pid: pid_t) -> String {
 }
 
 /// Whether every thread of a process was stopped by a signal; true if there is no such process.
-package func isStopped(_ pid: pid_t) -> Bool {
-    for thread in SystemFiles.processIDs(in: "/proc/\(pid)/task") ?? [] {
-        guard let stat = readText("/proc/\(pid)/task/\(thread)/stat"),
-            let state = stat[(stat.lastIndex(of: ")") ?? stat.startIndex)...].dropFirst(2).first
-        else { continue }
-        if state != "T" { return false }
-    }
-    return true
-}
+package func isStopped(_ pid: pid_t) -> Bool { ProcessFacts.threads(of: pid).allSatisfy { $0.state == "T" } }
 
 /// Processes whose working directory or arguments are in a directory, as far as this user may see.
 package func localProcesses(in directory: String) -> [pid_t] {

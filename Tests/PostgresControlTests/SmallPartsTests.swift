@@ -1,5 +1,6 @@
 import ClusterModel
 import Foundation
+import SystemServices
 import Testing
 
 @testable import PostgresControl

@@ -1,5 +1,6 @@
 package import ClusterModel
 import PluginInterfaces
+import SystemServices
 
 extension PostgresMonitor {
     /// Runs one small query, which takes no lock on a relation, writes no WAL and uses no transaction ID.

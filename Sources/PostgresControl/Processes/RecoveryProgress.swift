@@ -1,3 +1,5 @@
+import SystemServices
+
 /// What a starting server's processes have done so far.
 ///
 /// PostgreSQL reports nothing while it recovers, but its processes do not work without processor time or I/O.

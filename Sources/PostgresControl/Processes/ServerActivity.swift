@@ -1,4 +1,5 @@
 package import ClusterModel
+import SystemServices
 
 extension ServerActivity {
     /// Reads /proc. Blocks.

@@ -1,4 +1,5 @@
 import Glibc
+import SystemServices
 
 /// The processes that a postmaster has started, as /proc shows them. Nothing here touches the data directory.
 public struct ServerChildren: Sendable {

@@ -3,6 +3,7 @@ import ClusterModel
 
 @testable import AgentRuntime
 @testable import PostgresControl
+@testable import SystemServices
 
 extension FuzzTarget {
     /// `pg_control`; a right checksum is put in, which no fuzzer would find.
