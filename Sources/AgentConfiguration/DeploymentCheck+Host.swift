@@ -13,7 +13,7 @@ extension DeploymentCheck.Probes {
 
 private enum HostProbes {
     /// How long a program may take to print its version.
-    static let patience: Int32 = 5000
+    static let patience: Duration = .seconds(5)
 
     static func bindingFailure(_ place: HostPort) -> String? {
         let host: String? = ["", "*"].contains(place.host) ? nil : place.host
@@ -52,48 +52,20 @@ private enum HostProbes {
 
     static func majorVersion(_ program: String) -> Result<Int, DeploymentCheck.ProbeFailure> {
         guard let path = locate(program) else { return .failure(.init("not found")) }
-        guard let output = output(of: path, argument: "--version") else {
+        let lines: [Substring]
+        do {
+            lines = try ProgramOutput.read(path, ["--version"], within: patience).split(separator: "\n")
+        } catch {
+            return .failure(.init(error.description))
+        }
+        // postgres (PostgreSQL) 15.18 (Debian ...), 19devel. Warnings of the dynamic linker may precede that line.
+        guard let output = lines.first(where: { $0.contains("(PostgreSQL)") }) ?? lines.last else {
             return .failure(.init("it printed nothing"))
         }
-        // postgres (PostgreSQL) 15.18 (Debian ...), 19devel
         guard let word = output.split(separator: " ").dropFirst().first(where: { $0.first?.isNumber == true }),
             let major = Int(word.prefix { $0.isNumber })
         else { return .failure(.init("it printed '\(output.prefix(60))'")) }
         return .success(major)
-    }
-
-    /// The first line that a program prints within the time limit; nil if there is none.
-    private static func output(of path: String, argument: String) -> String? {
-        var pipes: [Int32] = [-1, -1]
-        guard pipe(&pipes) == 0 else { return nil }
-        for descriptor in pipes { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
-        defer { close(pipes[0]) }
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_adddup2(&actions, pipes[1], 1)
-        posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0)
-        var arguments: [UnsafeMutablePointer<CChar>?] = [strdup(path), strdup(argument), nil]
-        var variables: [UnsafeMutablePointer<CChar>?] = [strdup("LC_ALL=C"), nil]
-        defer { for pointer in arguments + variables { free(pointer) } }
-        var pid: pid_t = 0
-        let code = posix_spawn(&pid, path, &actions, nil, &arguments, &variables)
-        close(pipes[1])
-        guard code == 0 else { return nil }
-        var bytes: [UInt8] = []
-        var waiting = pollfd(fd: pipes[0], events: Int16(POLLIN), revents: 0)
-        while bytes.count < 4096, !bytes.contains(UInt8(ascii: "\n")), poll(&waiting, 1, patience) == 1 {
-            var buffer = [UInt8](repeating: 0, count: 512)
-            let count = read(pipes[0], &buffer, buffer.count)
-            guard count > 0 else { break }
-            bytes.append(contentsOf: buffer[..<count])
-        }
-        // It has printed its line or timed out: do not wait any longer.
-        kill(pid, SIGKILL)
-        var status: Int32 = 0
-        while waitpid(pid, &status, 0) < 0, errno == EINTR {}
-        let line = String(decoding: bytes.prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self)
-        return line.isEmpty ? nil : line
     }
 
     static func dataDirectory(_ path: String) -> DeploymentCheck.DataDirectory {
