@@ -55,7 +55,9 @@ struct BackupDecoding {
         guard pair.value.isMap else { return refuse("expected a mapping with schedule and command") }
         let entry = section.reader(for: pair.value, path: path)
         let flag = value(entry, "rehearsal", Self.notRun) { $1.text.flatMap { ValueText.boolean($0) } }
-        let (schedule, given, place) = (schedule(entry), command(entry), prefersStandby(entry))
+        let schedule = schedule(entry)
+        let given = command(entry)
+        let place = prefersStandby(entry)
         let isRehearsal = flag == true
         guard entry.has("schedule") else { return refuse("schedule is missing") }
         guard entry.has("command") || isRehearsal else { return refuse("expected command, or rehearsal: true") }

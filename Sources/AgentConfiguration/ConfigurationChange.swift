@@ -27,7 +27,8 @@ public struct ConfigurationChange: Sendable {
     public var refusals: [String] { wrong.map(\.description) }
 
     public init(from old: JSONObject, to new: JSONObject) {
-        let (before, after) = (Judgement(old), Judgement(new))
+        let before = Judgement(old)
+        let after = Judgement(new)
         func added(_ part: (Judgement) -> [Finding]) -> [Finding] {
             let known = Set(part(before))
             return part(after).filter { !known.contains($0) }
@@ -77,7 +78,9 @@ private struct Judgement {
             let finding = ConfigurationChange.Finding(key: complaint.path, message: message)
             if isIgnored { warnings.append(finding) } else { wrong.append(finding) }
         }
-        let (ttl, loopWait, retryTimeout) = (settings.ttl, settings.loopWait, settings.retryTimeout)
+        let ttl = settings.ttl
+        let loopWait = settings.loopWait
+        let retryTimeout = settings.retryTimeout
         for (key, value) in [("ttl", ttl), ("loop_wait", loopWait), ("retry_timeout", retryTimeout)] {
             let row = SettingsTable.known(key)
             if let least = row.least, value < least {

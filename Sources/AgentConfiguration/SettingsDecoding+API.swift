@@ -20,7 +20,8 @@ extension SettingsDecoding {
         // Commands do not publish an address.
         if required {
             let (address, isSubstitute) = section.connectAddress(listeningOn: result.listen)
-            (result.connectAddress, result.isConnectAddressSubstitute) = (address, isSubstitute)
+            result.connectAddress = address
+            result.isConnectAddressSubstitute = isSubstitute
         }
         result.authentication = section.credentials("authentication", oldKey: "auth")
         // A source never returns an empty password: it has not been read.

@@ -24,7 +24,8 @@ extension Agent {
         case .killPostmaster: link.signalPostmaster(SIGKILL)
         case .quitPostmaster: link.signalPostmaster(SIGQUIT)
         case .readData:
-            let (directory, state) = (inForce.layout.dataDirectory, self.state)
+            let directory = inForce.layout.dataDirectory
+            let state = self.state
             Task { yield(.dataRead(await blocking { DataFacts.look(directory, state) })) }
         case .signalBackends(let cancel, let terminate, let startup):
             signalBackends(cancel: cancel, terminate: terminate, waking: startup)
@@ -353,7 +354,8 @@ extension Agent {
 
     /// An operator may have restored a backup since the machine was told what is in the data directory. Tells it if so.
     private func reportsOtherData(than judged: ControlData) async -> Bool {
-        let (directory, state) = (inForce.layout.dataDirectory, self.state)
+        let directory = inForce.layout.dataDirectory
+        let state = self.state
         let facts = await blocking { DataFacts.look(directory, state) }
         guard case .initialized(let now) = facts, !machine.duties.isServerUp,
             (now.checkpoint, now.timeline, now.state) != (judged.checkpoint, judged.timeline, judged.state)

@@ -55,7 +55,8 @@ extension Agent {
     func watchDisks() async {
         repeat {
             guard health.withLock({ !exchange(&$0.isMeasuringSpace, with: true) }) else { continue }
-            let (directory, least) = (inForce.layout.dataDirectory, inForce.machine.minimumFreeSpace)
+            let directory = inForce.layout.dataDirectory
+            let least = inForce.machine.minimumFreeSpace
             let checkPrograms = programCheck()
             startBlocking {
                 self.measureSpace(of: directory, least: least)

@@ -28,7 +28,8 @@ public enum FileText {
         guard bytes.count.isMultiple(of: 2) else { return nil }
         let isLittle = bytes[0] == 0xFF
         let units = stride(from: 2, to: bytes.count, by: 2).map { index in
-            let (first, second) = (UInt16(bytes[index]), UInt16(bytes[index + 1]))
+            let first = UInt16(bytes[index])
+            let second = UInt16(bytes[index + 1])
             return isLittle ? second << 8 | first : first << 8 | second
         }
         return String(validating: units, as: UTF16.self)

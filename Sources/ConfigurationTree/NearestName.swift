@@ -35,7 +35,8 @@ public enum NearestName {
                     row[j] = min(row[j], beforeLast[j - 2] + 1)
                 }
             }
-            (beforeLast, last) = (last, row)
+            beforeLast = last
+            last = row
         }
         return last[right.count]
     }

@@ -111,14 +111,16 @@ public struct PostgresUnit: Hashable, Sendable {
             guard let found = dimension.units.first(where: { $0.name == unit }) else { continue }
             let (size, overflow) = found.size.multipliedReportingOverflow(by: factor)
             if overflow { return nil }
-            (self.dimension, self.size) = (dimension, size)
+            self.dimension = dimension
+            self.size = size
             return
         }
         return nil
     }
 
     private init(_ dimension: Dimension, _ size: Int) {
-        (self.dimension, self.size) = (dimension, size)
+        self.dimension = dimension
+        self.size = size
     }
 
     public static let bytes = PostgresUnit(.memory, 1)

@@ -97,7 +97,8 @@ extension HAMachine {
             status.restoreStep = world.jobs.lastFailure.map { "retrying after a failure: \($0)" } ?? lastVerdict?.text
         }
         status.partner = world.term != nil && world.partner.exists ? world.sites.watch.status : nil
-        (status.endOfWAL, status.upstreamTrouble) = (world.endOfWAL, world.upstreamTrouble)
+        status.endOfWAL = world.endOfWAL
+        status.upstreamTrouble = world.upstreamTrouble
         status.budget = world.budget
         status.disks = world.disks
         status.archive = world.archive

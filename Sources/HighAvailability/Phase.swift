@@ -14,7 +14,8 @@ protocol Phase: Hashable, Sendable {
 extension Phase {
     /// What is wrong with a change to another phase; nil if nothing is.
     func objection(to next: Self) -> String? {
-        let (from, to) = (name, next.name)
+        let from = name
+        let to = next.name
         if from == to || Self.transitions[from]?.contains(to) == true { return nil }
         return "\(Self.subject) goes from '\(from.rawValue)' to '\(to.rawValue)'"
     }

@@ -85,7 +85,8 @@ final class AgentUpgrade: Sendable {
         let variables = environment.map { strdup("\($0.key)=\($0.value)") } + [nil]
         defer { for text in arguments + variables { free(text) } }
         // A blocked signal stays pending until the new agent handles it.
-        var (blocked, before) = (sigset_t(), sigset_t())
+        var blocked = sigset_t()
+        var before = sigset_t()
         sigemptyset(&blocked)
         for number in AgentSignals.handled { sigaddset(&blocked, number) }
         pthread_sigmask(SIG_SETMASK, &blocked, &before)

@@ -32,12 +32,14 @@ public enum CommandLineTool {
     /// exit with another status by throwing `ExitCode`.
     public static func run(_ root: any ParsableCommand.Type, arguments: [String]) async -> Int32 {
         let environment = CommandEnvironment.current
-        var (root, arguments) = (root, arguments)
+        var root = root
+        var arguments = arguments
         // PostgreSQL starts these for each segment. Parsed alone, they start a little faster.
         if let command = WALCommand.configuration.subcommands.first(where: {
             arguments.starts(with: ["wal", $0._commandName])
         }) {
-            (root, arguments) = (command, Array(arguments.dropFirst(2)))
+            root = command
+            arguments = Array(arguments.dropFirst(2))
         }
         do {
             var command = try root.parseAsRoot(rearranged(arguments))

@@ -53,7 +53,8 @@ public struct RoleLogin: Hashable, Sendable {
 
     /// The logins before this one, when it replaces another.
     fileprivate func kept(from before: RoleLogin) -> [RoleLogin] {
-        var (own, last) = (self, before)
+        var own = self
+        var last = before
         own.older = []
         last.older = []
         return Array(([last] + before.older).filter { $0 != own }.prefix(3))

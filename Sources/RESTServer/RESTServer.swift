@@ -180,7 +180,12 @@ public final class RESTServer: Service {
             state.rebind = { end.yield() }
             state.listener = listener
         }
-        defer { state.withLock { ($0.rebind, $0.listener) = (nil, nil) } }
+        defer {
+            state.withLock {
+                $0.rebind = nil
+                $0.listener = nil
+            }
+        }
         let port = listener.port ?? settings.listenPort
         logger.notice("restapi: listening on \(Self.shown(host, port))")
         onListening(port)

@@ -103,7 +103,8 @@ struct RequestHandler: Sendable {
             let mayChange = await access().refusal(of: request, isMember: isMember) == nil
             let status = control.status()
             var document = control.callbacks().document(now: now(), showsOutput: mayChange)
-            (document["name"], document["scope"]) = (.string(status.name), .string(status.scope))
+            document["name"] = .string(status.name)
+            document["scope"] = .string(status.scope)
             return .json(.object(document))
         case "ui": return await page(request)
         case "decisions" where request.query["kept"] == "true":
@@ -142,7 +143,8 @@ struct RequestHandler: Sendable {
         if status.isSampleOld || !request.wantsFresh && SampleAge.suffices(status, now: now()) {
             return document(status)
         }
-        let (patience, askedAt) = (patience.sample, now())
+        let patience = patience.sample
+        let askedAt = now()
         let fresh =
             await withDeadline(patience) { [control, samples] in
                 await samples.result { await control.freshSample(within: patience) }
@@ -181,7 +183,8 @@ struct RequestHandler: Sendable {
 
     private func unsafeRequest(_ request: RESTRequest) async -> RESTAnswer {
         let segment = request.firstSegment
-        let (endpoint, begunAt) = ("\(request.method) \(segment)", wallTime())
+        let endpoint = "\(request.method) \(segment)"
+        let begunAt = wallTime()
         let isFailsafe = endpoint == "POST failsafe" || endpoint == "POST turn-away"
         switch endpoint {
         case "PATCH config", "PUT config", "POST switchover", "POST failover", "DELETE switchover", "POST restart",

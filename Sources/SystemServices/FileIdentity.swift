@@ -10,7 +10,8 @@ package struct FileIdentity: Hashable, Sendable {
     package init?(_ path: String) {
         var facts = stat()
         guard stat(path, &facts) == 0 else { return nil }
-        (device, inode) = (facts.st_dev, facts.st_ino)
+        device = facts.st_dev
+        inode = facts.st_ino
     }
 
     /// Whether a process runs another program than the one at this path. False if that cannot be determined. Blocks.

@@ -173,10 +173,13 @@ struct WatchProgress: Hashable, Sendable {
         switch event {
         case .failure(let why):
             let signal: StoreSignal? = known != nil || !hasFailed ? .disconnected(why) : nil
-            (known, hasFailed, index) = (nil, true, 0)
+            known = nil
+            hasFailed = true
+            index = 0
             return (signal, nextPause())
         case .answer(let answered, let after):
-            let (before, wasWaiting) = (known, index > 0)
+            let before = known
+            let wasWaiting = index > 0
             known = answered
             hasFailed = false
             // Consul's documentation requires an index of at least 1.

@@ -75,7 +75,10 @@ final class ConsulClient: Sendable {
     func adopt(_ other: ConsulClient) {
         let (way, current) = other.state.withLock { ($0.way, $0.current) }
         state.withLock { state in
-            if !state.isClosed { (state.way, state.current) = (way, current) }
+            if !state.isClosed {
+                state.way = way
+                state.current = current
+            }
         }
     }
 

@@ -9,7 +9,8 @@ extension ConsulClusterStore {
     /// anonymous token or of the Consul agent's default token.
     func accessFinding(until deadline: Instant) async -> StoreFinding {
         var anonymous = settings.withLock { $0 }
-        (anonymous.token, anonymous.endpoints) = (nil, [client.endpoint])
+        anonymous.token = nil
+        anonymous.endpoints = [client.endpoint]
         return await AnonymousWrite.finding(
             keys: "the keys below \(place.root)",
             remedy:
@@ -17,7 +18,10 @@ extension ConsulClusterStore {
             hasCertificate: client.endpoint.isEncrypted && anonymous.encryption.certificatePath != nil
         ) { showsCertificate in
             var settings = anonymous
-            if !showsCertificate { (settings.encryption.certificatePath, settings.encryption.keyPath) = (nil, nil) }
+            if !showsCertificate {
+                settings.encryption.certificatePath = nil
+                settings.encryption.keyPath = nil
+            }
             return await write(with: settings, until: deadline)
         }
     }

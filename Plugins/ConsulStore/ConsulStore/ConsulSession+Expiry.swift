@@ -70,7 +70,8 @@ extension ConsulSession {
     /// Asks, unless another member has. Returns the question; nil if the holder's session has ended, or if the holder
     /// would not answer, as Patroni and release 0.1 do not.
     private func ask(_ holder: SessionID, _ version: EntryVersion) async throws(StoreError) -> ConsulEntry? {
-        let (anchor, asked) = (store.place.anchor(holder.text), store.place.question(holder.text))
+        let anchor = store.place.anchor(holder.text)
+        let asked = store.place.question(holder.text)
         if let entry = try await store.entry(anchor, Self.purpose, within: Self.callLimit),
             entry.session == holder.text
         {

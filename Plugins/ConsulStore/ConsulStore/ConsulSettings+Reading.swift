@@ -76,9 +76,11 @@ extension ConsulSettings {
         let isEncrypted: Bool
         let rest: Substring
         if url.lowercased().hasPrefix("http://") {
-            (isEncrypted, rest) = (false, url.dropFirst(7))
+            isEncrypted = false
+            rest = url.dropFirst(7)
         } else if url.lowercased().hasPrefix("https://") {
-            (isEncrypted, rest) = (true, url.dropFirst(8))
+            isEncrypted = true
+            rest = url.dropFirst(8)
         } else {
             return nil
         }

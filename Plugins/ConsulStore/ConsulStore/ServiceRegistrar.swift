@@ -62,7 +62,8 @@ final class ServiceRegistrar: Sendable {
     func noteNewToken() {
         want(
             state.withLock { state in
-                (state.done, state.round) = (.nothing, state.round + 1)
+                state.done = .nothing
+                state.round = state.round + 1
                 return state.wish
             })
     }

@@ -41,9 +41,11 @@ struct EmbeddedSession: StoreSession {
             (engine) throws(EmbeddedFailure) -> (SessionID, Bool) in
             let opened = try engine.write("opening a session", durable: false) {
                 (transaction) throws(SQLiteFailure) -> (SessionID, Bool) in
-                var (id, isResumed) = (new.id, false)
+                var id = new.id
+                var isResumed = false
                 if let earlier, try transaction.storedToken(earlier.id) == earlier.token {
-                    (id, isResumed) = (earlier.id, true)
+                    id = earlier.id
+                    isResumed = true
                 }
                 try transaction.putSession(
                     id, token: new.token, name: request.name, lifetime: granted, expires: expires)

@@ -35,7 +35,8 @@ extension EtcdCluster {
             if let running = state.logins[endpoint], SystemClock.now() < running.sharedUntil {
                 return (nil, running)
             }
-            let (login, http) = (SharedLogin(), state.http)
+            let login = SharedLogin()
+            let http = state.http
             state.logins[endpoint] = login
             // It belongs to no call, and ends by its own limit.
             Task {
@@ -59,7 +60,10 @@ extension EtcdCluster {
             // A reload may have brought another user.
             guard state.http === http else { return }
             if state.logins[endpoint] === login { state.logins[endpoint] = nil }
-            if case .success(let token) = outcome { (state.token, state.isWithoutUsers) = (token, token == nil) }
+            if case .success(let token) = outcome {
+                state.token = token
+                state.isWithoutUsers = token == nil
+            }
         }
         login.result.finish(outcome)
     }

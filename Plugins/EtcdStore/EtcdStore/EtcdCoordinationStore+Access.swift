@@ -20,7 +20,10 @@ extension EtcdCoordinationStore {
         at endpoint: Endpoint, showsCertificate: Bool, until deadline: Instant
     ) async -> AnonymousWrite {
         var settings = cluster.settings
-        if !showsCertificate { (settings.certificatePath, settings.keyPath) = (nil, nil) }
+        if !showsCertificate {
+            settings.certificatePath = nil
+            settings.keyPath = nil
+        }
         guard let http = try? await blocking({ [settings] in try GatewayClient(settings) }) else {
             return .unknown("the files of etcd3.cacert, cert and key cannot be read")
         }

@@ -139,7 +139,8 @@ extension EtcdSettings {
         if (username == nil) != (password == nil) {
             let (given, missing) = username == nil ? ("password", "username") : ("username", "password")
             reader.warn(given, "has no effect without \(missing); the agent does not authenticate")
-            (username, password) = (nil, nil)
+            username = nil
+            password = nil
         }
     }
 

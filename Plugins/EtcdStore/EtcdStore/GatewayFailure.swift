@@ -74,18 +74,24 @@ struct Refusal: Hashable, Sendable {
         self.message = String(message.prefix(300).map { $0.isNewline ? " " : $0 })
         let text = message.lowercased()
         if let match = Self.known.first(where: { text.contains($0.text) }) {
-            (kind, isCertain) = (match.kind, match.isCertain)
+            kind = match.kind
+            isCertain = match.isCertain
         } else if code == 12 || (code == nil && (status == 404 || status == 405 || status == 501)) {
-            (kind, isCertain) = (.unknownCall, true)
+            kind = .unknownCall
+            isCertain = true
         } else if code == 16 {
-            (kind, isCertain) = (.tokenRefused, true)
+            kind = .tokenRefused
+            isCertain = true
         } else if code == 7 {
-            (kind, isCertain) = (.notAuthorized, true)
+            kind = .notAuthorized
+            isCertain = true
         } else if code == 3 {
             // An unreadable request is not proposed.
-            (kind, isCertain) = (.malformedRequest, true)
+            kind = .malformedRequest
+            isCertain = true
         } else {
-            (kind, isCertain) = (.undecided, false)
+            kind = .undecided
+            isCertain = false
         }
     }
 

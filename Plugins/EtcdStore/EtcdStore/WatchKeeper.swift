@@ -163,9 +163,11 @@ final class WatchKeeper: Sendable {
         do throws(GatewayFailure) {
             let known = state.withLock { $0.mirror }
             if let known, known.era == cluster.era {
-                (mirror, isAnew) = (known, false)
+                mirror = known
+                isAnew = false
             } else {
-                (mirror, isAnew) = (try await look(endpoint, deadline), true)
+                mirror = try await look(endpoint, deadline)
+                isAnew = true
                 state.withLock { $0.mirror = mirror }
             }
             let token = try await cluster.token(at: endpoint, until: deadline)

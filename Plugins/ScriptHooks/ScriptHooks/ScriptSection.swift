@@ -45,7 +45,8 @@ struct ScriptSection: Sendable {
                 continue
             }
             if isCommand {
-                (line, lineMark) = (text, pair.value.mark)
+                line = text
+                lineMark = pair.value.mark
             } else {
                 pairs.append(Pair(key: pair.key, value: text))
             }
@@ -53,7 +54,8 @@ struct ScriptSection: Sendable {
         hasNoParameters = ScriptArgument.isOn(section?["no_params"])
         worksWithoutLeader = ScriptArgument.isOn(section?["no_leader"])
         keepsData = ScriptArgument.isOn(section?["keep_data"])
-        (executable, words) = ("", [])
+        executable = ""
+        words = []
         if let line {
             do throws(ShellWordsError) {
                 (executable, words) = try ShellWords.command(line)

@@ -121,7 +121,8 @@ struct ArchiveDirectory: Sendable {
         guard let old = try ByteSource.any(place, keys: form.keys) else { return false }
         guard let new = try ByteSource(path) else { throw PluginFailure("there is no \(path)") }
         while true {
-            let (left, right) = (try old.read(ByteSource.piece), try new.read(ByteSource.piece))
+            let left = try old.read(ByteSource.piece)
+            let right = try new.read(ByteSource.piece)
             guard left == right else {
                 throw PluginFailure(
                     "the archive already has a different file at \(place), which is not overwritten. Two primaries may have written this "

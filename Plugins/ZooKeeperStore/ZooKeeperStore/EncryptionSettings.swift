@@ -34,7 +34,8 @@
                 for key in ["key", "key_password"] where reader.has(key) {
                     reader.warn(key, "has no effect without a certificate: set cert, or remove this key")
                 }
-                (settings.keyFile, settings.keyPassword) = (nil, nil)
+                settings.keyFile = nil
+                settings.keyPassword = nil
             }
             settings.verifies = reader.bool("verify", default: true)
             let names = reader.bool("verify_hostname")

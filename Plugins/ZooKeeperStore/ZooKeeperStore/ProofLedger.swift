@@ -178,7 +178,8 @@
 
         /// A connection was dropped on purpose. So the connection of each later proof was made after that began.
         mutating func drop(connection number: Int, during time: ClosedRange<Instant>) {
-            (dropped, droppedDuring) = (number, time)
+            dropped = number
+            droppedDuring = time
         }
 
         private mutating func note(_ negotiated: Duration) {

@@ -76,7 +76,8 @@
                 let former = (state.encryption == nil) == (context == nil) ? nil : state.forwarder
                 if former != nil { state.forwarder = nil }
                 state.encryption = settings.encryption
-                (state.identity, state.service) = (identity, settings.sasl?.service)
+                state.identity = identity
+                state.service = settings.sasl?.service
                 if let identity, let service = settings.sasl?.service {
                     state.login?.replace(identity, service: service)
                     state.login = state.login ?? SASLLogin(identity, service: service, logger: logger)

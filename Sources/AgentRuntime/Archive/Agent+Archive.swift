@@ -74,7 +74,8 @@ extension Agent {
     /// Counts the WAL that waits for `archive_command`.
     private func count(_ report: inout ArchiveReport) async {
         let directory = inForce.layout.dataDirectory
-        (report.waiting, report.waitingFor) = (0, .zero)
+        report.waiting = 0
+        report.waitingFor = .zero
         guard machine.duties.countsArchiveQueue,
             let queue = await blocking({ (try? UnarchivedWAL.queue(dataDirectory: directory)) ?? nil })
         else { return }

@@ -43,7 +43,9 @@ extension Agent {
                 $0.key.hasPrefix("PATRONI_") || $0.key.hasPrefix("MATRIARCH_")
             }
         }
-        let (logger, errors, output) = (self.logger, TellingLine(), TellingLine())
+        let logger = self.logger
+        let errors = TellingLine()
+        let output = TellingLine()
         let end = await ChildProcess.run(
             command, environment: inForce.childEnvironment, grace: .seconds(20),
             leash: link.executable,

@@ -38,7 +38,8 @@ extension Agent {
         guard !surveys.isRunning, duties.maySurvey else { return }
         surveys.isRunning = true
         defer { surveys.isRunning = false }
-        let (changes, runner) = (surveys.changes, self.runner)
+        let changes = surveys.changes
+        let runner = self.runner
         if surveys.mayHaveWithheld, surveys.work == nil {
             surveys.mayHaveWithheld = false
             await runner.returnWithheldWAL()
@@ -52,7 +53,8 @@ extension Agent {
         {
             (survey.failing, survey.failedAgo) = failure
         }
-        (surveys.oldest, surveys.wasFailing) = (oldest, survey.failing != nil)
+        surveys.oldest = oldest
+        surveys.wasFailing = survey.failing != nil
         guard surveys.changes == changes else { return }
         survey.hasUnlabelledBackup = surveys.hasSeenBackup
         surveys.hasSeenBackup = false
@@ -112,7 +114,8 @@ extension Agent {
     /// A copy of the data that is promoted for a test may archive a timeline, which standbys would take for the latest.
     func seekStrayTimeline() async {
         guard let timeline = machine.duties.timelineToSeek else { return }
-        let (runner, limit) = (self.runner, Duration.seconds(10))
+        let runner = self.runner
+        let limit = Duration.seconds(10)
         // One that was found is forgotten only if the archive certainly lacks it now.
         let answer =
             runner.inputs.strayTimeline == nil

@@ -14,7 +14,9 @@ extension JobRunner {
     ///
     /// - Parameter timeline: that of the running server, which its control file may not show yet.
     func surveyWAL(on timeline: Timeline? = nil) async -> WALSurvey? {
-        let (directory, state, copies) = (layout.dataDirectory, state, copies)
+        let directory = layout.dataDirectory
+        let state = state
+        let copies = copies
         return await blocking {
             guard !state.isHalfRewound(DataDirectory(directory)),
                 var survey = try? UnarchivedWAL.survey(dataDirectory: directory, timeline: timeline),
@@ -69,7 +71,8 @@ extension JobRunner {
     }
 
     private func readBack(_ name: String) async throws(PostgresError) -> ArchiveWork.Outcome {
-        let (scratch, directory) = (state.path + "/read.back", layout.dataDirectory)
+        let scratch = state.path + "/read.back"
+        let directory = layout.dataDirectory
         try await blocking { () throws(PostgresError) in
             try Files.removeTree(scratch)
             try Files.makeDirectory(scratch, mode: 0o700)

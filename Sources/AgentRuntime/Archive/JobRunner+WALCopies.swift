@@ -68,7 +68,8 @@ extension JobRunner {
 
     /// Where a file is that waits for the archive. Blocks.
     func path(of name: String) throws(PostgresError) -> String {
-        let (directory, copy) = (layout.dataDirectory, "\(copies)/\(name)")
+        let directory = layout.dataDirectory
+        let copy = "\(copies)/\(name)"
         if Files.exists(copy) { return copy }
         let former = try RestorePlace(dataDirectory: directory).unarchivedFormerWAL().first { $0.file == name }
         return "\(former?.dataDirectory ?? directory)/pg_wal/\(name)"

@@ -59,7 +59,8 @@ package final class CallbackQueue: Sendable {
         stateDirectory: String, dataDirectory: String? = nil, logger: Logger, endLimit: Duration = .seconds(20),
         yieldingLimit: Duration = .milliseconds(100)
     ) {
-        (self.endLimit, self.yieldingLimit) = (endLimit, yieldingLimit)
+        self.endLimit = endLimit
+        self.yieldingLimit = yieldingLimit
         directory = StateDirectory(path: stateDirectory)
         self.dataDirectory = dataDirectory
         self.logger = logger
@@ -329,7 +330,10 @@ package final class CallbackQueue: Sendable {
             }
         } catch {
             let (isNews, isLast) = state.withLock { state in
-                defer { (state.isSaveFailing, state.isSavingLater) = (true, true) }
+                defer {
+                    state.isSaveFailing = true
+                    state.isSavingLater = true
+                }
                 return (!state.isSaveFailing, !state.isSavingLater)
             }
             if isNews {

@@ -42,7 +42,8 @@ extension Agent {
     func loadConfiguration(
         commandsOlderThan age: Duration, isNeeded: @escaping @Sendable (SourcedSecret) -> Bool = { _ in true }
     ) async -> ConfigurationLoader.Loaded {
-        let (path, environment) = (setup.configurationPath, setup.environment)
+        let path = setup.configurationPath
+        let environment = setup.environment
         let stores = setup.registry.stores.map(\.section)
         return await blocking {
             ConfigurationLoader.load(path: path, environment: environment, knownStores: stores) { secrets in
@@ -53,7 +54,8 @@ extension Agent {
 
     /// Runs one change of the local configuration at a time, so that a slow one does not undo a later one.
     func configuring<Value>(_ change: () async -> Value) async -> Value {
-        let (earlier, done) = (lastChange, OneShot<Void>())
+        let earlier = lastChange
+        let done = OneShot<Void>()
         lastChange = done
         defer { done.finish(()) }
         await earlier?.value
@@ -93,7 +95,8 @@ extension Agent {
 
     /// What the store rejects is offered again at the next check, because it may accept it later.
     private func offerToStore(_ changed: [SourcedSecret: SecretReading]) async -> [String] {
-        let (name, link) = (local.store.name, current.id)
+        let name = local.store.name
+        let link = current.id
         guard let section = local.tree.filling(in: changed)[name] else { return [] }
         switch await current.store.reconfigure(section) {
         case .taken(let warnings):

@@ -70,8 +70,10 @@ extension Agent {
 
     /// Tells the machine of the checks that do not succeed, and returns whether there are any.
     @discardableResult func reportHealth() -> Bool {
-        let (now, postmaster) = (SystemClock.now(), checkedPostmaster)
-        let (checksDisks, interval) = (machine.duties.checksDisks, machine.duties.checkInterval)
+        let now = SystemClock.now()
+        let postmaster = checkedPostmaster
+        let checksDisks = machine.duties.checksDisks
+        let interval = machine.duties.checkInterval
         let (report, wasFailing) = health.withLock { health in
             health.ledger.watch(server: postmaster, disks: checksDisks ? health.disks : nil, every: interval, at: now)
             let report = health.ledger.report(at: now)

@@ -16,7 +16,8 @@ extension JobRunner {
 
     /// Where the log ends now. If its disk does not respond, older lines will count too.
     func markLog() async -> LogMark {
-        let (layout, logFile) = (self.layout, self.logFile)
+        let layout = self.layout
+        let logFile = self.logFile
         return await blocking(within: .seconds(1)) { LogMark(layout, output: logFile) }
             ?? LogMark(dataDirectory: layout.dataDirectory, output: logFile)
     }
@@ -28,7 +29,8 @@ extension JobRunner {
     }
 
     private func causeOfExit(_ timeline: Timeline?) async -> ExitCause? {
-        let (logFile, directory) = (self.logFile, layout.dataDirectory)
+        let logFile = self.logFile
+        let directory = layout.dataDirectory
         let lastWords = await blocking {
             [CollectorFile(dataDirectory: directory)?.lines(from: 0), LogTail.lines(logFile, from: 0)].lazy
                 .compactMap { $0.flatMap(LogTail.lastWordsOfRecovery) }.first

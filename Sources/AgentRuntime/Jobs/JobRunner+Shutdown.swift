@@ -69,7 +69,10 @@ extension JobRunner {
         var movedAt = SystemClock.now()
         while (try? await Task.sleep(for: .seconds(5), tolerance: .seconds(1))) != nil, process.isRunning {
             let now = await blocking { RecoveryProgress.read(postmaster: process.processID) }
-            if now != last { (last, movedAt) = (now, SystemClock.now()) }
+            if now != last {
+                last = now
+                movedAt = SystemClock.now()
+            }
             guard SystemClock.now() - movedAt >= Self.longestStandstill else { continue }
             logger.warning(
                 "no PostgreSQL process has made progress for \(Self.longestStandstill) during the shutdown: stopping it immediately"

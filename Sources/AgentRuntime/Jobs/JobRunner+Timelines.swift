@@ -99,7 +99,8 @@ extension JobRunner {
 
     private func historyFile(of timeline: Timeline) async -> String? {
         let name = TimelineAncestry.fileName(timeline)
-        let (path, copy) = (layout.dataDirectory + "/pg_wal/" + name, state.path + "/history.newest")
+        let path = layout.dataDirectory + "/pg_wal/" + name
+        let copy = state.path + "/history.newest"
         if let text = await blocking({ try? Files.readText(path) }) { return text }
         // The archive has been asked for the first number that the cluster has not reached, and that file is hidden.
         guard timeline != inputs.foreignTimeline, !inputs.leftOut.contains(.restore),

@@ -88,7 +88,9 @@ extension Agent {
 
     /// Answers in time even if the command waits for a file system and cannot be killed.
     func askArchive(_ id: EffectID, for timeline: Timeline, within limit: Duration) {
-        let (runner, yield, logger) = (self.runner, self.yield, self.logger)
+        let runner = self.runner
+        let yield = self.yield
+        let logger = self.logger
         let late = Task {
             guard (try? await Task.sleep(for: limit)) != nil else { return }
             logger.warning("restore_command does not respond: the switchover continues without it")

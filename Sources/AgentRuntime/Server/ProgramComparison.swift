@@ -16,7 +16,9 @@ struct ProgramComparison {
         init?(_ path: String) {
             var facts = stat()
             guard stat(path, &facts) == 0 else { return nil }
-            (device, inode, size) = (UInt64(facts.st_dev), UInt64(facts.st_ino), Int64(facts.st_size))
+            device = UInt64(facts.st_dev)
+            inode = UInt64(facts.st_ino)
+            size = Int64(facts.st_size)
             changed = [facts.st_mtim.tv_sec, facts.st_mtim.tv_nsec]
         }
     }

@@ -21,7 +21,8 @@ extension Agent {
     /// The same for what is known about the data. Returns why that is not possible.
     nonisolated func takeRecordsOfData() async -> AgentError? {
         let directory = setup.settings.postgresql.dataDirectory
-        let (state, cluster) = (self.state, setup.root)
+        let state = self.state
+        let cluster = setup.root
         return await blocking {
             let control = (try? ControlFile.read(dataDirectory: directory)) ?? nil
             do throws(AgentError) {
@@ -37,7 +38,9 @@ extension Agent {
     func noteData(_ identifier: String?) {
         guard let identifier, identifier != notedData else { return }
         notedData = identifier
-        let (state, cluster, logger) = (self.state, setup.root, self.logger)
+        let state = self.state
+        let cluster = setup.root
+        let logger = self.logger
         stateQueue.async {
             do throws(AgentError) {
                 try state.note(data: identifier, in: cluster)

@@ -147,7 +147,10 @@ extension StateDirectory {
         let isFree = try [.absent, .empty].contains(directory.state())
         if let planned = copy.aside, let aside = directory.aside(planned), copy.isMovingOldData || isFree {
             copy.isMovingOldData = true
-            (copy.drafts, copy.filled, copy.isInPlace, copy.base) = ([], [], false, nil)
+            copy.drafts = []
+            copy.filled = []
+            copy.isInPlace = false
+            copy.base = nil
             try save(copy)
             try directory.putBack(aside)
         }

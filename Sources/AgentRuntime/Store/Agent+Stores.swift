@@ -83,7 +83,8 @@ extension Agent {
                 }
             }
         case .commit(let id, let change):
-            let (name, limit) = (setup.settings.name, min(limit, machine.duties.commitLimit))
+            let name = setup.settings.name
+            let limit = min(limit, machine.duties.commitLimit)
             let task = Task(executorPreference: storeThread) {
                 let result = await cluster.exchange(change, as: name, session: session, within: limit)
                 post(.committed(id, result.outcome).caused(by: result.error))
@@ -221,7 +222,8 @@ extension Agent {
         guard let session = connection.session else { return }
         if !abandon || !isCurrent {
             // Not on the machine's thread: the disk may hang.
-            let (state, file) = (self.state, sessionFile(connection.id))
+            let state = self.state
+            let file = sessionFile(connection.id)
             stateQueue.async { state.remove(file) }
         }
         close(session, abandon: abandon, after: isCurrent ? nil : connection.lastCommit)

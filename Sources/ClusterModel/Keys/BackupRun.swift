@@ -18,8 +18,13 @@ public struct BackupRun: Hashable, Sendable {
     public private(set) var succeededAt: WallTime?
 
     public init(_ job: BackupJob, on member: String, at time: WallTime, after last: BackupRun?) {
-        (self.job, isRehearsal, self.member, begunAt) = (job.name, job.isRehearsal, member, Self.storable(time))
-        (failure, failures, succeededAt) = (last?.failure, last?.failures ?? 0, last?.succeededAt)
+        self.job = job.name
+        isRehearsal = job.isRehearsal
+        self.member = member
+        begunAt = Self.storable(time)
+        failure = last?.failure
+        failures = last?.failures ?? 0
+        succeededAt = last?.succeededAt
     }
 
     public var isRunning: Bool { endedAt == nil }
@@ -34,7 +39,8 @@ public struct BackupRun: Hashable, Sendable {
     /// - Parameter failure: nil if the run has succeeded.
     public func ended(failure: String?, at time: WallTime) -> BackupRun {
         var run = self
-        (run.endedAt, run.failure) = (Self.storable(time), failure.map(Self.storable))
+        run.endedAt = Self.storable(time)
+        run.failure = failure.map(Self.storable)
         (run.failures, run.succeededAt) = failure == nil ? (0, begunAt) : (min(failures + 1, Self.most), succeededAt)
         return run
     }
@@ -65,8 +71,12 @@ public struct BackupRun: Hashable, Sendable {
         guard let job = json["job"]?.string, BackupJob.isValid(name: job), let member = json["member"]?.string,
             let begunAt = time("begun")
         else { return nil }
-        (self.job, isRehearsal, self.member, self.begunAt) = (job, json["rehearsal"]?.bool == true, member, begunAt)
-        (endedAt, succeededAt) = (time("ended"), time("succeeded"))
+        self.job = job
+        isRehearsal = json["rehearsal"]?.bool == true
+        self.member = member
+        self.begunAt = begunAt
+        endedAt = time("ended")
+        succeededAt = time("succeeded")
         failure = json["failure"]?.string.map(Self.storable)
         failures = min(max(Int(clamping: json["failures"]?.integer ?? 0), 0), Self.most)
     }

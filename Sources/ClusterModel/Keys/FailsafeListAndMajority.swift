@@ -49,6 +49,9 @@ extension ClusterView {
     /// The key `failsafe`; nil if there is none.
     public var failsafeList: FailsafeList? {
         get { self.failsafe.map { FailsafeList($0, majorityLeader: self.majorityLeader) } }
-        set { (self.failsafe, self.majorityLeader) = (newValue?.members, newValue?.majorityLeader) }
+        set {
+            self.failsafe = newValue?.members
+            self.majorityLeader = newValue?.majorityLeader
+        }
     }
 }

@@ -172,7 +172,10 @@ public struct Member: Hashable, Sendable {
         if let localCommits { own["local_commits"] = .string(localCommits) }
         if knowsMajority { own["majority"] = true }
         if knowsAcknowledged { own["acknowledged"] = true }
-        if knowsRestore { (own["restore"], own["restore_by_copy"]) = (true, true) }
+        if knowsRestore {
+            own["restore"] = true
+            own["restore_by_copy"] = true
+        }
         if let replaysToRestore { own["replays_to_restore"] = .integer(Int64(replaysToRestore.number)) }
         if !keptFromLeadingBy.isEmpty {
             own["kept_from_leading_by"] = .array(keptFromLeadingBy.map(JSONValue.string))

@@ -25,7 +25,9 @@ package struct ServerUse: Hashable, Sendable {
     package var isPostmasterAsleep: Bool
 
     package init(work: String, newestSession: Int64, wakeUps: UInt64, isPostmasterAsleep: Bool = true) {
-        (self.work, self.newestSession, self.wakeUps) = (work, newestSession, wakeUps)
+        self.work = work
+        self.newestSession = newestSession
+        self.wakeUps = wakeUps
         self.isPostmasterAsleep = isPostmasterAsleep
     }
 }

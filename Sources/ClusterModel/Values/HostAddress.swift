@@ -20,11 +20,18 @@ public struct HostAddress: Hashable, Sendable, CustomStringConvertible {
             let rest = host[host.index(after: end)...]
             host = host[..<end].dropFirst()
             guard host.contains(":"), rest.isEmpty || rest.first == ":" else { return nil }
-            if !rest.isEmpty { (digits, hasPort) = (rest.dropFirst(), true) }
+            if !rest.isEmpty {
+                digits = rest.dropFirst()
+                hasPort = true
+            }
         } else if let colon = host.firstIndex(of: ":") {
             let rest = host[host.index(after: colon)...]
             // Two colons without brackets: an IPv6 address without a port.
-            if !rest.contains(":") { (host, digits, hasPort) = (host[..<colon], rest, true) }
+            if !rest.contains(":") {
+                host = host[..<colon]
+                digits = rest
+                hasPort = true
+            }
         }
         guard (1...Self.longestHost).contains(host.utf8.count), !host.contains(where: { "[]".contains($0) }),
             !host.contains("%") || host.contains(":")

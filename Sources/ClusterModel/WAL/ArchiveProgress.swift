@@ -20,7 +20,8 @@ public struct ArchiveProgress: Hashable, Sendable {
     private static let mostRanges = 64
 
     public init(systemIdentifier: String, timeline: Timeline) {
-        (self.systemIdentifier, self.timeline) = (systemIdentifier, timeline)
+        self.systemIdentifier = systemIdentifier
+        self.timeline = timeline
     }
 
     /// The part that holds for the history of some data; nil if this timeline is not in that history.
@@ -83,8 +84,11 @@ public struct ArchiveProgress: Hashable, Sendable {
         }
         guard let system = json["system"]?.string, let timeline = Timeline(stored: json["timeline"]) else { return nil }
         self.init(systemIdentifier: system, timeline: timeline)
-        (archived, kept, histories) = (set("archived", lsn), set("kept", lsn), set("histories") { UInt32($0) })
-        (position, backup) = (lsn(json["position"]?.string) ?? .zero, lsn(json["backup"]?.string) ?? .zero)
+        archived = set("archived", lsn)
+        kept = set("kept", lsn)
+        histories = set("histories") { UInt32($0) }
+        position = lsn(json["position"]?.string) ?? .zero
+        backup = lsn(json["backup"]?.string) ?? .zero
         isActive = json["active"]?.bool ?? false
     }
 }

@@ -49,8 +49,11 @@ public struct BackupJob: Hashable, Sendable {
 
     public init(_ name: String, _ schedule: BackupSchedule, _ command: String, prefersStandby: Bool, timeout: Duration)
     {
-        (self.name, self.schedule, self.command) = (name, schedule, command)
-        (self.prefersStandby, self.timeout) = (prefersStandby, timeout)
+        self.name = name
+        self.schedule = schedule
+        self.command = command
+        self.prefersStandby = prefersStandby
+        self.timeout = timeout
     }
 
     /// Why a command would not do what it says, because jobs run without a shell; nil if it would.

@@ -35,7 +35,9 @@ public struct WALSurvey: Hashable, Sendable {
     public var freeForCopies = UInt64.max
 
     public init(systemIdentifier: String, history: TimelineAncestry, segmentSize: UInt64) {
-        (self.systemIdentifier, self.history, self.segmentSize) = (systemIdentifier, history, segmentSize)
+        self.systemIdentifier = systemIdentifier
+        self.history = history
+        self.segmentSize = segmentSize
     }
 
     /// The file that holds up the archiver's queue.

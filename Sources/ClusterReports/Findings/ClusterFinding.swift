@@ -62,8 +62,12 @@ package struct ClusterFinding: Hashable, Sendable {
         _ code: Code, of member: String? = nil, _ severity: Severity, _ text: String, remedy: String? = nil,
         brief: String? = nil
     ) {
-        (self.code, self.member, self.severity) = (code, member, severity)
-        (self.text, self.remedy, self.brief) = (text, remedy, brief)
+        self.code = code
+        self.member = member
+        self.severity = severity
+        self.text = text
+        self.remedy = remedy
+        self.brief = brief
     }
 
     /// Whether it is about the last 7 days, and not about now.

@@ -55,7 +55,8 @@ extension ClusterReport {
 
     /// What the member's condition means, with what its agent does about it.
     private func trouble(of member: Member) -> ClusterFinding? {
-        let (name, activity) = (member.name, member.activity)
+        let name = member.name
+        let activity = member.activity
         let explain = "see `matriarch explain \(name.shellArgument)` and PostgreSQL's log on its host"
         let wayBack =
             activity?.mayCancelCopy == true
@@ -95,7 +96,8 @@ extension ClusterReport {
     }
 
     private func unreachable(_ member: Member) -> ClusterFinding {
-        let (name, silence) = (member.name, silence(of: member))
+        let name = member.name
+        let silence = silence(of: member)
         var text = silence.map { "\(name) has not responded for \($0.ageText)" } ?? "\(name) does not respond"
         text += member.failure.map { " (\($0))" } ?? ""
         var remedy =
@@ -113,7 +115,8 @@ extension ClusterReport {
             text += ". The cluster is paused, so there is no failover"
         } else if let silence, silence > lease * 2 {
             text += ". It still renews its lease, so it stays the leader"
-            (severity, remedy) = (.warning, "check the network between the members")
+            severity = .warning
+            remedy = "check the network between the members"
         } else {
             let left = max(lease - (silence ?? .zero), .seconds(1))
             text += ". If it is down, its lease expires within \(left.ageText), and an eligible standby then takes over"

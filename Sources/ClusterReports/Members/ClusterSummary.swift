@@ -15,15 +15,20 @@ package struct ClusterSummary: Sendable {
     package let problems: [String]
 
     package init(name: String, unreadable reason: String) {
-        (self.name, problems) = (name, [reason])
+        self.name = name
+        problems = [reason]
     }
 
     /// - Parameter maximumLag: in MB; a larger replication lag is a problem.
     package init(name: String, _ view: ClusterView, maximumLag: UInt32) {
         let report = ClusterReport(view)
         let found = report.findings(maximumLag: maximumLag).filter { $0.brief != nil }
-        (self.name, problems, status) = (name, found.compactMap(\.brief), found.first?.severity ?? .ok)
-        (leader, timeline, members) = (view.leader?.name, view.leaderMember?.timeline, view.members.count)
+        self.name = name
+        problems = found.compactMap(\.brief)
+        status = found.first?.severity ?? .ok
+        leader = view.leader?.name
+        timeline = view.leaderMember?.timeline
+        members = view.members.count
         guard view.status?.optime != nil, report.migration != .moved else { return }
         lag = report.members.compactMap { $0.replayed.lag ?? $0.position.lag }.max()
     }

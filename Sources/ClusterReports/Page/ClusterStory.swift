@@ -24,7 +24,8 @@ struct ClusterStory {
                 vacancies[decision.member] = nil
             case "restore.committed":
                 var event = Self.event(decision, .other)
-                (event.leader, event.cause) = (decision.member, "in-place restore")
+                event.leader = decision.member
+                event.cause = "in-place restore"
                 event.timeline = Timeline(stored: decision.facts["restore_timeline"])
                 events.append(event)
             case "lease.acquired":
@@ -117,7 +118,8 @@ extension TimelineHistory {
             guard let next = rows.dropFirst(index + 1).first?.timeline,
                 let event = story.events.last(where: { $0.timeline == next })
             else { return (row, nil) }
-            (row.timestamp, row.newLeader) = (event.at.iso8601(), event.leader)
+            row.timestamp = event.at.iso8601()
+            row.newLeader = event.leader
             return (row, event.cause)
         }
     }

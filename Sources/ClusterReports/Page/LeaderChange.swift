@@ -31,7 +31,9 @@ struct LeaderChange {
         term = decisions[first...acquisition]
         after = decisions[(acquisition + 1)...].prefix { $0.rule != "lease.acquired" }
         let lease = Duration.milliseconds(min(max(acquired.facts["granted_ms"]?.integer ?? 30_000, 0), 86_400_000))
-        let (free, taken, old) = (self.vacancy.time, acquired.time, old)
+        let free = self.vacancy.time
+        let taken = acquired.time
+        let old = old
         // The old leader's clock may be ahead.
         let late = after.filter { $0.member == old && $0.time - taken < .seconds(2) && $0.rule != "lease.lost" }
         before = term.filter { free - $0.time < lease * 2 + .seconds(10) } + late
@@ -49,7 +51,8 @@ struct LeaderChange {
         var event = StoryEvent(at: acquired.time, kind: .leader, title: "\(new) became the leader", leader: new)
         var moments: [(String, MemberDecision?)] = []
         if let old, old == new, let failed = last(old, ["switchover.takeBack"]) {
-            (event.title, event.isWarning) = ("A switchover failed, and \(old) is the leader again", true)
+            event.title = "A switchover failed, and \(old) is the leader again"
+            event.isWarning = true
             event.cause = "a switchover failed"
             event.sentences = [.init("\(failed.text). No commit was lost.", failed, acquired)]
             return event
@@ -57,7 +60,8 @@ struct LeaderChange {
             let stopped = last(old, ["switchover.confirm", "switchover.notClean", "switchover.handOverKey"])
         {
             let begin = term.last { $0.member == old && ["switchover.begin", "stop.handover"].contains($0.rule) }
-            (event.kind, event.title) = (.switchover, "Switchover from \(old) to \(new)")
+            event.kind = .switchover
+            event.title = "Switchover from \(old) to \(new)"
             (event.cause, event.sentences) = planned(old, begin, stopped)
             moments = [("checkpoint and stop", begin), ("handover", stopped)]
         } else if let old, isOrderly(old) {
@@ -69,7 +73,8 @@ struct LeaderChange {
                     vacancy)
             ]
         } else if let old {
-            (event.kind, event.isWarning) = (.failover, true)
+            event.kind = .failover
+            event.isWarning = true
             event.title =
                 old == new ? "\(old) lost the leader key, and acquired it again" : "Failover from \(old) to \(new)"
             event.sentences = unplanned(old)

@@ -49,7 +49,8 @@ extension ClusterReport {
     }
 
     private static func risk(of subscription: Subscription, isSynchronous: Bool) -> FailoverRisk {
-        let (value, database) = (subscription.synchronousCommit, subscription.database)
+        let value = subscription.synchronousCommit
+        let database = subscription.database
         let subject = "the subscription \(subscription.name) in the database \(database)"
         let repair =
             "in the database \(database), run ALTER SUBSCRIPTION \(subscription.name) SET (synchronous_commit = on)"

@@ -86,8 +86,10 @@ package struct LivePicture: Sendable {
         status.isStreaming = key.replicationState == .streaming
         status.isInRecovery = member.role != .leader
         status.role = member.role == .leader ? .primary : .replica
-        (status.timeline, status.position) = (key.timeline, member.endOfWAL)
-        (status.tags, status.guardCoverage) = (key.tags, key.guardCoverage)
+        status.timeline = key.timeline
+        status.position = member.endOfWAL
+        status.tags = key.tags
+        status.guardCoverage = key.guardCoverage
         return status
     }
 

@@ -46,7 +46,8 @@ package struct ClusterReport: Sendable {
 
         fileprivate init?(_ json: JSONObject) {
             guard let name = json["name"]?.string else { return nil }
-            (self.json, self.name) = (json, name)
+            self.json = json
+            self.name = name
             role = json["role"]?.string.flatMap(Role.init) ?? .replica
             let state = json["state"]?.string ?? MemberState.unknown.rawValue
             self.state = state
@@ -142,7 +143,8 @@ package struct ClusterReport: Sendable {
 
     private init(document object: JSONObject, view: ClusterView?) {
         let own = object[ClusterModel.Member.ownField]
-        (self.view, configuration) = (view, view?.configuration)
+        self.view = view
+        configuration = view?.configuration
         scope = object["scope"]?.string
         members = (object["members"]?.array ?? []).compactMap { $0.object.flatMap(Member.init) }
         isPaused = object["pause"]?.bool ?? false

@@ -43,7 +43,8 @@ package struct MemberDetails: Sendable {
     }
 
     package static func document(_ status: AgentStatus, now: Instant) -> JSONValue {
-        let (sample, archive) = (status.sample, status.archive.report)
+        let sample = status.sample
+        let archive = status.archive.report
         let free = status.disks.spaces.map(\.bytes).reduce(0, &+)
         let silent = status.activity.silentMembers.sorted { $0.key < $1.key }
         return [
@@ -97,7 +98,8 @@ package struct MemberActivity: Sendable {
     }
 
     package static func document(_ status: AgentStatus, now: Instant) -> JSONValue {
-        let (activity, retryAt) = (status.activity.activity, status.activity.retryAt)
+        let activity = status.activity.activity
+        let retryAt = status.activity.retryAt
         var object: JSONObject = [
             "rule": .string(activity.rule), "text": .string(activity.text), "weight": .string(activity.weight.rawValue),
         ]
@@ -128,7 +130,9 @@ extension HAMachine {
         var activity = MemberActivity(failure: world.jobs.lastFailure, storeTrouble: world.store.trouble)
         activity.mayCancelCopy = world.hasFailedRequestedCopy
         if let verdict = lastVerdict {
-            (activity.rule, activity.text, activity.weight) = (verdict.rule.description, verdict.text, verdict.weight)
+            activity.rule = verdict.rule.description
+            activity.text = verdict.text
+            activity.weight = verdict.weight
         }
         if case .some(.some(let upstream)) = world.server.receiving.upstream {
             activity.upstreamTrouble = world.server.receiving.check.answer(of: upstream)?.trouble

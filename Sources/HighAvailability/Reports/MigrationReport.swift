@@ -14,8 +14,11 @@ package struct MigrationReport: Sendable {
 
     package init?(_ json: JSONValue?) {
         guard let json = json?.object else { return nil }
-        (running, step, moved) = (json["running"]?.string, json["step"]?.string, json["moved"]?.string)
-        (leader, markID) = (json["leader"]?.string, json["mark_id"]?.string)
+        running = json["running"]?.string
+        step = json["step"]?.string
+        moved = json["moved"]?.string
+        leader = json["leader"]?.string
+        markID = json["mark_id"]?.string
         mark = json["mark"]?.string.map { MigrationMark.State(rawValue: $0) ?? .unreadable }
     }
 

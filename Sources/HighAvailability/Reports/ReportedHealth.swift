@@ -70,7 +70,8 @@ extension ReportedHealth {
     }
 
     static func put(_ status: AgentStatus, into own: inout JSONObject) {
-        let (health, silences) = (status.health, status.silences.latest)
+        let health = status.health
+        let silences = status.silences.latest
         if let last = silences.last {
             own["leader_silences"] = [
                 "last_days": .integer(Int64(silences.count)),

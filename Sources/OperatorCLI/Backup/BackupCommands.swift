@@ -250,7 +250,8 @@ struct BackupVerifyCommand: AsyncParsableCommand {
     @Argument(help: ArgumentHelp("The backup. Default: the newest.", valueName: "backup")) var name: String?
 
     func run() async throws {
-        let (path, name) = (try file.path(), name)
+        let path = try file.path()
+        let name = name
         try await interruptible {
             let site = try BackupSite(path)
             let backup = try await site.backup(name)

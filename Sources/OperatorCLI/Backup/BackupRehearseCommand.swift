@@ -143,14 +143,17 @@ struct BackupRehearseCommand: AsyncParsableCommand {
         if plan.target != nil { (plan.lines + plan.warnings).forEach(terminal.writeLine) }
         let start = SystemClock.now()
         let restoreCommand = try await source.restore(plan, to: server.place)
-        let (restored, began) = (SystemClock.now(), plan.end == nil ? terminal.now() : nil)
+        let restored = SystemClock.now()
+        let began = plan.end == nil ? terminal.now() : nil
         let published = plan.target == nil && recovery.timeline == nil ? await publishedEnd(source.host) : nil
         terminal.writeLine("replaying the WAL of the archive")
         var configuration = try await PrivateConfiguration(.rehearsal, source.host, data: server.place.data)
         configuration.restoreCommand = server.place.screening(restoreCommand, stop: plan.stop)
-        (configuration.target, configuration.timeline) = (plan.stop, plan.timeline)
+        configuration.target = plan.stop
+        configuration.timeline = plan.timeline
         let point = try await server.run(configuration, until: plan.end)
-        let (copying, replaying) = (restored - start, SystemClock.now() - restored)
+        let copying = restored - start
+        let replaying = SystemClock.now() - restored
         terminal.writeLine("recovered up to \(point.words)")
         // Before the statements: one that fails is no reason to repeat a long recovery.
         if keepsRunning { try keep(server) }

@@ -40,7 +40,8 @@ struct BackupSite: Sendable {
 
     /// - Parameter section: `wal_archive`.
     init(_ file: String, _ settings: Settings, _ section: ConfigurationNode, _ factory: any WALArchiveFactory) throws {
-        (self.file, self.settings) = (file, settings)
+        self.file = file
+        self.settings = settings
         layout = Self.layout(settings)
         archive = try factory.makeArchive(section, scope: settings.scope) { command, onLine in
             await ChildProcess.run(command, onLine: { _, line in onLine?(line) })

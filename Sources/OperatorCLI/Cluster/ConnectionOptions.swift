@@ -109,7 +109,8 @@ extension ClusterSelection {
         let list = texts.flatMap { $0.split(separator: ",") }.map(\.trimmed).filter { !$0.isEmpty }
         if file == nil, !list.isEmpty {
             // The variables are those of this host's agent, but the member may be another cluster's.
-            (configuration.scope, configuration.store) = (nil, nil)
+            configuration.scope = nil
+            configuration.store = nil
         }
         if let url = storeURL ?? (list.isEmpty ? environment.nonEmptyVariable("DCS_URL") : nil) {
             // The address in the file may be that of a member of another cluster.

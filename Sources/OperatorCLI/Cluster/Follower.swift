@@ -14,7 +14,8 @@ struct Follower {
     private var shown: [String: String] = [:]
 
     init(for limit: Duration, every interval: Duration) {
-        (self.limit, self.interval) = (limit, interval)
+        self.limit = limit
+        self.interval = interval
     }
 
     var elapsed: Duration { max(slept, SystemClock.now() - began) }
@@ -29,7 +30,8 @@ struct Follower {
 
     /// Counts the limit from now, because there is progress.
     mutating func extend() {
-        (began, slept) = (SystemClock.now(), .zero)
+        began = SystemClock.now()
+        slept = .zero
     }
 
     /// Prints a line, unless it was the last one about this subject.

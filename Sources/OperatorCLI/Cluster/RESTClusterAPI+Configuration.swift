@@ -6,7 +6,8 @@ import PeerClient
 
 extension RESTClusterAPI {
     init(_ configuration: ControlConfiguration) throws {
-        let (password, keyPassword) = (configuration.unreadPassword, configuration.unreadKeyPassword)
+        let password = configuration.unreadPassword
+        let keyPassword = configuration.unreadKeyPassword
         let readings = ConfigurationReading.readIfPossible([password, keyPassword].compactMap(\.self))
         func text(of secret: SourcedSecret?) -> String? { secret.flatMap { readings[$0]?.value?.value } }
         var settings = PeerClientSettings(

@@ -75,7 +75,8 @@ enum AccessRules {
         func endWord() {
             if word.text.isEmpty, !word.isQuoted { return }
             if continuesField, !fields.isEmpty { fields[fields.count - 1].append(word) } else { fields.append([word]) }
-            (word, continuesField) = (Word(), false)
+            word = Word()
+            continuesField = false
         }
         // Scalars, because a combining mark after a quote must not hide it.
         for scalar in line.unicodeScalars {

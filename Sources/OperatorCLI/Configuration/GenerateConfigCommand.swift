@@ -55,7 +55,10 @@ public struct GenerateConfigCommand: AsyncParsableCommand {
             "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL ROLE NONE", within: .seconds(10))
         var made = GeneratedConfiguration(
             dataDirectory: data, port: port, superuser: role ?? "postgres", host: Self.hostName)
-        (made.scope, made.name, made.store, made.hasSocket) = (scope, name, store, file.socketDirectory != nil)
+        made.scope = scope
+        made.name = name
+        made.store = store
+        made.hasSocket = file.socketDirectory != nil
         made.settings = try await connection.query(Self.settings, within: .seconds(10)).rows.compactMap { row in
             guard row.count == 3, let name = row[0], let value = row[1] else { return nil }
             return GeneratedConfiguration.Setting(name: name, value: value, isSet: row[2] == "t")

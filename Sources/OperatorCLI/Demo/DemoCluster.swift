@@ -79,7 +79,9 @@ final class DemoCluster: Sendable {
         }
         // Who can change the cluster's configuration can run commands as PostgreSQL's account.
         let password = secret()
-        let (superuser, replicator, rewinder) = (secret(), secret(), secret())
+        let superuser = secret()
+        let replicator = secret()
+        let rewinder = secret()
         let directory = place.directory
         try makeDirectory("\(directory)/archive", account: nil)
         try writePrivate("127.0.0.1:*:*:postgres:\(superuser)\n", to: passfile, account: nil)

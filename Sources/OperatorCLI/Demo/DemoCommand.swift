@@ -53,7 +53,10 @@ public struct DemoCommand: AsyncParsableCommand {
         DemoSignals.keep()
         let parent = CommandEnvironment.current.variable("TMPDIR") ?? "/tmp"
         let directory = directory ?? "\(parent)/matriarch-quickstart"
-        let (store, base, reusesData, programs) = (store, portBase, !check, binDir)
+        let store = store
+        let base = portBase
+        let reusesData = !check
+        let programs = binDir
         let cluster = try await DemoCluster.failing {
             try await onThread {
                 let place = try DemoPlace(

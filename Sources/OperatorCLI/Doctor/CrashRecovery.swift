@@ -11,7 +11,8 @@ struct CrashRecovery: Hashable, Sendable {
     var syncMethod: String?
 
     /// Rough rates for a local SSD, and data that is mostly cached.
-    private static let (filesPerSecond, megabytesPerSecond) = (15_000, 150)
+    private static let filesPerSecond = 15_000
+    private static let megabytesPerSecond = 150
     /// To notice the crash, and to elect a leader.
     static let failover = Duration.seconds(2)
 

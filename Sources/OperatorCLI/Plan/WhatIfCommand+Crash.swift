@@ -8,7 +8,8 @@ import Simulation
 extension WhatIfCommand {
     /// The simulator has no data, so the recovery is estimated from this host's copy.
     func printCrash(_ live: LivePicture, _ cluster: ClusterReport) async throws {
-        let (environment, picture) = (CommandEnvironment.current, live.picture)
+        let environment = CommandEnvironment.current
+        let picture = live.picture
         guard let leader = picture.leader else { throw CommandFailure("the cluster has no leader") }
         if picture.isPaused {
             throw CommandFailure(

@@ -35,7 +35,8 @@ struct ArchivePlanner: Sendable {
                 let last = try await search.lastTransaction(from: backup.end, before: limit)
                 stop = last.map(Self.position(after:)) ?? backup.end
             }
-            (plan.stop, plan.end) = (.position(stop), stop)
+            plan.stop = .position(stop)
+            plan.end = stop
         }
         let taking = RecoveryPlan.words((backup.finishedAt ?? backup.startedAt) - backup.startedAt)
         plan.lines.append("the backup \(backup.name) has \(FreeSpace.size(backup.bytes)); taking it took \(taking)")

@@ -62,12 +62,14 @@ struct RecoverySource: Sendable {
                     + "\(TypedTime.local.words(WallTime(seconds: now.seconds))). Check the date and the time zone")
         }
         var plan = RecoveryPlan(target, timeline: timeline, backup: backup)
-        var (followed, formerTimelines) = (timeline, [Timeline]())
+        var followed = timeline
+        var formerTimelines = [Timeline]()
         switch kind {
         case .archive(let site):
             var identifier = try await host.liveControl()?.systemIdentifier
             if identifier == nil { identifier = try await site.backup(backup).systemIdentifier }
-            let (cluster, content) = (identifier ?? "", try await site.archive.content(of: identifier, on: timeline))
+            let cluster = identifier ?? ""
+            let content = try await site.archive.content(of: identifier, on: timeline)
             try await WALSearch.with(content.segments, layout, run: runReading, fetch: Self.fetching(site, cluster)) {
                 try await ArchivePlanner(content: content, search: $0).complete(&plan)
             }
@@ -92,7 +94,8 @@ struct RecoverySource: Sendable {
 
     /// Gets segments for a search, and shows the progress of a long one.
     private static func fetching(_ site: BackupSite, _ cluster: String) -> WALSearch.Fetch {
-        let (progress, began) = (ProgressLines(), SystemClock.now())
+        let progress = ProgressLines()
+        let began = SystemClock.now()
         return { segment, path in
             if SystemClock.now() - began >= .seconds(10) {
                 progress.tell(JobProgress(step: "searching the archived WAL for the target"))
@@ -125,7 +128,9 @@ struct RecoverySource: Sendable {
     private func order(_ plan: RecoveryPlan) throws -> StagingOrder {
         let live = DataDirectory(layout.dataDirectory)
         var order = StagingOrder(liveDataDirectory: live.path)
-        (order.target, order.timeline, order.backup) = (plan.target, plan.timeline, plan.backupName)
+        order.target = plan.target
+        order.timeline = plan.timeline
+        order.backup = plan.backupName
         order.liveTablespaces = try live.outsideLinks().filter { $0.relative != "pg_wal" }.map(\.target)
         return order
     }

@@ -49,7 +49,8 @@ struct TablespaceMounts: Sendable {
             if !Files.exists(location) { try Files.makeDirectory(location, mode: 0o700) }
             let directory = try all[index].directory ?? place.tablespace(id: all[index].id, location: location)
             try Files.makeDirectory(directory, mode: 0o700)
-            (all[index].directory, all[index].identity) = (directory, Self.identity(directory))
+            all[index].directory = directory
+            all[index].identity = Self.identity(directory)
         }
         // Only root can mount, and PostgreSQL refuses to run as root. So there are two user namespaces, one inside the other.
         let script = #"while [ "$1" != -- ]; do mount -n --bind "$1" "$2" || exit; shift 2; done; shift; exec "$@""#

@@ -38,7 +38,8 @@ extension TrialServer {
     }
 
     private func startCopy() async throws {
-        let (server, target) = (try server(), copy.place)
+        let server = try server()
+        let target = copy.place
         guard let record = try record() else {
             throw CommandFailure("the recovery in \(server.place.data) has not reached its target")
         }
@@ -61,9 +62,9 @@ extension TrialServer {
         try await blocking { try target.screenOwnWAL() }
         var configuration = try await PrivateConfiguration(.rehearsal, host, data: target.data)
         // All the WAL is in pg_wal. A prepared transaction keeps its locks even now.
-        (configuration.restoreCommand, configuration.target, configuration.timeline) = (
-            "exit 1", record.target, record.timeline
-        )
+        configuration.restoreCommand = "exit 1"
+        configuration.target = record.target
+        configuration.timeline = record.timeline
         configuration.overrides = ["lock_timeout": "1s", "default_transaction_read_only": "on"]
         _ = try await copy.run(configuration)
     }

@@ -19,7 +19,8 @@ extension TrialServer {
         try await discardCopy()
         try await server.stop()
         // PostgreSQL always reads this file, and it could make the server archive or listen.
-        let (automatic, aside) = (data + "/postgresql.auto.conf", data + "/postgresql.auto.sealing.conf")
+        let automatic = data + "/postgresql.auto.conf"
+        let aside = data + "/postgresql.auto.sealing.conf"
         if Files.exists(automatic) { try Files.move(automatic, to: aside) }
         try Files.remove(data + "/standby.signal")
         do {

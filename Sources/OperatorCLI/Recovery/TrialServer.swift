@@ -52,11 +52,14 @@ struct TrialServer: Sendable {
         // Before the record changes: a server that is still running has the previous target.
         try await discardCopy()
         try await server.stop()
-        (record.target, record.timeline, record.isReached) = (target, timeline, false)
+        record.target = target
+        record.timeline = timeline
+        record.isReached = false
         try save(record)
         var configuration = try await PrivateConfiguration(.inspection, host, data: server.place.data)
         configuration.restoreCommand = server.place.screening(record.restoreCommand, stop: target, timeline: timeline)
-        (configuration.target, configuration.timeline) = (target, timeline)
+        configuration.target = target
+        configuration.timeline = timeline
         CommandEnvironment.current.writeLine("replaying the WAL of the archive")
         var point: RecoveryPoint
         do {
@@ -69,7 +72,8 @@ struct TrialServer: Sendable {
         }
         // After a restart, PostgreSQL knows only of the transactions that it has replayed again.
         point.lastCommit = point.lastCommit ?? record.point?.lastCommit
-        (record.point, record.isReached) = (point, true)
+        record.point = point
+        record.isReached = true
         try save(record)
         return point
     }

@@ -174,7 +174,8 @@ extension TypedTime {
                 }
                 select(name)
                 defer { select(own) }
-                var (time, parts) = (time_t(seconds), tm())
+                var time = time_t(seconds)
+                var parts = tm()
                 guard localtime_r(&time, &parts) != nil, let found = parts.tm_zone else { return (0, "UTC") }
                 return (Int64(parts.tm_gmtoff), String(cString: found))
             }

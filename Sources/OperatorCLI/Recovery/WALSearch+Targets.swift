@@ -12,7 +12,8 @@ extension WALSearch {
     /// The first such record that is later than a time; nil if there is none.
     func firstTransaction(after time: WallTime) async throws -> DumpedRecord? {
         // The transactions in the segments before `low` are not later.
-        var (low, high) = (0, segments.count)
+        var low = 0
+        var high = segments.count
         while low < high {
             let middle = (low + high) / 2
             var part = self

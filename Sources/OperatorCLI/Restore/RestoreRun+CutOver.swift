@@ -115,7 +115,8 @@ extension RestoreRun {
             }
             // The agent's brief intermediate states would only alarm the operator.
             if step != shown.step, SystemClock.now() - shown.at >= .seconds(5) {
-                (shown.step, shown.at) = (step, SystemClock.now())
+                shown.step = step
+                shown.at = SystemClock.now()
                 terminal.writeLine("  " + step)
             }
         } while try await follower.pause()

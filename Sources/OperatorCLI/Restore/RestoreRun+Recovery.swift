@@ -56,7 +56,8 @@ extension RestoreRun {
             }
             guard ["y", "yes"].contains(answer.lowercased()) else { throw CommandFailure("nothing was changed") }
         }
-        var (journal, target) = (journal, target)
+        var journal = journal
+        var target = target
         while true {
             journal.goal = .target(target, timeline: command.target.timeline)
             try await site.files(journal.write)

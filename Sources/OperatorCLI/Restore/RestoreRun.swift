@@ -123,7 +123,8 @@ struct RestoreRun: Sendable {
 
     /// Returns the answer without surrounding spaces.
     func ask(_ question: String) async throws -> String {
-        let (terminal, hint) = (terminal, afterInterruption)
+        let terminal = terminal
+        let hint = afterInterruption
         let answer = await withTaskCancellationHandler {
             await blocking { terminal.ask(question) }
         } onCancel: {

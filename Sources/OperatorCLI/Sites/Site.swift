@@ -89,7 +89,8 @@ struct Site {
         repeat {
             // The member itself knows what its PostgreSQL is. The role in the list follows from the configuration.
             if let now = try? await access.fullReport(), let leader = now.leader {
-                let (role, state) = (leader.status?.role, leader.status?.state ?? .unknown)
+                let role = leader.status?.role
+                let state = leader.status?.state ?? .unknown
                 follower.show("\(leader.name): \((role?.rawValue ?? "unknown").asTitle), \(state.rawValue)")
                 if role == (becomingStandby ? .standbyLeader : .primary), state == .running {
                     if showsTable { environment.write(MemberListing.table(now)) }

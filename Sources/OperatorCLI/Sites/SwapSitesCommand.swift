@@ -57,7 +57,8 @@ public struct SwapSitesCommand: AsyncParsableCommand {
                 return try await ClusterAccess.with(selection) { try await swap(from: old, to: Site($0)) }
             }
             var other = access.configuration
-            (other.scope, other.store) = (nil, nil)
+            other.scope = nil
+            other.store = nil
             other.bases = partnerURL.map { ServiceURL.apiBase(of: $0).map { [$0] } ?? [] } ?? old.partner.urls
             if other.bases.isEmpty {
                 throw CommandFailure(

@@ -41,7 +41,8 @@ enum MemberListing {
     private static func listing(_ report: ClusterReport, _ format: OutputFormat, extended: Bool, site: String?)
         -> Listing
     {
-        let (members, isTable) = (report.members, format.isTable)
+        let members = report.members
+        let isTable = format.isTable
         let isNested = !isTable && format != .tsv
         let hosts = members.compactMap(\.host)
         let showsPort = members.contains { ($0.port ?? 5432) != 5432 } || Set(hosts).count < hosts.count

@@ -43,7 +43,8 @@ struct NamespaceListing {
                 "--all reads the store: specify a configuration file with -c FILE, or the store with --dcs-url",
                 status: 2)
         }
-        (place.isNamespace, place.mustExist) = (true, true)
+        place.isNamespace = true
+        place.mustExist = true
         let (opened, stored) = try await StoreOptions.with(place) { opened in
             do throws(StoreError) {
                 return (opened, try await opened.store.readClusters(Self.keys, within: Self.timeout))

@@ -95,7 +95,8 @@ struct MajorUpgrade: Sendable {
         defer { try? Files.removeTree(directory) }
         let member = try RecoveryHost(host.file)
         let common = try await PrivateConfiguration(.upgrade, member, data: oldData)
-        var (forOld, forNew) = (common, common)
+        var forOld = common
+        var forNew = common
         // What the old server still writes belongs into the archive, should the upgrade be undone.
         for name in isRehearsal ? [] : ["archive_mode", "archive_command", "archive_library"] {
             forOld.overrides[name] = await member.liveSetting(name)

@@ -191,7 +191,8 @@ struct UpgradeCheckAgentCommand: AsyncParsableCommand {
         // The file may have been edited since the agent started, and must still describe the same member.
         let settings = try terminal.readSettings(file)
         try requirePromptSecrets(settings, readingTime: readingTime)
-        let (state, data) = (settings.stateDirectory, settings.postgresql.dataDirectory)
+        let state = settings.stateDirectory
+        let data = settings.postgresql.dataDirectory
         guard await blocking({ RunningAgent(stateDirectory: state) }) != nil else {
             throw CommandFailure("the running agent does not use state_dir \(state)")
         }

@@ -84,14 +84,18 @@ public enum ClientAuthentication {
             guard hasWord else { return }
             let new = Word(text: word, isQuoted: isQuoted)
             if continuesField, !fields.isEmpty { fields[fields.count - 1].append(new) } else { fields.append([new]) }
-            (word, isQuoted, hasWord, continuesField) = ("", false, false, false)
+            word = ""
+            isQuoted = false
+            hasWord = false
+            continuesField = false
         }
         for scalar in line.unicodeScalars {
             if scalar == "\"" {
                 // Two quotes inside quotes mean one.
                 if hasWord, isQuoted, !isInQuotes { word.unicodeScalars.append(scalar) }
                 isInQuotes.toggle()
-                (isQuoted, hasWord) = (true, true)
+                isQuoted = true
+                hasWord = true
             } else if isInQuotes {
                 word.unicodeScalars.append(scalar)
             } else if scalar == "#" {

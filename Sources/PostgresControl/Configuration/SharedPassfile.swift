@@ -63,7 +63,8 @@ struct SharedPassfile {
         for line in Self.lines(old) {
             if line == begin {
                 own.append([])
-                (isOwn, isInBlock) = (true, true)
+                isOwn = true
+                isInBlock = true
                 continue
             }
             if isOwn, line.first != UInt8(ascii: "#") {

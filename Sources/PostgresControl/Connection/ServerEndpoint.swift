@@ -32,9 +32,11 @@ public struct ServerEndpoint: Hashable, Sendable {
         guard alias != nil, Self.reachedByAlias.withLock({ $0.contains(self) }) else { return self }
         var swapped = self
         if isSocket {
-            (swapped.fallbackHost, swapped.alias) = (alias, fallbackHost)
+            swapped.fallbackHost = alias
+            swapped.alias = fallbackHost
         } else {
-            (swapped.host, swapped.alias) = (alias, host)
+            swapped.host = alias
+            swapped.alias = host
         }
         return swapped
     }
@@ -43,7 +45,8 @@ public struct ServerEndpoint: Hashable, Sendable {
     var routes: [ServerEndpoint] {
         var first = preferred
         let others = [first.fallbackHost, first.alias].compactMap(\.self)
-        (first.fallbackHost, first.alias) = (nil, nil)
+        first.fallbackHost = nil
+        first.alias = nil
         return [first] + others.map { ServerEndpoint(host: $0, port: port) }
     }
 

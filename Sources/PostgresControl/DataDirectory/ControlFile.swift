@@ -94,7 +94,9 @@ public enum ControlFile {
         case 1300, 1700: checksumOffset = 288
         // 18: the signedness of char, one byte before the nonce.
         case 1800: checksumOffset = 292
-        case 1905: (checksumOffset, moved) = (308, (8, 12, 16))
+        case 1905:
+            checksumOffset = 308
+            moved = (8, 12, 16)
         default: throw PostgresError(.malformed, "unknown format \(version) of the control file")
         }
         guard bytes.count >= checksumOffset + 4 else {

@@ -68,7 +68,8 @@ extension PostgresMonitor {
     ///
     /// The server has resolved its name when it started, so a later failure of the DNS says nothing about it.
     public func endpoints() async -> [ServerEndpoint] {
-        let (named, postmaster) = (localEndpoint, PostmasterFile.read(dataDirectory: dataDirectory)?.processID)
+        let named = localEndpoint
+        let postmaster = PostmasterFile.read(dataDirectory: dataDirectory)?.processID
         if let known = resolved, known.postmaster == postmaster, known.named == named { return known.all }
         var all: [ServerEndpoint] = []
         for endpoint in [named] + [named.fallback].compactMap(\.self) {

@@ -23,7 +23,9 @@ package struct EarlierWAL: Sendable {
         guard let oldest = own?.min(), first.start < oldest, oldest.bytes(aheadOf: first.start) <= Self.limit else {
             return nil
         }
-        (directory, size, range) = (dataDirectory + "/pg_wal", first.size, first.start..<oldest)
+        directory = dataDirectory + "/pg_wal"
+        size = first.size
+        range = first.start..<oldest
     }
 
     /// Copies the newest segment first, so that a failure leaves no gap.

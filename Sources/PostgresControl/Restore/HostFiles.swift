@@ -38,7 +38,8 @@ struct HostFiles {
     }
 
     private func copy(_ name: String, to other: String, _ budget: inout Int) throws(PostgresError) {
-        let (source, destination) = (directory + "/" + name, other + "/" + name)
+        let source = directory + "/" + name
+        let destination = other + "/" + name
         let existing = Files.facts(destination, followingLinks: false)
         guard let facts = Files.facts(source, followingLinks: false) else {
             // Extensions keep data in files and directories of their own, which belong to the restored data.

@@ -31,7 +31,8 @@ extension RestorePlace {
 
     /// Moves WAL that was restored into the data directory to the disk on which this host keeps WAL.
     private func moveWALToItsDisk(_ staged: String) throws(PostgresError) {
-        let (path, moved) = (staged + "/pg_wal", staged + "/pg_wal.moved")
+        let path = staged + "/pg_wal"
+        let moved = staged + "/pg_wal.moved"
         if Files.linkTarget(path) == nil, let part = try stagedWAL() {
             // It is missing if an earlier call was interrupted after the copy.
             if Files.exists(path) {

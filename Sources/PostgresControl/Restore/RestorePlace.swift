@@ -66,7 +66,8 @@ package struct RestorePlace: Hashable, Sendable {
 
     /// Next to a directory, or inside if the directory cannot be renamed.
     static func root(for directory: String) -> String {
-        let (beside, inside) = (directory + besideEnding, directory + insideEnding)
+        let beside = directory + besideEnding
+        let inside = directory + insideEnding
         if let existing = [inside, beside].first(where: Files.exists) { return existing }
         return DataDirectory(directory).canBeRenamed ? beside : inside
     }

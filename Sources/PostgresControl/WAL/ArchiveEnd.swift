@@ -22,7 +22,8 @@ package enum ArchiveEnd {
         guard let (control, geometry) = try await ControlFile.load(dataDirectory: data) else { return nil }
         var steps = try TimelineAncestry.read(dataDirectory: data, of: control).steps
         guard let end = steps.popLast(), end.reason.hasPrefix("no recovery target") else { return nil }
-        let (size, position) = (UInt64(geometry.walSegmentSize), end.switchpoint)
+        let size = UInt64(geometry.walSegmentSize)
+        let position = end.switchpoint
         let history = TimelineAncestry(timeline: end.timeline, steps: steps)
         let nearby = history.segments(LSN(position.bytes(aheadOf: LSN(1)))...LSN(position.bytes + 3 * size), size: size)
         // Behind a longer gap, one of these is found if the archive goes on for as long again.

@@ -53,7 +53,10 @@ public struct CommittedTransactions: Hashable, Sendable {
 
     mutating func take(_ record: DumpedRecord) {
         hasRecords = true
-        let (id, position, verb, rest) = (record.transaction, record.position, record.verb, record.rest)
+        let id = record.transaction
+        let position = record.position
+        let verb = record.verb
+        let rest = record.rest
         switch record.manager {
         case "Transaction": return end(record)
         case "Heap", "Heap2": change(id, verb, rest)

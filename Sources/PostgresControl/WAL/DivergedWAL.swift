@@ -57,7 +57,8 @@ public struct DivergedWAL: Hashable, Sendable {
             // Otherwise the WAL may end just before the fork, on the same page.
             found.end.bytes(aheadOf: found.fork) > geometry.walBlockSize
         else { return nil }
-        let (wal, size) = (dataDirectory + "/pg_wal/", UInt64(geometry.walSegmentSize))
+        let wal = dataDirectory + "/pg_wal/"
+        let size = UInt64(geometry.walSegmentSize)
         let segment = WALSegment(found.fork, leader.owner(ofSegmentEndingAt: LSN(found.fork.bytes + 1)), size: size)
         let own = WALSegment(found.fork, found.history.owner(ofSegmentEndingAt: segment.end), size: size)
         if !Files.exists(wal + segment.name), let bytes = try Files.read(wal + own.name, limit: Int(size)) {
@@ -89,7 +90,8 @@ public struct DivergedWAL: Hashable, Sendable {
     /// The end of the last page that was written. All pages before it were written too.
     private static func end(of path: String, _ start: LSN, _ size: UInt64, page: UInt64) -> LSN {
         guard page >= 1024 else { return start }
-        var (written, beyond) = (UInt64(0), size / page)
+        var written = UInt64(0)
+        var beyond = size / page
         while beyond - written > 1 {
             let middle = (written + beyond) / 2
             if hasPage(path, at: middle * page, of: start) { written = middle } else { beyond = middle }

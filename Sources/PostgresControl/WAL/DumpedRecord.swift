@@ -15,7 +15,9 @@ package struct DumpedRecord: Hashable, Sendable {
             let position = tail.text(after: ", lsn: ").flatMap({ LSN(text: $0.prefix { $0 != "," }) }),
             let description = tail.text(after: ", desc: ")
         else { return nil }
-        (manager, transaction, self.position) = (line.dropFirst(6).prefix { $0 != " " }, id, position)
+        manager = line.dropFirst(6).prefix { $0 != " " }
+        transaction = id
+        self.position = position
         verb = description.prefix { $0 != " " }
         rest = description.dropFirst(verb.count + 1)
     }

@@ -149,7 +149,8 @@ package enum TablespaceRecords {
 
     /// A little-endian number.
     private static func number(_ bytes: [UInt8], _ offset: Int, _ count: Int) -> UInt64 {
-        var (value, index) = (UInt64(0), offset + count)
+        var value = UInt64(0)
+        var index = offset + count
         while index > offset {
             index -= 1
             value = value << 8 | UInt64(bytes[index])

@@ -35,7 +35,8 @@ extension SimulatedCluster {
         let isNamed = request?.candidate == node.name
         node.isOrdered = isNamed && request?.isSwitchover == false
         node.isBoundBySync = ClusterMode(configuration: store.configuration?.value).isSynchronous
-        (node.replaced, node.passedOver) = (nil, nil)
+        node.replaced = nil
+        node.passedOver = nil
         for other in all where other !== node && other.isUnfenced {
             if now - ttl < other.hiddenAt { other.passedOver = .unreachableSincePause }
             if isNamed || node.hasServerByHand { other.passedOver = .overruled }

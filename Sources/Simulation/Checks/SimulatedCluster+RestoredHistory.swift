@@ -40,7 +40,9 @@ extension SimulatedCluster {
         else { return complain("\(node.name) commits a restore without its sealed data") }
         judgeCommitPoint(by: node, data, before: before)
         tally["restores", default: 0] += 1
-        (restoredBranch, confirmed, node.boundAtAcquisition) = (data.branch, nil, nil)
+        restoredBranch = data.branch
+        confirmed = nil
+        node.boundAtAcquisition = nil
         // The operator has accepted the loss of everything after the target.
         for (branch, write) in clients.highest {
             let end = min(write.lsn, data.end(ofBranch: branch))

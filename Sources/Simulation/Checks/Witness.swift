@@ -77,7 +77,10 @@ package struct Witness {
             handover = status.handover.map { (status.name, $0) }
         case .asked(_, .reinitialize): wasAskedToReinitialize = true
         case .exitExplained(.partOfTimeline): exits += 1
-        case .jobEnded(_, .made): (exits, hasUnusableData, hasFailedRewind) = (0, false, false)
+        case .jobEnded(_, .made):
+            exits = 0
+            hasUnusableData = false
+            hasFailedRewind = false
         case .jobEnded(_, .noSource), .jobEnded(_, .cancelled): break
         case .jobEnded(let id, _) where id == rewind: hasFailedRewind = true
         default: break
@@ -85,7 +88,8 @@ package struct Witness {
     }
 
     private mutating func note(_ view: ClusterView) {
-        (leader, restoredTimeline) = (view.leader?.name, view.promotions.restoreInForce?.timeline)
+        leader = view.leader?.name
+        restoredTimeline = view.promotions.restoreInForce?.timeline
         crashFailover = view.status?.crashFailover
         if view.configuration != nil { isPaused = view.isPaused }
         if view.systemIdentifier != nil, view.requestedAt >= disconnectedAt { hasSeenCluster = true }
@@ -99,9 +103,15 @@ package struct Witness {
     mutating func note(_ effect: Effect, session: SessionID?) {
         switch effect {
         case .arm(let fence, _), .succeed(let fence, _), .shorten(let fence, _):
-            if term != fence { (term, isStopping, renewal) = (fence, false, nil) }
+            if term != fence {
+                term = fence
+                isStopping = false
+                renewal = nil
+            }
             newestTerm = max(newestTerm, fence)
-        case .endTerm: (term, claim) = (nil, nil)
+        case .endTerm:
+            term = nil
+            claim = nil
         case .stopServer, .posture(.stopping): isStopping = true
         case .persistGrant(_, let record): grants = record
         case .changeStores: cutOverFrom = nil
@@ -114,7 +124,10 @@ package struct Witness {
     private mutating func note(_ effect: StoreEffect, in store: Int, session: SessionID?) {
         switch effect {
         case .commit(let id, let change), .exchange(let id, let change):
-            if change.writes.contains(.acquireLeader) { (claim, announced) = ((id, session, false), nil) }
+            if change.writes.contains(.acquireLeader) {
+                claim = (id, session, false)
+                announced = nil
+            }
             for write in change.writes {
                 if case .releaseLeader = write { claim = nil }
                 if case .putPromotions(let records) = write, claim?.id == id { announced = records }

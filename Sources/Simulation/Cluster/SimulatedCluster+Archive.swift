@@ -27,8 +27,11 @@ extension SimulatedCluster {
             history: TimelineAncestry(timeline: postgres.branch.timeline, steps: steps),
             segmentSize: ModelArchive.segmentSize)
         survey.isPrimary = [.inProduction, .shutDown].contains(postgres.state)
-        (survey.end, survey.files, survey.kept) = (node.wal.end, node.wal.files, node.wal.kept)
-        (survey.failing, survey.canReadBack) = (node.wal.failure?.file, walArchive?.canReadBack == true)
+        survey.end = node.wal.end
+        survey.files = node.wal.files
+        survey.kept = node.wal.kept
+        survey.failing = node.wal.failure?.file
+        survey.canReadBack = walArchive?.canReadBack == true
         survey.failedAgo = now - (node.wal.failure?.at ?? now)
         return survey
     }
@@ -126,7 +129,8 @@ extension SimulatedCluster {
         node.wal.hasSlot = false
         node.wal.restartpoint = isRewind ? min(node.wal.end, source.postgres.past.last?.end ?? .zero) : nil
         // As after a rewind by an earlier release, the source's queue stays.
-        (node.wal.files, node.wal.end) = (isRewind ? source.wal.files : [:], source.wal.end)
+        node.wal.files = isRewind ? source.wal.files : [:]
+        node.wal.end = source.wal.end
     }
 
     func perform(_ node: SimulatedMember, _ id: EffectID, _ work: ArchiveWork) {
@@ -165,7 +169,8 @@ extension SimulatedCluster {
     private func offer(
         _ node: SimulatedMember, _ names: [String], past: [String], _ end: @escaping (ArchiveWork.Outcome) -> Void
     ) {
-        let (instance, run) = (node.instance, node.postgres.run?.started)
+        let instance = node.instance
+        let run = node.postgres.run?.started
         let withheld = past.filter { node.wal.files[$0] == .ready }
         for name in withheld { node.wal.files[name] = .unmarked }
         func returnWithheld() {

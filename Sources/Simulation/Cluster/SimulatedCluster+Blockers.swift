@@ -33,7 +33,8 @@ extension ModelPostgres {
         guard var replay = run?.replay else { return false }
         if replay.standsStill {
             if replay.wait?.cause == .delay { replay.wait = nil }
-            (replay.isPaused, replay.since) = (false, now)
+            replay.isPaused = false
+            replay.since = now
         }
         run?.replay = replay
         return replay.standsStill || replay.position(at: now, received: lsn) < lsn

@@ -108,7 +108,10 @@ extension SimulatedCluster {
         made.scriptFailures = before.scriptFailures
         made.scriptTakes = before.scriptTakes
         made.walKept = before.walKept
-        if before.standbySlots != nil { (made.version, made.standbySlots) = (before.version, ModelStandbySlots()) }
+        if before.standbySlots != nil {
+            made.version = before.version
+            made.standbySlots = ModelStandbySlots()
+        }
         made.branch.number = newBranch()
         return made
     }

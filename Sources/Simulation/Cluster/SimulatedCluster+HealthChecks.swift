@@ -49,7 +49,8 @@ extension SimulatedCluster {
     private func runChecks(_ node: SimulatedMember, at instant: Instant, flushed: LSN) {
         guard var checks = node.healthChecks, node.hasMachine else { return }
         defer { node.healthChecks = checks }
-        let (time, run) = (node.local(instant), node.postgres.run)
+        let time = node.local(instant)
+        let run = node.postgres.run
         let server = node.machine?.duties.checksServer == true ? run.map { Int32(truncatingIfNeeded: $0.started) } : nil
         checks.ledger.watch(
             server: server, disks: node.machine?.duties.checksDisks == true ? ["/data": true] : nil, at: time)

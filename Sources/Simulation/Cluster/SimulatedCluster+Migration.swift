@@ -15,7 +15,10 @@ extension SimulatedCluster {
         // The record reaches the disk a moment later.
         after(.zero) { [unowned self, unowned node, instance = node.instance] in
             guard node.instance == instance else { return }
-            self.keep(node) { ($0.recordedHome, $0.movedBy) = (number, id) }
+            self.keep(node) {
+                $0.recordedHome = number
+                $0.movedBy = id
+            }
         }
         if answers(node, number) { tell(node, .connected, after: .milliseconds(1)) }
     }

@@ -32,7 +32,8 @@ extension SimulatedCluster {
                     return self.end(node, id, .failed("no data is sealed for this restore"))
                 }
                 node.restorePlace.former.append(node.postgres)
-                (node.restorePlace.sealed, node.restorePlace.installed) = (nil, restore)
+                node.restorePlace.sealed = nil
+                node.restorePlace.installed = restore
                 node.postgres.copy(data)
                 node.postgres.state = .shutDown
             }

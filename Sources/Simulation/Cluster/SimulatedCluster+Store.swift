@@ -291,7 +291,8 @@ extension SimulatedCluster {
         case .late(let more)?: delay = more
         case .answerLost?, .crashBefore?, .crashAfter?, nil: break
         }
-        let (instance, begun) = (node.instance, now)
+        let instance = node.instance
+        let begun = now
         after(delay) { [unowned self, unowned node] in
             guard let session = self.stores[number].sessions[holder] else {
                 return self.deliver(node, expired(.refused("the session is gone")), after: self.storeDelay / 2)

@@ -61,7 +61,8 @@ extension SimulatedCluster {
             let confirmed = LSN(node.postgres.lsn.bytes - min(client.lag, node.postgres.lsn.bytes))
             var sender = PostgresSample.Sender(
                 applicationName: client.backend.application, user: client.backend.user, flushLSN: confirmed)
-            (sender.pid, sender.logicalSlot) = (client.backend.pid, client.logicalSlot)
+            sender.pid = client.backend.pid
+            sender.logicalSlot = client.logicalSlot
             return sender
         }
         return members + clients + staleSenders

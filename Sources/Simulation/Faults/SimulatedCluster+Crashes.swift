@@ -31,7 +31,9 @@ extension SimulatedCluster {
     package func crashBackend(_ node: SimulatedMember) {
         guard var run = node.postgres.run, node.canAcknowledge, node.sickness == nil else { return }
         watchHealth(node)
-        (run.isReady, run.hasCrashedBackend, run.recoversFromCrash) = (false, true, true)
+        run.isReady = false
+        run.hasCrashedBackend = true
+        run.recoversFromCrash = true
         run.workLeft = node.postgres.replayTakes
         node.postgres.run = run
         recover(node, run.started)

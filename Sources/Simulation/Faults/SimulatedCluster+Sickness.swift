@@ -53,7 +53,8 @@ extension SimulatedCluster {
     package func sicken(_ node: SimulatedMember, _ sickness: Sickness) {
         guard !sickness.isOfServer || node.postgres.run?.isReady == true else { return }
         watchHealth(node)
-        (node.sickness, node.sickenedInstance) = (sickness, node.instance)
+        node.sickness = sickness
+        node.sickenedInstance = node.instance
         switch sickness {
         case .serverFrozen: freezeServer(node)
         case .recoveryHangs:

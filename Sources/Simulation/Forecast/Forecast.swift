@@ -181,7 +181,8 @@ extension ClusterPicture {
         func ask(_ name: String, _ request: OperatorRequest) -> Forecast {
             begin()
             let id = cluster.ask(name, request)
-            var (servedAt, gap) = (cluster.now, Duration.zero)
+            var servedAt = cluster.now
+            var gap = Duration.zero
             func isAnswered(_ cluster: SimulatedCluster) -> Bool {
                 gap = max(gap, cluster.now - servedAt)
                 if cluster.all.contains(where: \.canAcknowledge) { servedAt = cluster.now }
@@ -222,7 +223,8 @@ extension ClusterPicture {
             let calm = isStoreLost ? cluster.ttl * 3 / 2 : .seconds(15)
             let end = cluster.now + cluster.ttl * 2 + .seconds(30) + patience
             var changedAt = cluster.now
-            var (isTaking, gap) = (true, Duration.zero)
+            var isTaking = true
+            var gap = Duration.zero
             var texts: [String: [String]] = [:]
             while cluster.now < end, !isTaking || cluster.now - changedAt < calm {
                 cluster.run(for: tick)

@@ -54,7 +54,8 @@ extension ModelPostgres {
     var failoverSlot: ReplicationSlot {
         var slot = ReplicationSlot(
             name: ModelLogicalClient.slotName, isPhysical: false, isActive: isWritable, restartLSN: lsn)
-        (slot.isFailover, slot.isSynced) = (true, run?.isPrimary == false)
+        slot.isFailover = true
+        slot.isSynced = run?.isPrimary == false
         return slot
     }
 }

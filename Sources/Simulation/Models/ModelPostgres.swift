@@ -68,7 +68,9 @@ package struct ModelPostgres {
         /// Returns whether that changes anything.
         mutating func follow(_ target: UpstreamTarget?) -> Bool {
             guard upstream != target?.name || slot != target?.slot || login != target?.login else { return false }
-            (upstream, slot, login) = (target?.name, target?.slot, target?.login)
+            upstream = target?.name
+            slot = target?.slot
+            login = target?.login
             return true
         }
     }
@@ -176,7 +178,8 @@ package struct ModelPostgres {
 
     /// A restartpoint, a clean stop and a promotion do that.
     package mutating func updateControlFile() {
-        (recoveryPoint, hasCrashedLate) = (nil, false)
+        recoveryPoint = nil
+        hasCrashedLate = false
     }
 
     package var control: ControlData? {

@@ -89,7 +89,8 @@
         private func check(_ major: OM_uint32, _ minor: OM_uint32) throws(LoginProblem) {
             // The lower half only adds information.
             guard major >> 16 != 0 else { return }
-            var (ignored, more): (OM_uint32, OM_uint32) = (0, 0)
+            var ignored: OM_uint32 = 0
+            var more: OM_uint32 = 0
             var text = gss_buffer_desc()
             gss_display_status(
                 &ignored, minor == 0 ? major : minor, minor == 0 ? GSS_C_GSS_CODE : GSS_C_MECH_CODE, nil, &more, &text)

@@ -60,7 +60,8 @@
             if length > Self.largest { return pass() }
             guard let request = fromClient.readSlice(length: 4 + length) else { return }
             phase = .thinking
-            let (loop, bound) = (context.eventLoop, NIOLoopBound(self, eventLoop: context.eventLoop))
+            let loop = context.eventLoop
+            let bound = NIOLoopBound(self, eventLoop: context.eventLoop)
             // Without a ticket, the server is not even asked for a session.
             login.begin(at: target) { exchange in
                 loop.execute {
@@ -153,7 +154,9 @@
                 if let part, part.readableBytes > 0 { context.fireChannelRead(Self.wrapInboundOut(part)) }
             }
             context.fireChannelReadComplete()
-            (fromClient, fromServer, session) = (ByteBuffer(), ByteBuffer(), nil)
+            fromClient = ByteBuffer()
+            fromServer = ByteBuffer()
+            session = nil
         }
 
         private func fail(_ problem: LoginProblem?) {

@@ -124,7 +124,11 @@ extension JobRunner {
             if PostmasterFile.read(dataDirectory: directory)?.status == .ready { return true }
             guard process.isRunning else { return false }
             let now = await blocking { RecoveryProgress.read(postmaster: process.processID) }
-            if now != last { (last, movedAt, isTold) = (now, SystemClock.now(), false) }
+            if now != last {
+                last = now
+                movedAt = SystemClock.now()
+                isTold = false
+            }
             if !isTold, SystemClock.now() - movedAt >= .seconds(30) {
                 isTold = true
                 let what =

@@ -125,7 +125,8 @@ extension JobRunner {
     /// Removes the WAL that was kept as links to data which has not been removed after all. PostgreSQL would recycle those files
     /// in place, and pg_rewind would overwrite them.
     func dropLinkedDivergedWAL() async {
-        let (diverged, wal) = (self.diverged, layout.dataDirectory + "/pg_wal")
+        let diverged = self.diverged
+        let wal = layout.dataDirectory + "/pg_wal"
         let linked = await blocking {
             ((try? diverged.list()) ?? []).filter { data in
                 let place = diverged.wal(of: data)

@@ -10,7 +10,8 @@ extension JobRunner {
     /// The layout of the data; if that is missing or incomplete, the links that it last had.
     func hostLayout(keepsAlteredSettings: Bool = false) async -> HostLayout {
         await rememberPlaces()
-        let (state, layout) = (self.state, self.layout)
+        let state = self.state
+        let layout = self.layout
         return await blocking {
             var host = HostLayout(links: state.links())
             host.readCertificates(layout)
@@ -21,7 +22,9 @@ extension JobRunner {
 
     /// Records the links, unless a copy or a rewind may have removed some.
     func rememberLinks() async {
-        let (state, logger, data) = (self.state, self.logger, DataDirectory(layout.dataDirectory))
+        let state = self.state
+        let logger = self.logger
+        let data = DataDirectory(layout.dataDirectory)
         await blocking {
             do throws(PostgresError) {
                 guard case .initialized = try data.state(), !state.hasCopy, !state.isHalfRewound(data) else { return }

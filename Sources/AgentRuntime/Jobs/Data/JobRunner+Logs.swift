@@ -26,7 +26,8 @@ extension JobRunner {
     }
 
     private func setLogsAside() async {
-        let (someLogs, allLogs) = (someLogs, allLogs)
+        let someLogs = someLogs
+        let allLogs = allLogs
         do throws(PostgresError) {
             let (files, leftOut) = try await blocking { () throws(PostgresError) in
                 try Files.makeDirectory(someLogs, mode: 0o700)
@@ -47,7 +48,8 @@ extension JobRunner {
 
     /// Puts the files back, also after an agent that was killed. They stay in `state_dir` while there is no data.
     func returnLogs() async {
-        let (someLogs, allLogs) = (someLogs, allLogs)
+        let someLogs = someLogs
+        let allLogs = allLogs
         do throws(PostgresError) {
             let found = try await blocking { () throws(PostgresError) -> (directory: String, files: [String])? in
                 guard Files.exists(someLogs) || Files.exists(allLogs),

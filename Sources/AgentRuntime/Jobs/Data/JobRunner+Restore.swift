@@ -19,7 +19,9 @@ extension JobRunner {
 
     /// Replaces the data with the sealed data, unless that has been done. PostgreSQL is down.
     func installRestore(id: String, timeline: Timeline) async throws(PostgresError) -> JobEnd {
-        let (layout, state, logger) = (self.layout, self.state, self.logger)
+        let layout = self.layout
+        let state = self.state
+        let logger = self.logger
         let control = try await blocking { () throws(PostgresError) in
             let place = RestorePlace(dataDirectory: layout.dataDirectory)
             try place.completeInstallation()
@@ -80,7 +82,8 @@ extension JobRunner {
     private func fetchBeginning(_ segment: WALSegment, of history: TimelineAncestry, by command: String)
         async throws(PostgresError)
     {
-        let (directory, copy) = (layout.dataDirectory, state.path + "/restored.segment")
+        let directory = layout.dataDirectory
+        let copy = state.path + "/restored.segment"
         defer { state.remove("restored.segment") }
         let until = SystemClock.now() + .seconds(5)
         while await isArchived(segment.name, by: command, keepingAt: copy) != true {
@@ -98,7 +101,8 @@ extension JobRunner {
 
     /// The first of these timelines whose history file this member or the archive has.
     func firstKnown(of timelines: [Timeline]) async -> Timeline? {
-        let (wal, copy) = (layout.dataDirectory + "/pg_wal/", state.path + "/history.former")
+        let wal = layout.dataDirectory + "/pg_wal/"
+        let copy = state.path + "/history.former"
         for timeline in timelines {
             let name = TimelineAncestry.fileName(timeline)
             if await blocking({ TimelineNumbers.isHistory(at: wal + name) }) { return timeline }

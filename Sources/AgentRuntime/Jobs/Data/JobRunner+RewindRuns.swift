@@ -31,7 +31,8 @@ extension JobRunner {
     ///
     /// - Parameter control: the control file before any crash recovery.
     func saveWALForRewind(before control: ControlData, source: RemoteServer.Facts) async -> [String]? {
-        let (directory, place) = (layout.dataDirectory, state.path)
+        let directory = layout.dataDirectory
+        let place = state.path
         let (needed, free) = await blocking {
             (
                 try? RewoundWAL.inputs(
@@ -71,7 +72,8 @@ extension JobRunner {
 
     private func runOnce(_ command: PluginCommand) async -> RewindRun {
         progress(["step": "pg_rewind"])
-        let (tail, output) = (LineTail(), RewindOutput())
+        let tail = LineTail()
+        let output = RewindOutput()
         let end = await ChildProcess.run(
             command, environment: inForce.childEnvironment,
             onLine: { [progress] _, line in

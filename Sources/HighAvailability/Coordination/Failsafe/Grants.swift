@@ -71,7 +71,8 @@ package struct Grants: Hashable, Sendable {
 
     /// No leader depends on a grant of the lost record any more.
     mutating func outliveLost() {
-        (lostSince, lostUntil) = (nil, nil)
+        lostSince = nil
+        lostUntil = nil
     }
 
     mutating func limitLost(to lease: Duration) {
@@ -108,8 +109,13 @@ package struct Grants: Hashable, Sendable {
 
     mutating func forget() {
         refusePending()
-        (slots, holderURL) = ([:], nil)
-        (record.holder, record.until, record.lasts, record.round, record.instance) = ("", .distantPast, .zero, 0, 0)
+        slots = [:]
+        holderURL = nil
+        record.holder = ""
+        record.until = .distantPast
+        record.lasts = .zero
+        record.round = 0
+        record.instance = 0
     }
 
     mutating func turnAway(from fence: Fence) {
@@ -148,7 +154,8 @@ package struct Grants: Hashable, Sendable {
 
     mutating func beginWrite(_ id: EffectID, newestFence: Fence) {
         record.newestFence = newestFence
-        (write, retryAt) = (id, nil)
+        write = id
+        retryAt = nil
     }
 
     mutating func persist(_ id: EffectID, _ grant: PendingGrant) {

@@ -22,7 +22,8 @@ package struct ServerAddress: Hashable, Sendable {
     /// The running server says where it listens.
     mutating func listens(at place: ListeningPlace, _ phase: ServerPhase) {
         guard case .up(_, let start) = phase else { return }
-        (running, since) = (place, start)
+        running = place
+        since = start
     }
 
     /// - Parameter published: the address in this member's key.

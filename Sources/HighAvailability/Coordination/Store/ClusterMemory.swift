@@ -47,7 +47,8 @@ package struct ClusterMemory: Hashable, Sendable {
 
     mutating func see(_ view: ClusterView) {
         if let seen = view.configuration, seen != configuration {
-            (configuration, configuredAt) = (seen, view.requestedAt)
+            configuration = seen
+            configuredAt = view.requestedAt
         }
         if view.leader != nil || view.systemIdentifier != nil { hasSeenCluster = true }
     }
@@ -86,7 +87,8 @@ package struct ClusterMemory: Hashable, Sendable {
         } else if !isHarmless, let unfenced, !unfenced.isHarmless, !unfenced.isOnlyUpstream,
             unfenced.name != holder.name
         {
-            (leftBehind, leftBehindAt) = (unfenced.name, view.requestedAt)
+            leftBehind = unfenced.name
+            leftBehindAt = view.requestedAt
         }
         unfenced = nil
     }

@@ -33,7 +33,10 @@ package struct Blockers: Hashable, Sendable {
 
     mutating func signal(cancel: [Backend], terminate: [Backend], at now: Instant) {
         // Reports may reconnect for as long as a switchover is prepared.
-        if cancelled.count + terminated.count > 4096 { (cancelled, terminated) = ([], []) }
+        if cancelled.count + terminated.count > 4096 {
+            cancelled = []
+            terminated = []
+        }
         cancelled.formUnion(cancel.map(\.pid))
         terminated.formUnion(terminate.map(\.pid))
         signalledAt = now

@@ -34,7 +34,9 @@ struct Candidacy: Hashable, Sendable {
     private(set) var finalAt: Instant?
 
     init(_ notice: HandoverNotice, from leader: String, at now: Instant) {
-        (self.leader, since, self.notice) = (leader, now, notice)
+        self.leader = leader
+        since = now
+        self.notice = notice
         take(notice, at: now)
     }
 
@@ -67,7 +69,8 @@ struct Candidacy: Hashable, Sendable {
 
     mutating func persisted(_ id: EffectID, succeeded: Bool) {
         guard var attempt, attempt.writing == id else { return }
-        (attempt.writing, attempt.isWritten) = (nil, succeeded)
+        attempt.writing = nil
+        attempt.isWritten = succeeded
         self.attempt = attempt
     }
 }

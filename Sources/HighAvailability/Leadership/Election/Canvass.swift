@@ -30,7 +30,9 @@ extension HAMachine {
         // This member may not have seen the last term. But each term so far began before this view, which has no leader.
         let fence = max(world.memory.newestFence, Fence(era: view.era ?? 0, number: view.revision.number))
         world.grants.turnAway(from: fence)
-        let (id, write, until) = (newID(), persistGrant(), world.now + Canvass.lasts)
+        let id = newID()
+        let write = persistGrant()
+        let until = world.now + Canvass.lasts
         let objections = world.election.canvass?.objections ?? [:]
         world.election.setCanvass(
             Canvass(

@@ -15,9 +15,9 @@ extension Claim {
         case .handedOver(let release):
             // The transaction compares all that the leader's report could be wrong about.
             var view = view
-            (view.statusVersion, view.sync, view.syncVersion) = (
-                release.statusVersion, release.sync, release.syncVersion
-            )
+            view.statusVersion = release.statusVersion
+            view.sync = release.sync
+            view.syncVersion = release.syncVersion
             return prepared(world, view)
         case .elected, .named, .ordered, .primary, .standbyCluster, .retaken:
             let isPrepared = grounds != .retaken && identifier == nil && world.isPreparedCandidate

@@ -131,7 +131,9 @@ package struct Authorization: Hashable, Sendable {
 
     fileprivate init(_ grounds: Claim.Grounds, _ transaction: Claim.Transaction) {
         self.grounds = grounds
-        (change, isPrepared, marker) = (transaction.change, transaction.isPrepared, transaction.marker)
+        change = transaction.change
+        isPrepared = transaction.isPrepared
+        marker = transaction.marker
     }
 }
 

@@ -26,7 +26,8 @@ package struct Eligibility {
     fileprivate init(_ world: World) {
         sync = world.syncBeforePromotion ?? world.syncInForce
         awaited = world.isStandbyCluster ? nil : world.view?.awaitedStandbys
-        (timeline, checksTimeline) = (world.view?.currentTimeline, world.settings.checkTimeline)
+        timeline = world.view?.currentTimeline
+        checksTimeline = world.settings.checkTimeline
         restored = world.restoreInForce?.timeline
         acknowledged = world.acknowledged
         // A member that `sync` names, and that has what was acknowledged, may lead however much was written besides.
@@ -39,8 +40,10 @@ package struct Eligibility {
     init(toSucceed world: World) {
         sync = world.syncInForce
         awaited = world.isStandbyCluster ? nil : world.view?.awaitedStandbys
-        (timeline, checksTimeline) = (world.sample?.timeline, true)
-        (position, maximumLag) = (world.position, world.settings.maximumLagOnFailover)
+        timeline = world.sample?.timeline
+        checksTimeline = true
+        position = world.position
+        maximumLag = world.settings.maximumLagOnFailover
         slots = world.readySlots
     }
 
@@ -50,7 +53,8 @@ package struct Eligibility {
         let mode = ClusterMode(view: view)
         sync = mode.isSynchronous && !mode.isStandbyCluster ? view.sync : SyncState()
         awaited = mode.isStandbyCluster ? nil : view.awaitedStandbys
-        (timeline, checksTimeline) = (view.currentTimeline, view.configuration?["check_timeline"]?.flag == true)
+        timeline = view.currentTimeline
+        checksTimeline = view.configuration?["check_timeline"]?.flag == true
         restored = mode.isStandbyCluster ? nil : view.promotions.restoreInForce?.timeline
         position = sync.isEmpty ? view.status?.optime : nil
         let key = "maximum_lag_on_failover"
@@ -101,14 +105,16 @@ package struct Eligibility {
     /// The same objections to this member, and those that only the member itself knows.
     fileprivate func ownObjections(_ world: World) -> [Objection] {
         var own = PeerStatus(name: world.me, askedAt: world.now, state: .running)
-        (own.tags, own.isInRecovery, own.timeline) = (
-            world.settings.tags, world.sample?.isInRecovery, world.sample?.timeline
-        )
+        own.tags = world.settings.tags
+        own.isInRecovery = world.sample?.isInRecovery
+        own.timeline = world.sample?.timeline
         // WAL beyond the end of our timeline is not the cluster's, and makes up for nothing.
         own.position = world.sample.map { min($0.position, world.end(of: world.reachedTimeline($0)) ?? $0.position) }
         // The member judges its list and its WAL more exactly below, and an operator's order overrides `sync`.
         var requirements = self
-        (requirements.listed, requirements.acknowledged, requirements.restored) = (nil, nil, nil)
+        requirements.listed = nil
+        requirements.acknowledged = nil
+        requirements.restored = nil
         requirements.sync = world.isOrderedToLead ? SyncState() : world.syncInForce
         if world.isOrderedToLead { requirements.awaited = nil }
         // Its promotion would discard a later timeline that it cannot follow, with all commits of the last leader.
@@ -192,7 +198,10 @@ extension PeerStatus {
     /// What a member has last written into the store.
     init(_ member: Member) {
         self.init(name: member.name, askedAt: .distantPast, state: member.state)
-        (tags, keptFromLeadingBy) = (member.tags, member.keptFromLeadingBy)
-        (isInRecovery, timeline, position) = (member.role != .primary, member.timeline, member.position ?? .zero)
+        tags = member.tags
+        keptFromLeadingBy = member.keptFromLeadingBy
+        isInRecovery = member.role != .primary
+        timeline = member.timeline
+        position = member.position ?? .zero
     }
 }

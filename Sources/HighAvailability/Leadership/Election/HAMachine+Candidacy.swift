@@ -55,7 +55,8 @@ extension HAMachine {
         var attempt = Candidacy.Attempt(id: id, authorization: authorization)
         if let marker = authorization.marker {
             let writing = newID()
-            (attempt.formerMarker, attempt.writing) = (world.lineage.marker, writing)
+            attempt.formerMarker = world.lineage.marker
+            attempt.writing = writing
             world.lineage.mark(marker, isUsed: false)
             emit(.persistMarker(writing, marker))
         }

@@ -35,7 +35,8 @@ extension HAMachine {
             probe.expectedAt = world.now < due ? due : nil
             guard world.now >= due, let target = world.leaderTarget else { break }
             let id = newID()
-            (probe.step, probe.expectedAt) = (.asked(id), world.now + timeout / 2)
+            probe.step = .asked(id)
+            probe.expectedAt = world.now + timeout / 2
             // The last sample may be older than the positions that the leader has published.
             world.server.samples.hurry(at: world.now)
             emit(.askServer(id, target, within: timeout / 2))

@@ -64,7 +64,9 @@ package struct LeaderHealth: Hashable, Sendable {
     /// Watches another term. What was counted for the last one no longer matters.
     mutating func watch(_ term: Fence?) {
         guard term != self.term else { return }
-        (self.term, state, nextTryAt) = (term, .answering, .distantPast)
+        self.term = term
+        state = .answering
+        nextTryAt = .distantPast
     }
 
     /// Nothing was heard of the leader of this term since then. An earlier moment stays.
@@ -134,19 +136,22 @@ struct ExpiryRequest: Hashable, Sendable {
     private var retry = Backoff(first: .seconds(2), longest: .seconds(60))
 
     mutating func begin(_ id: EffectID) {
-        (inFlight, isWanted) = (id, false)
+        inFlight = id
+        isWanted = false
     }
 
     /// Earlier false alarms no longer delay the next request.
     mutating func resetBackoff() {
         retry.reset()
-        (nextAt, isWanted) = (.distantPast, false)
+        nextAt = .distantPast
+        isWanted = false
     }
 
     /// Returns whether this was the request.
     mutating func end(_ id: EffectID, _ moment: Moment) -> Bool {
         guard inFlight == id else { return false }
-        (inFlight, nextAt) = (nil, moment.now + retry.pause(moment.random))
+        inFlight = nil
+        nextAt = moment.now + retry.pause(moment.random)
         return true
     }
 }

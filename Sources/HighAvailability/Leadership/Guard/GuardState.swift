@@ -39,7 +39,8 @@ package struct GuardState: Hashable, Sendable {
         // It does not report a term again that it enforces already.
         armedTerm = armed
         posture = isPaused ? .paused : nil
-        (mayBeSuspended, isSuspended) = (isPaused, isPaused)
+        mayBeSuspended = isPaused
+        isSuspended = isPaused
         nextPostureAt = now
     }
 

@@ -58,7 +58,10 @@ package struct Promotion: Hashable, Sendable {
     package init() {}
 
     mutating func enter(_ new: PromotionPhase, at now: Instant) {
-        if phase != new { (since, waitsForWALSince) = (now, nil) }
+        if phase != new {
+            since = now
+            waitsForWALSince = nil
+        }
         illegalTransition = illegalTransition ?? phase.objection(to: new)
         phase = new
     }

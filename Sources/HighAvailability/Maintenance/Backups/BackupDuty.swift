@@ -52,7 +52,8 @@ package struct BackupDuty: Hashable, Sendable {
         firstStart = firstStart ?? world.now + .seconds(10)
         if jobs != world.backupJobs { changedAt = world.wall }
         if minute != world.wall.seconds / 60 || jobs != world.backupJobs {
-            (minute, jobs) = (world.wall.seconds / 60, world.backupJobs)
+            minute = world.wall.seconds / 60
+            jobs = world.backupJobs
             dueTimes = jobs.reduce(into: [:]) { $0[$1.schedule] = $1.schedule.lastDue(at: world.wall) }
         }
         let run = world.view?.runningBackup

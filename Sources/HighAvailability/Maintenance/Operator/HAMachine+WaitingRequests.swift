@@ -93,8 +93,12 @@ extension HAMachine {
         let candidate: String?
         let verb: String
         switch pending.request {
-        case .switchover(_, let named, nil): (candidate, verb) = (named, "switched over")
-        case .failover(let named): (candidate, verb) = (named, "failed over")
+        case .switchover(_, let named, nil):
+            candidate = named
+            verb = "switched over"
+        case .failover(let named):
+            candidate = named
+            verb = "failed over"
         default: return nil
         }
         guard let writtenAt = pending.writtenAt, let view = world.view, let leader = view.leader?.name else {

@@ -30,7 +30,10 @@ extension World {
             view.history?.rows.first { $0.timeline == step.timeline && $0.switchLSN == step.switchpoint }
                 ?? TimelineHistory.Row(timeline: step.timeline, switchLSN: step.switchpoint, reason: step.reason)
         }
-        if let last = rows.indices.last { (rows[last].timestamp, rows[last].newLeader) = (wall.iso8601(), me) }
+        if let last = rows.indices.last {
+            rows[last].timestamp = wall.iso8601()
+            rows[last].newLeader = me
+        }
         let limit = settings.maxTimelinesHistory
         return TimelineHistory(rows: limit > 0 ? Array(rows.suffix(limit)) : rows)
     }

@@ -71,7 +71,8 @@ extension RestoreRequest {
             if let why = CutOverRules.obstacle(world, view, restore) ?? Self.obstacle(to: world.me, world, view) {
                 throw RestoreRefusal(.conditionsNotMet, why)
             }
-            (restore.state, restore.reason) = (.requested, nil)
+            restore.state = .requested
+            restore.reason = nil
             return restore
         case .cancel(let id):
             var restore = try Self.newest(id, view)
@@ -79,7 +80,8 @@ extension RestoreRequest {
                 throw RestoreRefusal(
                     .conflict, "the cut-over is committed; to return to the former data, run `matriarch restore undo`")
             }
-            (restore.state, restore.reason) = (.cancelled, nil)
+            restore.state = .cancelled
+            restore.reason = nil
             return restore
         }
     }

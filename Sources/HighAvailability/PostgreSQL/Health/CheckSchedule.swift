@@ -25,8 +25,11 @@ struct CheckSchedule: Sendable {
     private var knockedAt = Instant.distantPast
 
     mutating func restart(at now: Instant) {
-        (pauseFrom, slow, last) = ([.login: now], [], nil)
-        (busyRounds, isLoginRefused) = (Self.lasting, false)
+        pauseFrom = [.login: now]
+        slow = []
+        last = nil
+        busyRounds = Self.lasting
+        isLoginRefused = false
     }
 
     /// Something is amiss, so all checks run at their usual intervals.

@@ -3,7 +3,8 @@ import ClusterModel
 /// Takes the results of the health checks, reports stalls, and replaces a stalled leader.
 extension HAMachine {
     mutating func handle(_ report: HealthReport) {
-        let (wasShuttingDown, wasRecovering) = (world.isShuttingDownByHand, world.isRecoveringFromCrash)
+        let wasShuttingDown = world.isShuttingDownByHand
+        let wasRecovering = world.isRecoveringFromCrash
         world.health.take(report, at: world.now)
         if world.isShuttingDownByHand, !wasShuttingDown {
             record(

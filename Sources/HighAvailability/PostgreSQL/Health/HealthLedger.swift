@@ -39,12 +39,21 @@ package struct HealthLedger: Sendable {
     ) {
         schedule.interval = interval
         if server != self.server {
-            (self.server, serverSince, hasAnswered, activity) = (server, now, (false, false), nil)
-            (failed[.connection], failed[.session], failed[.login]) = (nil, nil, nil)
-            (flushedAt, waitingSince) = (.distantPast, [:])
+            self.server = server
+            serverSince = now
+            hasAnswered = (false, false)
+            activity = nil
+            failed[.connection] = nil
+            failed[.session] = nil
+            failed[.login] = nil
+            flushedAt = .distantPast
+            waitingSince = [:]
             schedule.restart(at: now)
             // The last position still counts while a primary that has crashed is down.
-            if server != nil { (flushed, advancedAt) = (nil, .distantPast) }
+            if server != nil {
+                flushed = nil
+                advancedAt = .distantPast
+            }
         }
         let failing = self.disks.filter { failed[.disk($0.key)] != nil || pending[.disk($0.key)] != nil }
         self.disks = disks?.merging(failing) { new, _ in new } ?? [:]
@@ -138,7 +147,10 @@ package struct HealthLedger: Sendable {
 
     /// Takes the flush position. Returns whether it differs from the last one.
     private mutating func see(_ position: LSN?, began: Instant, at now: Instant) -> Bool {
-        defer { (flushed, flushedAt) = (position, began) }
+        defer {
+            flushed = position
+            flushedAt = began
+        }
         if position != flushed, flushed != nil { advancedAt = now }
         return position != flushed
     }

@@ -43,7 +43,8 @@ package struct ArchiveBypass: Hashable, Sendable {
     mutating func begin(_ notice: HandoverNotice, question: EffectID?) {
         self.notice = notice
         phase = question.map(Phase.asking) ?? .on
-        (hasAllWAL, endsAt) = (false, nil)
+        hasAllWAL = false
+        endsAt = nil
     }
 
     mutating func answered(_ id: EffectID, hasTimeline: Bool) {
@@ -60,7 +61,9 @@ package struct ArchiveBypass: Hashable, Sendable {
 
     /// The command is restored at once, even after a failed attempt to suspend it: a promotion may need the archive.
     mutating func end() {
-        (phase, notice, endsAt) = (.off, nil, nil)
+        phase = .off
+        notice = nil
+        endsAt = nil
         nextTryAt = .distantPast
     }
 

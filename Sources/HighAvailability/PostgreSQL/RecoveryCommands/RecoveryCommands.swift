@@ -79,8 +79,11 @@ package struct RecoveryCommands: Hashable, Sendable {
     }
 
     mutating func retry(at position: LSN?) {
-        (retries, retriedAt) = (retries(at: position) + 1, position ?? retriedAt)
-        (leftOut, isInEffect, isBlamed) = ([], false, false)
+        retries = retries(at: position) + 1
+        retriedAt = position ?? retriedAt
+        leftOut = []
+        isInEffect = false
+        isBlamed = false
     }
 
     mutating func beginStart() {
@@ -95,7 +98,10 @@ package struct RecoveryCommands: Hashable, Sendable {
     mutating func ended() {
         waiting = nil
         lastLeftOut = isInEffect ? leftOut : []
-        if isInEffect { (leftOut, isBlamed) = ([], false) }
+        if isInEffect {
+            leftOut = []
+            isBlamed = false
+        }
         isInEffect = false
     }
 }

@@ -116,7 +116,8 @@ enum RecoveryRules {
     ///
     /// The exit may have been explained only after the next start had begun. That server has the command, and keeps it if it lasts.
     private static func retry(_ world: World) -> Verdict? {
-        let (recovery, sample) = (world.server.recovery, world.sample)
+        let recovery = world.server.recovery
+        let sample = world.sample
         guard recovery.isBlamed, world.term == nil || world.isStandbyCluster,
             let upstream = world.server.receiving.upstream
         else { return nil }

@@ -232,7 +232,8 @@ package struct LocalServer: Hashable, Sendable {
 
     /// PostgreSQL writes its shutdown checkpoint after the last session has ended, and no WAL after it.
     mutating func noteShutDown(_ control: ControlData, at now: Instant) {
-        (run.shutDown, run.shutDownAt) = (control, now)
+        run.shutDown = control
+        run.shutDownAt = now
         mayAcknowledge = false
         samples.forget(before: now)
     }
@@ -249,7 +250,8 @@ package struct LocalServer: Hashable, Sendable {
     mutating func sampled(asPrimary: Bool, at now: Instant) {
         hasRunAsPrimary = asPrimary
         noteServing(at: now)
-        (run.controlBeforeStart, run.unansweredControl) = (nil, nil)
+        run.controlBeforeStart = nil
+        run.unansweredControl = nil
         run.isJustStarted = false
     }
 

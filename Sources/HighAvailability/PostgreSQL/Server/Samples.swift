@@ -22,7 +22,8 @@ package struct Samples: Hashable, Sendable {
 
     mutating func begin(at now: Instant) {
         forget(before: now)
-        (failures, refusals) = (0, 0)
+        failures = 0
+        refusals = 0
         retry.reset()
         nextAt = now
     }
@@ -69,7 +70,8 @@ package struct Samples: Hashable, Sendable {
     func counts(_ sample: PostgresSample) -> Bool { sample.takenAt >= countFrom }
 
     package mutating func take(_ sample: PostgresSample, nextAt next: Instant) {
-        (failures, refusals) = (0, 0)
+        failures = 0
+        refusals = 0
         retry.reset()
         latest = sample
         unansweredSince = nil

@@ -68,7 +68,8 @@ package struct ServerJobs: Hashable, Sendable {
     }
 
     mutating func succeeded() {
-        (failures, ownFailures) = (0, 0)
+        failures = 0
+        ownFailures = 0
         lastFailure = nil
         failedState = nil
     }
@@ -104,7 +105,8 @@ package struct ServerJobs: Hashable, Sendable {
 
     /// Earlier failures do not count under a new leader, or against an operator's request.
     mutating func forgetFailures() {
-        (failures, ownFailures) = (0, 0)
+        failures = 0
+        ownFailures = 0
         nextAt = .distantPast
         uselessBackup = nil
     }

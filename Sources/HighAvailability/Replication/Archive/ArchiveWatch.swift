@@ -95,7 +95,8 @@ public struct ArchiveWatch: Hashable, Sendable {
     }
 
     private mutating func loss(_ world: World) -> [(Problem, String)] {
-        let (ledger, lost) = (world.archiveLedger, world.lostWAL)
+        let ledger = world.archiveLedger
+        let lost = world.lostWAL
         lostSince = lost.isEmpty ? nil : lostSince ?? world.now
         // The next listing may have begun before such a file arrived.
         awaited = awaited.filter { ($0.value...($0.value + 1)).contains(report.look) }

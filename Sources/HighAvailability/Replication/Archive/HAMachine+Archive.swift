@@ -98,7 +98,10 @@ extension World {
     /// What this member's key says. The running leader's proofs are in the key `status`.
     var describedArchive: ArchiveProgress? {
         guard var own = archiveLedger.own, view?.status?.archive != nil else { return nil }
-        if own.isActive { (own.archived, own.histories) = (RangeSet(), RangeSet()) }
+        if own.isActive {
+            own.archived = RangeSet()
+            own.histories = RangeSet()
+        }
         return own.isActive || !own.kept.isEmpty || !own.archived.isEmpty || !own.histories.isEmpty ? own : nil
     }
 

@@ -33,7 +33,8 @@ struct LeaderHistory: Hashable, Sendable {
 
     mutating func answered(_ id: EffectID, _ answer: UpstreamAnswer, _ moment: Moment) {
         guard inFlight == id else { return }
-        (inFlight, self.answer) = (nil, answer)
+        inFlight = nil
+        self.answer = answer
         answers += 1
         nextAt = moment.now + pauses.pause(moment.random)
     }

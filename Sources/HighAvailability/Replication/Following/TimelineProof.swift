@@ -21,7 +21,9 @@ struct TimelineProof: Hashable, Sendable {
     }
 
     mutating func begin(_ id: EffectID, at sample: PostgresSample) {
-        (inFlight, position, endedAt) = (id, sample.replayLSN ?? .zero, .distantFuture)
+        inFlight = id
+        position = sample.replayLSN ?? .zero
+        endedAt = .distantFuture
     }
 
     mutating func end(succeeded: Bool, at now: Instant, pause: Duration) {
@@ -33,7 +35,8 @@ struct TimelineProof: Hashable, Sendable {
 extension HAMachine {
     /// Requests a checkpoint on a standby that seems to be beyond the end of its timeline. Returns the next deadline.
     mutating func keepTimelineProof() -> Instant? {
-        let (receiving, proof) = (world.server.receiving, world.server.receiving.proof)
+        let receiving = world.server.receiving
+        let proof = world.server.receiving.proof
         // A new standby leader may still stream from a member while it compares its data with the remote cluster's.
         guard receiving.notStreamingSince != nil || world.isStandbyLeader, proof.inFlight == nil,
             world.isRunningStandby, world.job == nil, !world.isPaused, !world.stopping.isAsked,

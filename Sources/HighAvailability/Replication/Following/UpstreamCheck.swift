@@ -62,7 +62,8 @@ package struct UpstreamCheck: Hashable, Sendable {
     ) -> Bool {
         guard inFlight == id else { return false }
         inFlight = nil
-        (self.answer, asked) = (answer, asking)
+        self.answer = answer
+        asked = asking
         nextAt = moment.now + min(pauses.pause(moment.random), longest)
         return true
     }

@@ -107,7 +107,8 @@ package struct Rejoin: Hashable, Sendable {
     mutating func noteDiverged(from fence: Fence, on timeline: Timeline?) {
         // The last rewind has brought the data onto another timeline, so it has helped. The source has failed over since.
         if let divergedOn, let timeline, timeline != divergedOn { rewoundTo = nil }
-        (divergedFrom, divergedOn) = (fence, timeline)
+        divergedFrom = fence
+        divergedOn = timeline
     }
 
     /// Takes the timeline of the stopped server. If the samples had an older one, the data is judged again.

@@ -18,7 +18,8 @@ struct RewindTurn: Hashable, Sendable {
 
     /// What a member does instead of its rewind; nil if it may begin.
     static func wait(_ world: World, _ facts: [Fact]) -> Verdict? {
-        let (turn, others) = (world.rewindTurn, world.otherStandbys)
+        let turn = world.rewindTurn
+        let others = world.otherStandbys
         let hasSpareCopy = others.contains { name in
             world.peers[name].map { $0.isStreaming && $0.timeline == world.leaderTimeline } == true
         }
@@ -42,7 +43,8 @@ struct RewindTurn: Hashable, Sendable {
 
     mutating func seek(isClaimed: Bool, at now: Instant) {
         claimedAt = isClaimed ? claimedAt ?? now : nil
-        (askedAt, progressedAt) = (now, now)
+        askedAt = now
+        progressedAt = now
     }
 
     /// Gives the turn up when it is no longer needed. Returns when the claim lapses.

@@ -41,7 +41,8 @@ extension HAMachine {
             record("site.checking", .action, "standby_cluster is set: moving it to partner.pending until it is checked")
             var partner = stored["partner"]?.object ?? [:]
             partner["pending"] = stored["standby_cluster"]
-            (document["standby_cluster"], document["partner"]) = (nil, .object(partner))
+            document["standby_cluster"] = nil
+            document["partner"] = .object(partner)
             commit(ClusterChange(if: conditionsOfSiteChange, [.putConfiguration(document)]), .request)
             return
         }
@@ -157,8 +158,12 @@ extension HAMachine {
             }
             state.learn(site)
         }
-        if state.role == .primary { (state.lastPrimary, state.finalPosition) = (world.me, nil) }
-        (state.role, state.section) = (.standby, document["standby_cluster"]?.object)
+        if state.role == .primary {
+            state.lastPrimary = world.me
+            state.finalPosition = nil
+        }
+        state.role = .standby
+        state.section = document["standby_cluster"]?.object
         world.sites.approval = Sites.Approval(servers: remote.servers, relation: change.relation, at: world.now)
         finish(change, state.stored(in: document))
     }
@@ -168,7 +173,8 @@ extension HAMachine {
         let other = world.otherSite(of: change)
         if let site = other.site, state.exists || world.isPartner(of: site) { state.learn(site) }
         state.section = Partnership.isReplaced(change.base) ? state.section : change.standbySection ?? state.section
-        (state.lastPrimary, state.finalPosition) = (nil, nil)
+        state.lastPrimary = nil
+        state.finalPosition = nil
         state.role = change.accepted == .independence ? .independent : .primary
         if state.role == .primary {
             // It is later than every known promotion, even if the sites' clocks differ.
@@ -188,7 +194,8 @@ extension HAMachine {
             return answer(request.id, OperatorAnswer(.conditionsNotMet, text + why))
         }
         record(rule, .warning, text + (logged ?? why) + ". Undoing the change of standby_cluster")
-        var (document, state) = (change.base, world.partner)
+        var document = change.base
+        var state = world.partner
         if change.remote == nil, state.role == .standby, let section = state.section {
             document["standby_cluster"] = .object(section)
         } else if change.remote == nil {

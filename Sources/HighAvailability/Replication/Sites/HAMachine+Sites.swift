@@ -9,7 +9,8 @@ extension HAMachine {
         if world.sites.change?.remote == nil, let remote = world.settings.standbyCluster {
             world.sites.look(at: remote.servers)
         }
-        let (isStandby, role) = (world.isStandbyCluster, world.partner.role)
+        let isStandby = world.isStandbyCluster
+        let role = world.partner.role
         world.sites.watch.forget(unless: isStandby, role)
         if !world.sites.hasResumed, world.hasPrimary || world.bootstrap.version != nil { world.sites.hasResumed = true }
         return world.earliest(recordReplacement(), askOtherSite())

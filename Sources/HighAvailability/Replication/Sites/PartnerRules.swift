@@ -77,7 +77,8 @@ enum PartnerRules {
         }
         // WAL beyond that position comes from a new primary, even if its agent is unreachable.
         if let final = state.finalPosition, let own = world.position, own > final, world.followsRemote {
-            (state.lastPrimary, state.finalPosition) = (nil, nil)
+            state.lastPrimary = nil
+            state.finalPosition = nil
         }
         if let site = other.site, !site.isOutdated, state.exists || isStandby && world.isPartner(of: site) {
             state.learn(site)
@@ -85,7 +86,8 @@ enum PartnerRules {
         if let leader = other.leader {
             // Only a response from after the demotion shows that the partner has taken over.
             if leader.member.isInRecovery == false, leader.member.askedAt >= world.memory.configuredAt {
-                (state.lastPrimary, state.finalPosition) = (nil, nil)
+                state.lastPrimary = nil
+                state.finalPosition = nil
             }
             if state.role == .independent, leader.site.isStandby, leader.member.isStreaming,
                 leader.member.timeline == world.dataTimeline
@@ -96,7 +98,8 @@ enum PartnerRules {
         if Partnership.isReplaced(configuration) {
             state.role = .replaced
         } else if isStandby {
-            (state.role, state.section) = (.standby, configuration["standby_cluster"]?.object)
+            state.role = .standby
+            state.section = configuration["standby_cluster"]?.object
         } else if state.role == .standby || state.role == .replaced {
             // The server was promoted without the agent, during a pause.
             state.role = .independent

@@ -42,7 +42,10 @@ struct PartnerWatch: Hashable, Sendable {
     /// What was measured no longer holds once this site has another role.
     mutating func forget(unless isStandby: Bool, _ role: Partnership.Role) {
         guard (isStandby, role) != (self.isStandby, self.role) else { return }
-        (self.isStandby, self.role, status, marks) = (isStandby, role, nil, [])
+        self.isStandby = isStandby
+        self.role = role
+        status = nil
+        marks = []
     }
 
     /// Returns for how long the standby site has lacked the oldest WAL that it lacks.

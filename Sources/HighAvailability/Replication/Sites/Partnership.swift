@@ -75,7 +75,8 @@ package struct Partnership: Hashable, Sendable {
     func includes(_ site: SiteReport) -> Bool { site.urls.contains(where: urls.contains) }
 
     mutating func learn(_ site: SiteReport) {
-        (learned, servers) = (site.urls, site.servers)
+        learned = site.urls
+        servers = site.servers
         partnerPromotedAt = [partnerPromotedAt, site.promotedAt].compactMap(\.self).max()
         if site.isStandby, site.role != .replaced { partnerSlot = site.slot }
     }
@@ -93,7 +94,8 @@ package struct Partnership: Hashable, Sendable {
         state["partner_slot"] = partnerSlot.map(JSONValue.string)
         state["standby_cluster"] = section.map(JSONValue.object)
         partner["state"] = exists ? .object(state) : nil
-        (partner["accept"], partner["pending"]) = (nil, nil)
+        partner["accept"] = nil
+        partner["pending"] = nil
         var result = configuration
         result["partner"] = partner.isEmpty ? nil : .object(partner)
         return result

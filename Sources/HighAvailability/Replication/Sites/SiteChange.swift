@@ -42,9 +42,13 @@ struct SiteChange: Hashable, Sendable {
     var waitsFor: String?
 
     init(to document: JSONObject, from base: JSONObject, request: PendingRequest?, at now: Instant) {
-        (self.document, self.base, self.request) = (document, base, request)
+        self.document = document
+        self.base = base
+        self.request = request
         remote = RemoteCluster(configuration: document)
-        (beganAt, since, advancedAt) = (now, now, now)
+        beganAt = now
+        since = now
+        advancedAt = now
     }
 
     var accepted: Partnership.Acceptance? { Partnership(document).accepted }
@@ -52,7 +56,9 @@ struct SiteChange: Hashable, Sendable {
     var name: String { remote == nil ? "promotion" : "demotion" }
 
     mutating func enter(_ step: Step, at now: Instant) {
-        (self.step, since, position) = (step, now, nil)
+        self.step = step
+        since = now
+        position = nil
     }
 }
 

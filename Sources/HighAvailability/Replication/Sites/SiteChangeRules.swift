@@ -104,7 +104,8 @@ enum SiteChangeRules {
         let other = world.otherSite(of: change)
         var why = other.unreachable
         if let leader = other.leader, let target = change.position {
-            let (member, received) = (leader.member, leader.member.position ?? .zero)
+            let member = leader.member
+            let received = leader.member.position ?? .zero
             if received < target {
                 why =
                     "\(other.name) \(member.isStreaming ? "does not catch up with" : "is not streaming from") this site: "

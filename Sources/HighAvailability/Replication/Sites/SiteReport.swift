@@ -40,12 +40,18 @@ public struct SiteReport: Hashable, Sendable {
         leader = isOutdated ? nil : view.leader?.name
         servers = view.members.sorted { $0.name < $1.name }.compactMap { $0.connURL.flatMap(ServiceURL.init)?.address }
         let remote = RemoteCluster(configuration: configuration)
-        (isStandby, isMeantToStream, slot) = (remote != nil, remote?.servers.isEmpty == false, remote?.slot)
-        (trouble, end) = (status.upstreamTrouble, status.endOfWAL)
+        isStandby = remote != nil
+        isMeantToStream = remote?.servers.isEmpty == false
+        slot = remote?.slot
+        trouble = status.upstreamTrouble
+        end = status.endOfWAL
         let partner = Partnership(configuration)
         guard partner.exists else { return }
-        (partnerURLs, role) = (partner.learned, partner.role)
-        (promotedAt, lastPrimary, finalPosition) = (partner.promotedAt, partner.lastPrimary, partner.finalPosition)
+        partnerURLs = partner.learned
+        role = partner.role
+        promotedAt = partner.promotedAt
+        lastPrimary = partner.lastPrimary
+        finalPosition = partner.finalPosition
     }
 
     package var json: JSONValue {
@@ -70,9 +76,13 @@ public struct SiteReport: Hashable, Sendable {
         guard let json, let scope = text("scope") else { return nil }
         self.init(scope: scope, urls: Partnership.urls(in: json["urls"]))
         servers = Partnership.servers(in: json["servers"])
-        (isStandby, isMeantToStream) = (json["standby"]?.bool == true, json["meant_to_stream"]?.bool == true)
-        (systemIdentifier, leader, slot) = (text("system_identifier"), text("leader"), text("slot"))
-        (trouble, lastPrimary) = (text("trouble"), text("last_primary"))
+        isStandby = json["standby"]?.bool == true
+        isMeantToStream = json["meant_to_stream"]?.bool == true
+        systemIdentifier = text("system_identifier")
+        leader = text("leader")
+        slot = text("slot")
+        trouble = text("trouble")
+        lastPrimary = text("last_primary")
         end = text("end").flatMap { LSN(text: $0) }
         finalPosition = text("final_position").flatMap { LSN(text: $0) }
         isOutdated = json["outdated"]?.bool == true

@@ -51,7 +51,9 @@ struct Sites: Hashable, Sendable {
     /// Forgets the addresses of a remote cluster that has other servers.
     mutating func look(at servers: [RemoteCluster.Server]) {
         if servers == remoteServers { return }
-        (remoteServers, remoteURLs, remoteExaminedAt) = (servers, [], .distantPast)
+        remoteServers = servers
+        remoteURLs = []
+        remoteExaminedAt = .distantPast
     }
 
     /// A server of the remote cluster has reported the address of its agent, or that it has none.
@@ -79,11 +81,14 @@ struct Sites: Hashable, Sendable {
 
     mutating func answered(_ url: String, askedAt: Instant, _ answer: SiteAnswer, at now: Instant) {
         guard var line = lines[url], askedAt >= line.settledFor else { return }
-        (line.settledFor, line.settledAt, line.isInFlight) = (askedAt, now, askedAt < line.askedAt)
+        line.settledFor = askedAt
+        line.settledAt = now
+        line.isInFlight = askedAt < line.askedAt
         switch answer {
         case .none(let why): line.trouble = why
         case .member(let member, let site):
-            (line.word, line.trouble) = (Word(member: member, site: site), nil)
+            line.word = Word(member: member, site: site)
+            line.trouble = nil
             // Another member may not know yet that its leader was promoted.
             if partner.includes(site) || partner.urls.contains(url), !site.isOutdated,
                 site.leader ?? member.name == member.name

@@ -50,7 +50,10 @@ package struct StandbyPace: Hashable, Sendable {
             if wasInterrupted { standby.movedAt = now }
             if let reached, reached >= standby.target {
                 if standby.overtakenAt == nil, now - standby.since < Self.limit { standby.state = .prompt }
-                (standby.target, standby.since, standby.movedAt, standby.overtakenAt) = (primary, now, now, nil)
+                standby.target = primary
+                standby.since = now
+                standby.movedAt = now
+                standby.overtakenAt = nil
             } else {
                 if let reached, let before = standby.reached, reached > before { standby.movedAt = now }
                 let isOvertaken = confirmed.contains { $0.value ?? .zero >= standby.target && self[$0.key] != .late }

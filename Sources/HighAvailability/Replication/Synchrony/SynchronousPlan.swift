@@ -144,7 +144,8 @@ package struct SynchronousPlan: Hashable, Sendable {
                     current.contains(SynchronousNames.fold(standby.name)) ? 1 : 0, standby.position
                 )
             }
-            let (first, second) = (rank(one), rank(other))
+            let first = rank(one)
+            let second = rank(other)
             return first == second ? one.name < other.name : first > second
         }
         if let spread = ZoneRules.spread(fit, settings) {

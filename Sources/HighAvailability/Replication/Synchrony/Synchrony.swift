@@ -146,7 +146,8 @@ package struct Synchrony: Hashable, Sendable {
         }
         blockingRetry.reset()
         written = .blocking
-        (isKnown, isWritten) = (true, true)
+        isKnown = true
+        isWritten = true
         acknowledgement = Acknowledgement(.blocking)
         return true
     }

@@ -15,7 +15,8 @@ struct ExcuseReport: Sendable {
 
     /// - Parameter records: whether to print the counts as an entry of `recorded`, instead of comparing them.
     init(_ kind: Kind? = nil, records: Bool = false) {
-        (self.kind, self.records) = (kind, records)
+        self.kind = kind
+        self.records = records
     }
 
     mutating func add(run excuses: [Excuse: Int]) {

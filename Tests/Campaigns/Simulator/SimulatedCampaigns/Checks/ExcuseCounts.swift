@@ -12,7 +12,8 @@ package struct ExcuseCounts: Sendable {
     package private(set) var uses: [Excuse: Int]
 
     package init(runs: Int = 0, _ uses: [Excuse: Int] = [:]) {
-        (self.runs, self.uses) = (runs, uses)
+        self.runs = runs
+        self.uses = uses
     }
 
     package mutating func add(run excuses: [Excuse: Int]) {
@@ -28,7 +29,8 @@ package struct ExcuseCounts: Sendable {
         let weight = Self.tolerance * Double(runs)
         let expected = weight / (weight + Double(recorded.runs))
         return Excuse.allCases.filter { excuse in
-            let (now, before) = (Double(uses[excuse] ?? 0), Double(recorded.uses[excuse] ?? 0))
+            let now = Double(uses[excuse] ?? 0)
+            let before = Double(recorded.uses[excuse] ?? 0)
             guard now > expected * (now + before) else { return false }
             func surprise(_ count: Double, _ probability: Double) -> Double {
                 count == 0 ? 0 : count * log(count / (now + before) / probability)

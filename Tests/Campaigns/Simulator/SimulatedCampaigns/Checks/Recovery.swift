@@ -70,9 +70,11 @@ struct Recovery {
         for _ in 0...Self.mostLateChanges {
             guard awaitHealth("when quiet", cluster, living) else { return false }
             cluster.takeBackPause()
-            let (primary, key) = (cluster.primary, cluster.store.leader?.version)
+            let primary = cluster.primary
+            let key = cluster.store.leader?.version
             let position = primary.map { cluster[$0].postgres.lsn }
-            let (request, restore) = (cluster.store.failover?.version, cluster.store.promotions?.value.restore)
+            let request = cluster.store.failover?.version
+            let restore = cluster.store.promotions?.value.restore
             // Effects that were delayed before the end of the faults still arrive late.
             cluster.run(for: scenario.loopWait * 2 + .seconds(2) + scenario.noise.lateUpTo)
             let hasChanged =

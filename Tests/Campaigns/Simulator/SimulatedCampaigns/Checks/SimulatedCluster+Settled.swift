@@ -67,7 +67,8 @@ extension SimulatedCluster {
                     + "synchronized_standby_slots is '\(leadingPrimary?.postgres.standbySlots?.inEffect ?? "")', "
                     + "/sync is \(store.sync?.value.storedValue().serialized() ?? "absent")")
         }
-        let (term, before) = (store.leaderTerm, living.map { $0.counts["startJob", default: 0] })
+        let term = store.leaderTerm
+        let before = living.map { $0.counts["startJob", default: 0] }
         run(for: .seconds(6))
         // A quorum that still grows takes a few steps for each standby.
         for (member, jobs) in zip(living, before) where member.counts["startJob", default: 0] > jobs + living.count {

@@ -385,9 +385,11 @@ extension SimulatedCluster {
             member.postgres.promotionFailure = nil
             member.postgres.startTakes = .milliseconds(100)
             member.postgres.promoteTakes = .milliseconds(80)
-            (member.postgres.replayTakes, member.postgres.fatalCommands) = (.zero, [])
+            member.postgres.replayTakes = .zero
+            member.postgres.fatalCommands = []
             setStateDisk(of: member, .working)
-            (member.isShortOfSpace, member.isWatchdogBroken) = (false, false)
+            member.isShortOfSpace = false
+            member.isWatchdogBroken = false
             reportHost(of: member)
             if member.isHostPaused { resumeHost(member) }
             cure(member)

@@ -7,7 +7,8 @@ extension SimulatedCluster {
     /// A query crashes whichever member is the primary, and the application repeats it.
     func beginRepeatedCrash(_ fault: Fault) {
         var draw = SplitMix(seed: fault.choice)
-        let (recovery, period) = (Duration.seconds(1 + draw.below(4)), Duration.seconds(5 + draw.below(4)))
+        let recovery = Duration.seconds(1 + draw.below(4))
+        let period = Duration.seconds(5 + draw.below(4))
         let killsPostmaster = draw.percent(30)
         for member in all { member.postgres.replayTakes = recovery }
         for step in 0...Int(fault.lasts / period) {

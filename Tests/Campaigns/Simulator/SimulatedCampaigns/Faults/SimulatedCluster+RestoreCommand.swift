@@ -21,7 +21,8 @@ extension SimulatedCluster {
         var data = recovered
         data.promote(branchNumber: newBranch(), to: restore.timeline)
         data.updateControlFile()
-        (data.checkpoint, data.controlTimeline) = (LSN(data.lsn.bytes + 120), restore.timeline)
+        data.checkpoint = LSN(data.lsn.bytes + 120)
+        data.controlTimeline = restore.timeline
         data.lsn = LSN(data.checkpoint.bytes + 120)
         judgeNumber(of: data.branch, madeOn: node)
         node.restorePlace.sealed = (restore.id, data)

@@ -169,7 +169,9 @@ struct GuardWalk {
     private mutating func freeze() {
         guard rules.lease.armed else { return }
         page.term = rules.lease.term
-        (page.quit, page.kill, page.end) = (rules.lease.quit, rules.lease.kill, rules.lease.end)
+        page.quit = rules.lease.quit
+        page.kill = rules.lease.kill
+        page.end = rules.lease.end
         page.flags = MG_OFFER_FROZEN
         if take(MG_EVENT_OFFER) { frozen = rules.lease.term.number }
     }

@@ -18,7 +18,8 @@ extension Scenario {
         scenario.store = store(named: name, &random)
         scenario.isSynchronous = random.percent(35)
         scenario.synchronous = synchronous(seed: seed)
-        (scenario.hasFailsafe, scenario.hasMajority) = (true, true)
+        scenario.hasFailsafe = true
+        scenario.hasMajority = true
         if random.percent(30) { scenario.grantsLost = random.below(60) }
         scenario.clocksDrift = random.percent(30)
         scenario.jitter = random.duration(upTo: .milliseconds(5))

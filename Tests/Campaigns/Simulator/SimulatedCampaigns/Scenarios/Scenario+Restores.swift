@@ -43,7 +43,10 @@ extension Scenario {
                     random.pick(disturbances) ?? .killAgent, at: at + random.duration(upTo: .milliseconds(800)),
                     lasts: random.duration(upTo: random.percent(50) ? .milliseconds(400) : scenario.ttl * 2),
                     target: random.below(scenario.members), choice: random.next())
-                if random.percent(60) { (fault.target, fault.hitsLeader) = (restore.target, restore.hitsLeader) }
+                if random.percent(60) {
+                    fault.target = restore.target
+                    fault.hitsLeader = restore.hitsLeader
+                }
                 scenario.faults.append(fault)
             }
             at = at + .seconds(1) + random.duration(upTo: scenario.ttl * 2)

@@ -7,7 +7,8 @@ extension FaultSchedule.Stage {
 
     /// Runs for a while, and complains if clients had to wait for longer than `limit` at any time.
     fileprivate func expectGap(below limit: Int, during milliseconds: Int) {
-        var (servedAt, longest) = (cluster.now, Duration.zero)
+        var servedAt = cluster.now
+        var longest = Duration.zero
         cluster.run(
             until: { cluster in
                 longest = max(longest, cluster.now - servedAt)
@@ -50,7 +51,8 @@ extension FaultSchedule {
             for node in stage.others { node.postgres.run?.replay = nil }
         },
         FaultSchedule(name: "blocker: the candidate's replay is paused or delayed", placings: 3) { stage in
-            let (cluster, next) = (stage.cluster, stage.others[0])
+            let cluster = stage.cluster
+            let next = stage.others[0]
             let position = next.postgres.lsn
             next.postgres.run?.replay = ModelReplay(
                 from: position, since: cluster.now, wait: stage.placing == 0 ? nil : ReplayWait(.delay),
@@ -73,7 +75,8 @@ extension FaultSchedule {
             stage.expectGap(below: 1500, during: 15_000)
         },
         FaultSchedule(name: "blocker: the candidate stops receiving", mode: .off, placings: 3) { stage in
-            let (cluster, next) = (stage.cluster, stage.others[0])
+            let cluster = stage.cluster
+            let next = stage.others[0]
             let id = cluster.ask(
                 stage.old.name, .switchover(leader: stage.old.name, candidate: next.name, scheduledAt: nil))
             stage.wait("a checkpoint begins", within: .seconds(5)) { _ in
@@ -100,7 +103,8 @@ extension FaultSchedule {
             next.postgres.isReplicationHeld = false
         },
         FaultSchedule(name: "blocker: the candidate of an ordered failover pauses", mode: .off, placings: 1) { stage in
-            let (cluster, next) = (stage.cluster, stage.others[0])
+            let cluster = stage.cluster
+            let next = stage.others[0]
             cluster.ask(stage.old.name, .failover(candidate: next.name))
             stage.wait("the last checkpoint begins", within: .seconds(5)) { _ in
                 stage.old.machine?.world.handover.map { $0.lap != .first } == true

@@ -137,7 +137,9 @@ extension FaultSchedule {
         name: "crash: two members have to be rewound", mode: .off, placings: 4
     ) {
         stage in
-        let (cluster, heir, diverged) = (stage.cluster, stage.others[0], [stage.old, stage.others[1]])
+        let cluster = stage.cluster
+        let heir = stage.others[0]
+        let diverged = [stage.old, stage.others[1]]
         heir.postgres.isReplicationHeld = true
         stage.wait(100)
         for member in diverged { cluster.killHost(member) }
@@ -159,7 +161,9 @@ extension FaultSchedule {
     private static let staleHistory = FaultSchedule(
         name: "crash: a standby starts while the store has another leader's history", mode: .off, placings: 1
     ) { stage in
-        let (cluster, heir, standby) = (stage.cluster, stage.others[0], stage.others[1])
+        let cluster = stage.cluster
+        let heir = stage.others[0]
+        let standby = stage.others[1]
         for member in [stage.old, standby] { cluster.killHost(member) }
         stage.waitForService(otherThan: stage.old, within: 45_000)
         stage.wait(2000)
@@ -174,7 +178,10 @@ extension FaultSchedule {
     private static let sharedLoginFailure = FaultSchedule(name: "crash: logins fail on all members", placings: 1) {
         stage in
         let cluster = stage.cluster
-        for member in stage.others { (member.sickness, member.sickenedInstance) = (.loginsFail, member.instance) }
+        for member in stage.others {
+            member.sickness = .loginsFail
+            member.sickenedInstance = member.instance
+        }
         cluster.sicken(stage.old, .loginsFail)
         stage.wait(60_000)
         stage.expect("the primary is replaced although no member does better", stage.old.canAcknowledge)

@@ -41,7 +41,9 @@ extension FaultSchedule {
             name: "a late request for a grant reaches a member that is taking the leader key", members: 2, mode: .off,
             hasFailsafe: true, placings: 1
         ) { stage in
-            let (cluster, old, other) = (stage.cluster, stage.old, stage.others[0])
+            let cluster = stage.cluster
+            let old = stage.old
+            let other = stage.others[0]
             let request = GrantRequest(
                 name: old.name, apiURL: old.apiURL, lasts: cluster.ttl, fence: cluster.store.leaderTerm)
             cluster.fault = { _, effect in
@@ -60,7 +62,8 @@ extension FaultSchedule {
             name: "the only member that is left has a name that /failsafe does not list", members: 2, mode: .off,
             hasFailsafe: true, placings: 1
         ) { stage in
-            let (cluster, other) = (stage.cluster, stage.others[0])
+            let cluster = stage.cluster
+            let other = stage.others[0]
             cluster.killHost(stage.old)
             cluster.rename(other, resume: false)
             stage.wait("it reports that it is not listed", within: .seconds(40)) { _ in

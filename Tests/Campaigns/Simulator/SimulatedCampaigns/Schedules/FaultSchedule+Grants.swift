@@ -30,7 +30,8 @@ extension FaultSchedule {
             stage.wait(40_000)
         },
         grant("the standby loses its record, and is cut off") { stage in
-            let (cluster, standby) = (stage.cluster, stage.others[0])
+            let cluster = stage.cluster
+            let standby = stage.others[0]
             cluster.cutStore(stage.old)
             stage.wait("the leader key expires", within: .seconds(35)) { $0.store.leader == nil }
             cluster.killAgent(standby)
@@ -40,7 +41,8 @@ extension FaultSchedule {
             stage.wait(40_000)
         },
         grant("the standby forgets it while the leader key is still there") { stage in
-            let (cluster, standby) = (stage.cluster, stage.others[0])
+            let cluster = stage.cluster
+            let standby = stage.others[0]
             cluster.cutStore(stage.old)
             stage.wait("the standby grants", within: .seconds(30)) { _ in standby.grants?.holder == stage.old.name }
             stage.wait(Int(cluster.ttl.milliseconds) / 3)
@@ -51,7 +53,8 @@ extension FaultSchedule {
             stage.wait(60_000)
         },
         grant("a standby that was not asked returns, and is cut off") { stage in
-            let (cluster, standby) = (stage.cluster, stage.others[0])
+            let cluster = stage.cluster
+            let standby = stage.others[0]
             stage.stopAgent(standby)
             stage.wait("the leader removes the standby from the list", within: .seconds(60)) {
                 $0.store.failsafe?.value[standby.name] == nil

@@ -43,7 +43,8 @@ extension FaultSchedule {
         name: "host: a standby is promoted by hand, the store is emptied, and its agent restarts", mode: .on,
         placings: 3
     ) { stage in
-        let (cluster, promoted) = (stage.cluster, stage.bystanders[0])
+        let cluster = stage.cluster
+        let promoted = stage.bystanders[0]
         cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
         stage.wait("the guard is suspended", within: .seconds(30)) { _ in stage.old.isUnfenced }
         stage.wait(11_000)
@@ -73,7 +74,8 @@ extension FaultSchedule {
     private static let storeLostInPromotion = FaultSchedule(
         name: "host: a new leader loses the store for good during its promotion", hasFailsafe: true, placings: 2
     ) { stage in
-        let (cluster, next) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let next = stage.others[0]
         // In strict mode `sync` still names the former leader during the promotion.
         if stage.placing == 1 {
             stage.configure { settings, _ in settings.synchronous.isStrict = true }
@@ -106,7 +108,8 @@ extension FaultSchedule {
         name: "host: the store goes back to an earlier leader, and all agents restart", members: 2, mode: .on,
         placings: 1
     ) { stage in
-        let (cluster, second) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let second = stage.others[0]
         stage.configure { settings, _ in settings.maximumLagOnFailover = 1 << 40 }
         let backup = cluster.store
         cluster.killHost(stage.old)
@@ -213,7 +216,9 @@ extension FaultSchedule {
     private static let nearStandbyReturns = FaultSchedule(
         name: "host: a standby in the leader's zone returns while the other zone is stalled", placings: 1
     ) { stage in
-        let (cluster, near, far) = (stage.cluster, stage.others[0], stage.others[1])
+        let cluster = stage.cluster
+        let near = stage.others[0]
+        let far = stage.others[1]
         stage.configure { settings, member in
             settings.tags.values["zone"] = member === far ? "west" : "east"
             settings.synchronous.count = 2
@@ -238,7 +243,8 @@ extension FaultSchedule {
     private static let fullStateDirectory = FaultSchedule(
         name: "host: the leadership moves to a standby whose state_dir is full", placings: 3
     ) { stage in
-        let (cluster, candidate) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let candidate = stage.others[0]
         stage.configure { settings, member in
             if member === candidate { settings.tags.values["failover_priority"] = 2 }
         }
@@ -269,7 +275,8 @@ extension FaultSchedule {
         name: "host: an operator orders a failover to a standby that the failsafe list lacks", members: 2, mode: .off,
         hasFailsafe: true, placings: 1
     ) { stage in
-        let (cluster, standby) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let standby = stage.others[0]
         stage.stopAgent(standby)
         stage.wait("the leader removes the standby from the list", within: .seconds(60)) {
             $0.store.failsafe?.value[standby.name] == nil
@@ -285,7 +292,8 @@ extension FaultSchedule {
         name: "host: a former primary can neither be rewound nor reach the leader, and that leader is lost", members: 2,
         mode: .off, placings: 1
     ) { stage in
-        let (cluster, second) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let second = stage.others[0]
         cluster.killHost(stage.old)
         stage.waitForService(otherThan: stage.old, within: 40_000)
         stage.old.postgres.rewindEnd = .failed("it failed")
@@ -304,7 +312,9 @@ extension FaultSchedule {
         name: "host: a diverged standby returns after max_timelines_history has removed its timeline", members: 4,
         mode: .off, placings: 1
     ) { stage in
-        let (cluster, ahead, behind) = (stage.cluster, stage.others[0], stage.others[1...])
+        let cluster = stage.cluster
+        let ahead = stage.others[0]
+        let behind = stage.others[1...]
         stage.configure { settings, _ in settings.maxTimelinesHistory = 1 }
         for member in behind { member.postgres.isReplicationHeld = true }
         stage.wait(100)

@@ -76,7 +76,8 @@ extension FaultSchedule {
     private static let asynchronousClients = [
         withClient("the next leader is cut off at its promotion", mode: .off, play: loseNextLeader),
         withClient("only an unlisted standby is left", mode: .off) { stage in
-            let (cluster, unlisted) = (stage.cluster, stage.others[0])
+            let cluster = stage.cluster
+            let unlisted = stage.others[0]
             unlisted.postgres.isReplicationHeld = true
             cluster.judgeLogicalClientContinues(without: unlisted)
             for member in cluster.all where member !== unlisted { cluster.killHost(member) }

@@ -96,7 +96,8 @@ extension FaultSchedule {
             stage.waitForService(otherThan: stage.old, within: 40_000)
         },
         majority("the majority changes while a candidate waits", members: 5, placings: 4) { stage in
-            let (candidate, rest) = (stage.others[0], Array(stage.others.dropFirst()))
+            let candidate = stage.others[0]
+            let rest = Array(stage.others.dropFirst())
             stage.split([])
             stage.cluster.joinStore(candidate)
             for turn in 0..<6 {
@@ -108,7 +109,8 @@ extension FaultSchedule {
             }
         },
         majority("a candidate has not heard of a member's grant", placings: 2) { stage in
-            let (candidate, grantor) = (stage.others[0], stage.others[1])
+            let candidate = stage.others[0]
+            let grantor = stage.others[1]
             guard var stale = grantor.status(askedAt: .distantPast) else { return }
             for member in [stage.old, grantor] { stage.cluster.cutStore(member) }
             stage.cluster.cut(candidate, from: [stage.old], oneWay: false)

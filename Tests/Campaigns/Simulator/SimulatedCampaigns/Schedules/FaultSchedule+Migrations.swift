@@ -44,7 +44,8 @@ extension FaultSchedule {
     private static let standbyMissesCutOver = FaultSchedule(
         name: "migration: a standby's agent is frozen during the cut-over", mode: .off, placings: 1
     ) { stage in
-        let (cluster, standby) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let standby = stage.others[0]
         stage.migrate(cutOver: nil)
         cluster.freeze(standby)
         stage.wait(500)

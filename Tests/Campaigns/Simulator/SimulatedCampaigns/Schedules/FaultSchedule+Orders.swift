@@ -41,7 +41,8 @@ extension FaultSchedule {
     private static let hangingJobs = FaultSchedule(
         name: "order: a failover while each kind of job hangs", mode: .off, placings: 9
     ) { stage in
-        let (cluster, old) = (stage.cluster, stage.old)
+        let cluster = stage.cluster
+        let old = stage.old
         switch stage.placing {
         case 0: stage.orderFailover(while: { if case .promote = $0 { true } else { false } }) { stage.electFirst() }
         case 1:
@@ -98,7 +99,8 @@ extension FaultSchedule {
     private static let lostInSwitchover = FaultSchedule(
         name: "order: the leader is lost while the candidate of a switchover lags", mode: .off, placings: 2
     ) { stage in
-        let (cluster, laggard) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let laggard = stage.others[0]
         laggard.postgres.isReplicationHeld = true
         stage.wait(15_000)
         let at = stage.placing == 0 ? nil : cluster.wall + .seconds(10)
@@ -126,7 +128,8 @@ extension FaultSchedule {
             name: "order: none is needed when the store goes back after a failover, with synchronous_mode \(mode)",
             mode: mode, placings: 16
         ) { stage in
-            let (cluster, older) = (stage.cluster, stage.cluster.store)
+            let cluster = stage.cluster
+            let older = stage.cluster.store
             cluster.killHost(stage.old)
             stage.wait("a standby is elected", within: .seconds(40)) { stage.others.contains(where: $0.holdsLeaderKey) }
             stage.wait(stage.placing * stage.placing * 2)

@@ -29,7 +29,8 @@ extension FaultSchedule.Stage {
 
     /// One of several faults, after one of the member's decisions, for less or more than a lease.
     fileprivate func disturb(_ node: SimulatedMember, steps: Int, _ kinds: [FaultKind]) {
-        let (step, kind) = (placing % steps, kinds[(placing / steps * 2 + placing % steps) % kinds.count])
+        let step = placing % steps
+        let kind = kinds[(placing / steps * 2 + placing % steps) % kinds.count]
         let first = cluster.lines.count
         cluster.run(until: { $0.lines[first...].count { $0.node == node.name } >= step }, within: .seconds(3))
         let lasts: Duration = placing % 3 == 0 ? .seconds(40) : .seconds(2)

@@ -23,7 +23,8 @@ extension FaultSchedule {
         },
         FaultSchedule(name: "rolling restart: a standby does not start, and is repaired", mode: .on, placings: 1) {
             stage in
-            let (first, second) = (stage.others[0], stage.others[1])
+            let first = stage.others[0]
+            let second = stage.others[1]
             let leaders = stage.old.postgres.run?.started
             second.hasBadSettings = true
             stage.requestRollingRestart()

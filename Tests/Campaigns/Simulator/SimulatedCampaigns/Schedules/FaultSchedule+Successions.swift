@@ -66,7 +66,8 @@ extension FaultSchedule {
         name: "succession: the only standby misses the last commits of a switchover", members: 2, mode: .off,
         placings: 1
     ) { stage in
-        let (cluster, next) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let next = stage.others[0]
         cluster.ask(stage.old.name, .switchover(leader: stage.old.name, candidate: next.name, scheduledAt: nil))
         stage.wait("the shutdown begins", within: .seconds(5)) { _ in stage.old.job?.job == .stop(.fast) }
         next.postgres.isReplicationHeld = true
@@ -93,13 +94,15 @@ extension FaultSchedule {
     private static let roomForFormerLeader = FaultSchedule(
         name: "succession: the former leader gets room for a copy only later", members: 2, mode: .off, placings: 1
     ) { stage in
-        let (cluster, old) = (stage.cluster, stage.old)
+        let cluster = stage.cluster
+        let old = stage.old
         stage.others[0].postgres.isReplicationHeld = true
         stage.wait(100)
         stage.lose(old)
         stage.others[0].postgres.isReplicationHeld = false
         stage.waitForService(otherThan: old, within: 10_000)
-        (old.postgres.rewindEnd, old.postgres.lacksRoom) = (.needsClone("it cannot be rewound"), true)
+        old.postgres.rewindEnd = .needsClone("it cannot be rewound")
+        old.postgres.lacksRoom = true
         cluster.startHost(old)
         stage.wait("it waits for room", within: .seconds(60)) { $0.said(old.name, "clone.noRoom") }
         old.postgres.lacksRoom = false
@@ -109,7 +112,8 @@ extension FaultSchedule {
     private static let lateTakeover = FaultSchedule(
         name: "succession: a takeover arrives after the leader has replaced that standby", mode: .on, placings: 1
     ) { stage in
-        let (cluster, voter) = (stage.cluster, stage.voters[0])
+        let cluster = stage.cluster
+        let voter = stage.voters[0]
         var isSent = false
         cluster.fault = { member, effect in
             guard member === voter, case .store(_, .commit(_, let change)) = effect,
@@ -168,7 +172,8 @@ extension FaultSchedule {
         name: "succession: the leader is lost before a standby has its restored history", members: 2, mode: .off,
         placings: 1
     ) { stage in
-        let (cluster, late) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let late = stage.others[0]
         // Only the restore shall keep the standby from leading.
         stage.configure { settings, _ in settings.maximumLagOnFailover = 1 << 40 }
         late.postgres.isReplicationHeld = true

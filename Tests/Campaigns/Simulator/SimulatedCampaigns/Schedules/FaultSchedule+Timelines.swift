@@ -9,7 +9,8 @@ extension FaultSchedule {
     private static let powerCutAfterSwitchover = FaultSchedule(
         name: "timeline: a power cut follows a switchover, and only the standbys return", placings: 3
     ) { stage in
-        let (cluster, new) = (stage.cluster, stage.others[0])
+        let cluster = stage.cluster
+        let new = stage.others[0]
         cluster.ask(stage.old.name, .switchover(leader: stage.old.name, candidate: new.name, scheduledAt: nil))
         stage.waitForService(otherThan: stage.old, within: 15_000)
         stage.wait(10_000)
