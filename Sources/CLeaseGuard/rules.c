@@ -93,6 +93,46 @@ static bool in_production(struct mg_rules *rules, const struct mg_event *event, 
     return true;
 }
 
+// A standby is stopped only if somebody has promoted it. `passed`: whether a deadline is armed, and has passed.
+static const char *why_stop_replica(
+    struct mg_rules *rules, struct mg_orders *orders, const struct mg_event *event, bool passed) {
+    int64_t now = event->now;
+    if (passed) {
+        // The server is not writable: there is nothing to stop, but the term has ended.
+        if (in_production(rules, event, true)) return "the deadline has passed";
+        end_term(rules, orders, now, rules->lease.term);
+        return NULL;
+    }
+    if (!in_production(rules, event, false)) return NULL;
+    if (!rules->lease.armed) return "it is a primary without a lease";
+    // Promoted by someone else while a term is armed: enforce its deadline from now on.
+    rules->mode = MG_MODE_PRIMARY;
+    orders->finds_primary = true;
+    return NULL;
+}
+
+// A server that was adopted, or left alone during a pause, may have either role. It has a grace period to get a lease.
+static const char *why_stop_unknown(
+    struct mg_rules *rules, struct mg_orders *orders, const struct mg_event *event, bool passed) {
+    int64_t now = event->now;
+    if (rules->lease.armed ? !passed : now < rules->grace_until) return NULL;
+    // A replica is looked at only once a second, so a primary that is still starting must not be taken for one.
+    if (!rules->lease.armed && (event->control == MG_CONTROL_OTHER || event->control == MG_CONTROL_STALE))
+        return "it is starting as a primary without a lease";
+    // Whatever is not known to be a standby may accept writes in a moment.
+    if (passed && event->control != MG_CONTROL_STANDBY) return "the deadline has passed";
+    if (in_production(rules, event, true)) return "the lease was not renewed in time";
+    if (event->control == MG_CONTROL_NO_ANSWER) {
+        // No term is armed here. One late answer is no reason to stop what may be a standby.
+        if (now - rules->grace_until < ANSWER_GRACE) return NULL;
+        return "it has no lease, and pg_control cannot be read in time";
+    }
+    // Replicas are not enforced, so nothing is stopped.
+    rules->mode = MG_MODE_REPLICA;
+    if (rules->lease.armed) end_term(rules, orders, now, rules->lease.term);
+    return NULL;
+}
+
 // Returns the reason to stop PostgreSQL, or NULL.
 static const char *why_stop(
     struct mg_rules *rules, struct mg_orders *orders, const struct mg_event *event, int64_t *kill_at) {
@@ -114,18 +154,7 @@ static const char *why_stop(
         return passed ? "the deadline has passed" : NULL;
 
     case MG_MODE_REPLICA:
-        if (passed) {
-            // The server is not writable: there is nothing to stop, but the term has ended.
-            if (in_production(rules, event, true)) return "the deadline has passed";
-            end_term(rules, orders, now, rules->lease.term);
-            return NULL;
-        }
-        if (!in_production(rules, event, false)) return NULL;
-        if (!rules->lease.armed) return "it is a primary without a lease";
-        // Promoted by someone else while a term is armed: enforce its deadline from now on.
-        rules->mode = MG_MODE_PRIMARY;
-        orders->finds_primary = true;
-        return NULL;
+        return why_stop_replica(rules, orders, event, passed);
 
     case MG_MODE_PROMOTING:
     case MG_MODE_PRIMARY:
@@ -141,22 +170,7 @@ static const char *why_stop(
 
     case MG_MODE_RESUMED:
     case MG_MODE_ADOPTED:
-        if (rules->lease.armed ? !passed : now < rules->grace_until) return NULL;
-        // A replica is looked at only once a second, so a primary that is still starting must not be taken for one.
-        if (!rules->lease.armed && (event->control == MG_CONTROL_OTHER || event->control == MG_CONTROL_STALE))
-            return "it is starting as a primary without a lease";
-        // Whatever is not known to be a standby may accept writes in a moment.
-        if (passed && event->control != MG_CONTROL_STANDBY) return "the deadline has passed";
-        if (in_production(rules, event, true)) return "the lease was not renewed in time";
-        if (event->control == MG_CONTROL_NO_ANSWER) {
-            // No term is armed here. One late answer is no reason to stop what may be a standby.
-            if (now - rules->grace_until < ANSWER_GRACE) return NULL;
-            return "it has no lease, and pg_control cannot be read in time";
-        }
-        // Replicas are not enforced, so nothing is stopped.
-        rules->mode = MG_MODE_REPLICA;
-        if (rules->lease.armed) end_term(rules, orders, now, rules->lease.term);
-        return NULL;
+        return why_stop_unknown(rules, orders, event, passed);
 
     case MG_MODE_PAUSED:
         // Suspended. The term may be renewed after its deadline, so it has not ended.

@@ -86,7 +86,8 @@ enum FailsafeRules {
     /// The leader that has the grant, as an upstream; nil if its address is not known, or this member must not stream from it.
     private static func upstream(_ world: World, _ holder: String) -> UpstreamTarget? {
         // It may have voted while a majority kept that leader in office, and must acknowledge nothing after its vote.
-        if world.settings.tags.isNoStream || world.isVoteNeeded && !world.listsToCanvass.isEmpty { return nil }
+        let mayHaveVoted = world.isVoteNeeded && !world.listsToCanvass.isEmpty
+        if world.settings.tags.isNoStream || mayHaveVoted { return nil }
         if let member = world.view?.member(holder) ?? world.memory.lastLedView?.member(holder) {
             var target = member.connURL.map { UpstreamTarget(name: holder, connURL: $0) }
             target?.login = world.login(knownAtUpstream: member.knowsLogins)

@@ -13,7 +13,8 @@ enum AcknowledgedRules {
     static func refusal(_ world: World) -> Verdict? {
         guard let facts = shortfall(world), let sample = world.sample, !world.isOrderedToLead else { return nil }
         let began = world.election.began ?? .distantPast
-        if sample.takenAt < began || !sample.hasReadOwnWAL && world.now - began < readingPatience {
+        let isStillReading = !sample.hasReadOwnWAL && world.now - began < readingPatience
+        if sample.takenAt < began || isStillReading {
             return .wait(
                 "race.measuring", "waiting for this member's current WAL position", facts,
                 until: world.earliest(began + readingPatience))
@@ -91,7 +92,8 @@ enum AcknowledgedRules {
 extension PeerStatus {
     /// Whether the member has the WAL up to this position, as far as its report tells.
     func reaches(_ needed: LSN, on timeline: Timeline) -> Bool {
-        self.timeline ?? timeline > timeline || position ?? .zero >= needed
+        let isOnLaterTimeline = (self.timeline ?? timeline) > timeline
+        return isOnLaterTimeline || (position ?? .zero) >= needed
     }
 }
 
@@ -100,6 +102,7 @@ extension World {
     var acknowledged: AcknowledgedPosition? {
         guard let view, !syncInForce.isEmpty else { return nil }
         var known = view.status?.acknowledged
+        // A store that has gone back must not lower the position that this member has seen there.
         if let loss = rollback.loss, view.statusVersion == loss.found.statusVersion,
             let before = loss.before.status?.acknowledged,
             known.map({ ($0.timeline, $0.position) < (before.timeline, before.position) }) ?? true

@@ -34,14 +34,32 @@ extension Claim {
             [.acquireLeader])
         // A migration of the last leader ends with its lease. Its switch compares this key.
         if view.migration?.state == .leaving { change.add(.putMigration(nil)) }
-        if let request, view.failover == request {
-            // During a pause the request is the reason for the promotion, and is removed after it.
-            let staysUntilPromoted = world.isPaused && request.candidate == world.me
-            change.add(
-                .putFailover(staysUntilPromoted ? FailoverRequest(candidate: request.candidate) : nil),
-                if: .failoverVersion(view.failoverVersion))
+        settleRequest(in: &change, world, view)
+        register(in: &change, world, view)
+        updateStatus(in: &change, world, view)
+        settleFailsafeList(in: &change, world, view)
+        world.addEra(to: &change, view)
+        // The records of timelines return with the leader key. This agent may end before it could write them
+        // afterwards, and no other member may remember them.
+        let lost = world.rollback.loss.flatMap { world.lostPromotions($0, view) }
+        if let promotions = world.revokingRestores(in: lost ?? view.promotions) ?? lost {
+            change.add(.putPromotions(promotions))
         }
-        // A new leader registers a cluster that the store has lost.
+        return change
+    }
+
+    /// Removes the switchover or failover that this claim answers.
+    private func settleRequest(in change: inout ClusterChange, _ world: World, _ view: ClusterView) {
+        guard let request, view.failover == request else { return }
+        // During a pause the request is the reason for the promotion, and is removed after it.
+        let staysUntilPromoted = world.isPaused && request.candidate == world.me
+        change.add(
+            .putFailover(staysUntilPromoted ? FailoverRequest(candidate: request.candidate) : nil),
+            if: .failoverVersion(view.failoverVersion))
+    }
+
+    /// Registers the cluster if the store has lost it, and gives the key `sync` a new version.
+    private func register(in change: inout ClusterChange, _ world: World, _ view: ClusterView) {
         let isLost = view.initialize == .absent && world.rollback.loss != nil
         let identifier = identifier ?? (isLost ? world.systemIdentifier : nil)
         if let identifier {
@@ -59,12 +77,19 @@ extension Claim {
             if sync.leader == world.me { sync.ended = nil }
             change.add(.putSync(sync), if: .syncVersion(view.syncVersion))
         }
+    }
+
+    /// Writes what the next election must know if this term ends before its first record.
+    private func updateStatus(in change: inout ClusterChange, _ world: World, _ view: ClusterView) {
         var status = view.status ?? ClusterStatus()
         status.acknowledged = AcknowledgedRules.afterElection(world)
         if !world.hasAllWALOfLeader { status.logicalClients = world.logicalClientsAfterElection(view) }
         if world.mayBeUnfenced { status.unfenced = world.ownUnfencedRecord }
         if status != view.status ?? ClusterStatus() { change.add(.putStatus(status)) }
-        // Who had to turn away from the last leader follows from this list, and their answers count for this version.
+    }
+
+    /// Who had to turn away from the last leader follows from this list, and their answers count for this version.
+    private func settleFailsafeList(in change: inout ClusterChange, _ world: World, _ view: ClusterView) {
         if view.failsafeVersion != nil || world.isFailsafeOn {
             change.conditions.append(.failsafeVersion(view.failsafeVersion))
         }
@@ -72,14 +97,6 @@ extension Claim {
             // A leader that takes its key again still relies on its majority.
             change.add(.putFailsafe((grounds == .retaken ? list : list.unanimous).stored))
         }
-        world.addEra(to: &change, view)
-        // The records of timelines return with the leader key. This agent may end before it could write them
-        // afterwards, and no other member may remember them.
-        let lost = world.rollback.loss.flatMap { world.lostPromotions($0, view) }
-        if let promotions = world.revokingRestores(in: lost ?? view.promotions) ?? lost {
-            change.add(.putPromotions(promotions))
-        }
-        return change
     }
 
     /// The transaction of a switchover's candidate. It takes the leader key and announces the promotion at once.

@@ -86,9 +86,8 @@ enum ElectionRules {
     static func whileDown(_ world: World, _ facts: DataDirectoryFacts) -> Verdict? {
         guard case .initialized(let control) = facts else { return nil }
         if let verdict = JobRules.backoff(world) { return verdict }
-        if world.rejoin.needsClone != nil || world.rejoin.twin != nil && world.isStandbyCluster
-            || world.isTwin(on: world.timeline(of: control))
-        {
+        let isTwinOfRemote = world.rejoin.twin != nil && world.isStandbyCluster
+        if world.rejoin.needsClone != nil || isTwinOfRemote || world.isTwin(on: world.timeline(of: control)) {
             guard let turn = StandbyClusterRules.turnToCopy(world), world.now >= turn else {
                 return .wait("race.needsClone", "this member must be reinitialized: waiting for a leader")
             }
@@ -108,13 +107,7 @@ enum ElectionRules {
         _ world: World, _ vacancy: Vacancy, _ sample: PostgresSample, _ view: ClusterView
     ) -> Verdict {
         let peers = world.otherMembers.filter { $0.apiURL != nil }
-        // Only answers to the last question count.
-        let heard = peers.compactMap { member -> PeerStatus? in
-            guard let peer = world.peers.answer(of: member.name, since: vacancy.askedAt),
-                (world.peers.unreachableSince(member.name) ?? .distantPast) < peer.askedAt
-            else { return nil }
-            return peer
-        }
+        let heard = peers.compactMap { lastAnswer(of: $0.name, world, vacancy) }
         let unheard = peers.map(\.name).filter { name in
             !heard.contains { $0.name == name } && !hasGivenWay(name, world)
         }
@@ -130,17 +123,7 @@ enum ElectionRules {
             Fact("silent", unheard), Fact("last_holder", world.memory.lastHolder?.name),
             Fact("last_holder_fence", world.memory.lastHolder.map { $0.guardCoverage?.rawValue ?? "unknown" }),
         ]
-        let patience = world.wasHolderGuarded ? guardedWait : unfencedWait
-        let deadlines = unheard.map { name in
-            // A member that was unreachable before is waited for only as long as the last leader's guard requires.
-            if let since = world.peers.unreachableSince(name) { return min(vacancy.askedAt, since) + patience }
-            return vacancy.askedAt + (name == world.memory.lastHolder?.name ? patience : max(patience, answerWait))
-        }
-        if let last = deadlines.max(), world.now < last {
-            return .wait(
-                "race.asking", "waiting for the other members' WAL positions",
-                facts + [Fact("patience_ms", milliseconds: patience)], until: last)
-        }
+        if let verdict = wait(for: unheard, world, vacancy, facts) { return verdict }
         if let primary = heard.first(where: { isRival($0, world, vacancy) }) {
             return .wait(
                 "race.livePrimary",
@@ -148,21 +131,48 @@ enum ElectionRules {
                 facts + [Fact("primary", primary.name)], until: world.earliest(vacancy.since + answerWait)
             ).askingAgain(world)
         }
-        if let (ahead, text) = better(among: heard, world, sample) {
-            facts += [
-                Fact("ahead", ahead.name), Fact("its_position", ahead.position), Fact("its_timeline", ahead.timeline),
-                Fact("its_priority", .integer(ahead.tags.failoverPriority)),
-            ]
-            guard let since = vacancy.yieldingSince else {
-                return Verdict("race.behind", .action, text, facts, .elect(.yield))
-            }
-            if world.now < since + yieldLimit {
-                return Verdict("race.behind", .action, text, facts).until(since + yieldLimit).askingAgain(world)
-            }
-            facts.append(Fact("yielded_ms", milliseconds: world.now - since))
-        }
+        if let verdict = giveWay(among: heard, world, vacancy, sample, &facts) { return verdict }
         return Claim(.elected, settling: view.failover).authorize(
             Verdict("race.acquire", .action, "taking the leader key: no eligible member is ahead", facts), world)
+    }
+
+    /// A member's answer to the last question, unless it has become unreachable since.
+    private static func lastAnswer(of name: String, _ world: World, _ vacancy: Vacancy) -> PeerStatus? {
+        guard let peer = world.peers.answer(of: name, since: vacancy.askedAt) else { return nil }
+        return (world.peers.unreachableSince(name) ?? .distantPast) < peer.askedAt ? peer : nil
+    }
+
+    /// Nil once these members have had their time to respond.
+    private static func wait(for unheard: [String], _ world: World, _ vacancy: Vacancy, _ facts: [Fact]) -> Verdict? {
+        let patience = world.wasHolderGuarded ? guardedWait : unfencedWait
+        let deadlines = unheard.map { name in
+            // A member that was unreachable before is waited for only as long as the last leader's guard requires.
+            if let since = world.peers.unreachableSince(name) { return min(vacancy.askedAt, since) + patience }
+            return vacancy.askedAt + (name == world.memory.lastHolder?.name ? patience : max(patience, answerWait))
+        }
+        guard let last = deadlines.max(), world.now < last else { return nil }
+        return .wait(
+            "race.asking", "waiting for the other members' WAL positions",
+            facts + [Fact("patience_ms", milliseconds: patience)], until: last)
+    }
+
+    /// Leaves the leader key to a better member, but not for ever: that member may be unable to take it.
+    private static func giveWay(
+        among heard: [PeerStatus], _ world: World, _ vacancy: Vacancy, _ sample: PostgresSample, _ facts: inout [Fact]
+    ) -> Verdict? {
+        guard let (ahead, text) = better(among: heard, world, sample) else { return nil }
+        facts += [
+            Fact("ahead", ahead.name), Fact("its_position", ahead.position), Fact("its_timeline", ahead.timeline),
+            Fact("its_priority", .integer(ahead.tags.failoverPriority)),
+        ]
+        guard let since = vacancy.yieldingSince else {
+            return Verdict("race.behind", .action, text, facts, .elect(.yield))
+        }
+        if world.now < since + yieldLimit {
+            return Verdict("race.behind", .action, text, facts).until(since + yieldLimit).askingAgain(world)
+        }
+        facts.append(Fact("yielded_ms", milliseconds: world.now - since))
+        return nil
     }
 
     /// Whether a member says that it is a running primary, and may take the leader key as such.
@@ -191,7 +201,6 @@ enum ElectionRules {
         PeerStatus, String
     )? {
         let mine = (sample.timeline, sample.position)
-        let own = world.ownRank
         for peer in heard where world.isEligible(peer) {
             let theirs = (world.timeline(of: peer) ?? Timeline(0), peer.position ?? .zero)
             if theirs > mine {
@@ -200,34 +209,36 @@ enum ElectionRules {
                     "Wal position of \(peer.name) is ahead of my wal position [\(sample.position)]: leaving the leader key to that member"
                 )
             }
-            let other = world.rank(of: peer)
-            // An older release does not compare the copies, so both members would wait for each other.
-            let moreCopies = peer.readySlots.map { $0.count - world.readySlots.count } ?? 0
-            guard theirs == mine, peer.name != world.memory.lastHolder?.name, world.dueRequest?.candidate != world.me,
-                (other.0, moreCopies, other.1, other.2) > (own.0, 0, own.1, own.2)
-            else { continue }
-            if other.0 > own.0, let why = world.obstacles.first?.text ?? world.databases.mismatches.first {
-                return (peer, "\(why): leaving the leader key to \(peer.name)")
+            let isTie = theirs == mine && peer.name != world.memory.lastHolder?.name
+            if isTie, world.dueRequest?.candidate != world.me, let why = preference(for: peer, world) {
+                return (peer, why)
             }
-            if moreCopies > 0 {
-                return (
-                    peer,
-                    "\(peer.name) has the same data and more usable copies of logical slots: leaving the leader key to that member"
-                )
-            }
-            if other.1 > own.1 {
-                let zone = world.isPreferred(peer.tags) ? "the preferred zone" : "zone \(peer.tags.zone ?? "")"
-                let why =
-                    world.isPreferred(peer.tags)
-                    ? "" : world.dueRequest?.zone == nil ? ", like the last leader" : ", as the switchover specifies"
-                return (
-                    peer,
-                    "\(peer.name) has the same data and is in \(zone)\(why): leaving the leader key to that member"
-                )
-            }
-            return (peer, priorityText(peer.name, other.2, own: own.2))
         }
         return nil
+    }
+
+    /// Why a member with the same data goes first; nil if it does not.
+    private static func preference(for peer: PeerStatus, _ world: World) -> String? {
+        let own = world.ownRank
+        let other = world.rank(of: peer)
+        // An older release does not compare the copies, so both members would wait for each other.
+        let moreCopies = peer.readySlots.map { $0.count - world.readySlots.count } ?? 0
+        guard (other.host, moreCopies, other.zone, other.priority) > (own.host, 0, own.zone, own.priority) else {
+            return nil
+        }
+        if other.host > own.host, let why = world.obstacles.first?.text ?? world.databases.mismatches.first {
+            return "\(why): leaving the leader key to \(peer.name)"
+        }
+        if moreCopies > 0 {
+            return
+                "\(peer.name) has the same data and more usable copies of logical slots: leaving the leader key to that member"
+        }
+        if other.zone > own.zone {
+            let why = world.dueRequest?.zone == nil ? "like the last leader" : "as the switchover specifies"
+            let zone = world.isPreferred(peer.tags) ? "the preferred zone" : "zone \(peer.tags.zone ?? ""), \(why)"
+            return "\(peer.name) has the same data and is in \(zone): leaving the leader key to that member"
+        }
+        return priorityText(peer.name, other.priority, own: own.priority)
     }
 
     /// Patroni's sentence, for which operators search their logs.

@@ -110,7 +110,29 @@ package struct Eligibility {
         own.timeline = world.sample?.timeline
         // WAL beyond the end of our timeline is not the cluster's, and makes up for nothing.
         own.position = world.sample.map { min($0.position, world.end(of: world.reachedTimeline($0)) ?? $0.position) }
-        // The member judges its list and its WAL more exactly below, and an operator's order overrides `sync`.
+        let requirements = ownRequirements(world)
+        // A primary may take a free key too.
+        var found = requirements.objections(to: own).filter { $0 != .notStandby }
+        if let obstacle = world.strictObstacle { found.append(.obstacle(obstacle.text)) }
+        if world.now < world.lease.sitOutUntil { found.append(.sittingOut(until: world.lease.sitOutUntil)) }
+        if world.settings.requiresGuard, !world.guardian.isReady { found.append(.noGuard) }
+        if let timeline = own.timeline, world.isTwin(on: timeline) { found.append(.twin) }
+        if let restore = world.missedRestore, !world.isOrderedToLead { found.append(.beforeRestore(restore.timeline)) }
+        if world.rejoin.needsClone != nil { found.append(.needsClone) }
+        let isTrustedWithCommits = !requirements.sync.standbys.isEmpty && requirements.sync.admits(world.me)
+        let isTrustedByClients = requirements.awaited?.standbys.isEmpty == false
+        if world.rejoin.isIncomplete, isTrustedWithCommits || isTrustedByClients { found.append(.incomplete) }
+        if let view = world.view, FailsafeRules.unlisted(world, view) != nil { found.append(.notListed) }
+        if AcknowledgedRules.refusal(world) != nil { found.append(.lacksCommits) }
+        if let holder = world.awaitedUnfencedHolder, world.view?.failover?.candidate != world.me {
+            found.append(.unfencedHolder(holder))
+        }
+        return found.sorted()
+    }
+
+    /// This member judges the key `failsafe`, its WAL and a restore more exactly than others can. An operator's order overrides
+    /// `sync`.
+    private func ownRequirements(_ world: World) -> Eligibility {
         var requirements = self
         requirements.listed = nil
         requirements.acknowledged = nil
@@ -122,26 +144,7 @@ package struct Eligibility {
         if world.sample?.hasFixedTimeline == true, !world.isOrderedToLead, world.revokedRestore == nil {
             requirements.checksTimeline = true
         }
-        // A primary may take a free key too.
-        var found = requirements.objections(to: own).filter { $0 != .notStandby }
-        if let obstacle = world.strictObstacle { found.append(.obstacle(obstacle.text)) }
-        if world.now < world.lease.sitOutUntil { found.append(.sittingOut(until: world.lease.sitOutUntil)) }
-        if world.settings.requiresGuard, !world.guardian.isReady { found.append(.noGuard) }
-        if let timeline = own.timeline, world.isTwin(on: timeline) { found.append(.twin) }
-        if let restore = world.missedRestore, !world.isOrderedToLead { found.append(.beforeRestore(restore.timeline)) }
-        if world.rejoin.needsClone != nil { found.append(.needsClone) }
-        if world.rejoin.isIncomplete, !requirements.sync.standbys.isEmpty, requirements.sync.admits(world.me) {
-            found.append(.incomplete)
-        }
-        if world.rejoin.isIncomplete, let awaited = requirements.awaited, !awaited.standbys.isEmpty {
-            found.append(.incomplete)
-        }
-        if let view = world.view, FailsafeRules.unlisted(world, view) != nil { found.append(.notListed) }
-        if AcknowledgedRules.refusal(world) != nil { found.append(.lacksCommits) }
-        if let holder = world.awaitedUnfencedHolder, world.view?.failover?.candidate != world.me {
-            found.append(.unfencedHolder(holder))
-        }
-        return found.sorted()
+        return requirements
     }
 }
 
@@ -168,25 +171,6 @@ extension World {
 
     /// Whether an operator has ordered a failover to this member, whatever is lost by it.
     var isOrderedToLead: Bool { view?.failover?.orders(me) == true }
-
-    /// Orders members that have the same data: by their hosts, their zones and their priorities.
-    func rank(of peer: PeerStatus) -> (Int, Int, Int64) {
-        (
-            Self.hostRank(isGood: hasGoodHost(peer.name), peer.databases), zoneRank(peer.tags),
-            peer.tags.failoverPriority
-        )
-    }
-
-    var ownRank: (Int, Int, Int64) {
-        (Self.hostRank(isGood: obstacles.isEmpty, databases), zoneRank(settings.tags), settings.tags.failoverPriority)
-    }
-
-    /// A host that cannot take writes for long is worse than one that serves the databases differently.
-    private static func hostRank(isGood: Bool, _ databases: DatabaseFacts) -> Int {
-        (isGood ? 2 : 0) + (databases.mismatches.isEmpty ? 1 : 0)
-    }
-
-    func hasGoodHost(_ name: String) -> Bool { view?.member(name)?.keptFromLeadingBy.isEmpty ?? true }
 }
 
 extension FailoverRequest {

@@ -65,7 +65,7 @@ enum CandidateChoice {
         let named = world.succession.notice?.candidate
         func rank(_ peer: PeerStatus) -> (Int, Int, Int64, Int) {
             let rank = world.rank(of: peer)
-            return (rank.0, rank.1, rank.2, peer.name == named || !peer.isReplayBehind ? 1 : 0)
+            return (rank.host, rank.zone, rank.priority, peer.name == named || !peer.isReplayBehind ? 1 : 0)
         }
         let ordered = candidates.filter { $0 == named } + candidates.filter { $0 != named }
         guard let term = world.term, !world.isPaused,

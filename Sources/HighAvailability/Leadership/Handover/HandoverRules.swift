@@ -89,23 +89,7 @@ enum HandoverRules {
                 "switchover.leaseLost", .warning, "the lease was lost before the switchover", facts,
                 .cancelHandover("the lease was lost"))
         }
-        let wanted = world.otherMembers.filter { handover.candidate == nil || $0.name == handover.candidate }
-        let unheard = wanted.filter { member in
-            member.apiURL != nil && world.peers.answer(of: member.name, since: since) == nil
-                && (world.peers.unreachableSince(member.name) ?? .distantPast) < since
-        }
-        if !unheard.isEmpty, world.now - since < choosingLimit {
-            return .wait(
-                "switchover.asking", "waiting for the candidates to respond", facts, until: since + choosingLimit)
-        }
-        // The candidates are compared with what this primary has written by now.
-        if world.isRunningPrimary, let sample = world.sample, sample.takenAt < since,
-            world.now - since < choosingLimit
-        {
-            return .wait(
-                "switchover.measuring", "waiting for this member's current WAL position", facts,
-                until: since + choosingLimit)
-        }
+        if let verdict = awaitPositions(world, handover, since, facts) { return verdict }
         let (fit, reasons) = CandidateChoice.candidates(world, handover, since)
         facts.append(Fact("candidates", fit))
         if !reasons.isEmpty {
@@ -138,37 +122,43 @@ enum HandoverRules {
             "switchover.handOver", .action, "switchover: running a checkpoint first", facts, .handOver(fit))
     }
 
+    /// Nil once the candidates and this member have reported their positions, or have had the time for it.
+    private static func awaitPositions(_ world: World, _ handover: Handover, _ since: Instant, _ facts: [Fact])
+        -> Verdict?
+    {
+        guard world.now - since < choosingLimit else { return nil }
+        let wanted = world.otherMembers.filter { handover.candidate == nil || $0.name == handover.candidate }
+        let unheard = wanted.filter { member in
+            member.apiURL != nil && world.peers.answer(of: member.name, since: since) == nil
+                && (world.peers.unreachableSince(member.name) ?? .distantPast) < since
+        }
+        if !unheard.isEmpty {
+            return .wait(
+                "switchover.asking", "waiting for the candidates to respond", facts, until: since + choosingLimit)
+        }
+        // The candidates are compared with what this primary has written by now.
+        if world.isRunningPrimary, let sample = world.sample, sample.takenAt < since {
+            return .wait(
+                "switchover.measuring", "waiting for this member's current WAL position", facts,
+                until: since + choosingLimit)
+        }
+        return nil
+    }
+
     /// PostgreSQL still accepts writes, so a candidate that does not become ready causes no downtime.
     private static func preparing(_ world: World, _ handover: Handover, _ since: Instant, _ facts: [Fact]) -> Verdict {
         var end = min(handover.lastAdvance(since: since) + preparingLimit, world.stopping.preparationEnd)
         if !isOptional(handover, world) { end = min(end, since + replayLimit) }
         let isOver = world.now >= end
         if let name = world.succession.notice?.candidate, world.isServerUp {
-            let report = world.reportOfCandidate
-            if world.peers[name]?.tags.isNoFailover == true, isOptional(handover, world) {
-                let why =
-                    "\(name) cannot be promoted: "
-                    + (world.peers[name]?.keptFromLeadingBy.first ?? "its tags forbid a promotion")
+            let what = awaited(by: name, world)
+            if let why = refusal(of: name, overdue: isOver ? what : nil, world, handover) {
                 return Verdict(
                     "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
             }
-            // A client may have created a slot during the checkpoint.
-            if CandidateChoice.keepsSlots(handover, world),
-                let objection = world.peers[name].flatMap(Eligibility(toSucceed: world).slotObjection)
-            {
-                let why = "\(name): \(objection.text)"
-                return Verdict(
-                    "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
-            }
-            let lag = world.lag(of: name)
-            let isBehind = lag > max(ReplayRules.tolerableBacklog, world.settings.maximumLagOnFailover)
-            let what = report?.waitsFor ?? (isBehind ? "\(FreeSpace.size(lag)) of WAL from \(world.me)" : nil)
-            if let what, isOver, isOptional(handover, world) {
-                let why = "\(name) did not become ready: it is waiting for \(what)"
-                return Verdict(
-                    "switchover.notReady", .warning, "switchover refused: \(why)", facts, .cancelHandover(why))
-            }
-            if what != nil && !isOver || report == nil && world.now - handover.chosenAt < noticeLimit {
+            let isPreparing = what != nil && !isOver
+            let mayStillRespond = world.reportOfCandidate == nil && world.now - handover.chosenAt < noticeLimit
+            if isPreparing || mayStillRespond {
                 let verdict = Verdict.wait(
                     "switchover.preparing", "waiting until \(name) is ready", facts + [Fact("waits_for", what)],
                     until: world.earliest(end, handover.chosenAt + noticeLimit))
@@ -184,6 +174,31 @@ enum HandoverRules {
         return Verdict(
             "switchover.prepared", .routine, "switchover: running a second checkpoint before the stop", facts,
             .lastSteps)
+    }
+
+    /// What the candidate still waits for; nil if it is ready.
+    private static func awaited(by name: String, _ world: World) -> String? {
+        let lag = world.lag(of: name)
+        let isBehind = lag > max(ReplayRules.tolerableBacklog, world.settings.maximumLagOnFailover)
+        return world.reportOfCandidate?.waitsFor ?? (isBehind ? "\(FreeSpace.size(lag)) of WAL from \(world.me)" : nil)
+    }
+
+    /// Why the chosen candidate cannot take over after all.
+    ///
+    /// - Parameter overdue: what it has waited for in vain.
+    private static func refusal(of name: String, overdue: String?, _ world: World, _ handover: Handover) -> String? {
+        let peer = world.peers[name]
+        if peer?.tags.isNoFailover == true, isOptional(handover, world) {
+            return "\(name) cannot be promoted: \(peer?.keptFromLeadingBy.first ?? "its tags forbid a promotion")"
+        }
+        // A client may have created a slot during the checkpoint.
+        if CandidateChoice.keepsSlots(handover, world),
+            let objection = peer.flatMap(Eligibility(toSucceed: world).slotObjection)
+        {
+            return "\(name): \(objection.text)"
+        }
+        guard let overdue, isOptional(handover, world) else { return nil }
+        return "\(name) did not become ready: it is waiting for \(overdue)"
     }
 
     /// The candidates are asked from time to time, because a report may have been lost with its connection.

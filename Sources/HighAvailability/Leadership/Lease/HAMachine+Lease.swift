@@ -40,7 +40,8 @@ extension HAMachine {
 
     mutating func keepRenewals() -> Instant? {
         if world.store.renewals.inFlight != nil { return checkLateRenewal() }
-        guard let facts = world.store.facts, let isHolding = renewalKind else { return nil }
+        guard let facts = world.store.facts, let kind = renewalKind else { return nil }
+        let isHolding = kind == .sessionAndLeaderKey
         var due = world.store.renewals.nextAt
         if world.lacksLongLease { due = min(due, world.store.renewals.sentAt + .milliseconds(200)) }
         guard isDue(due, after: world.store.renewals.sentAt) else { return due }
@@ -78,31 +79,38 @@ extension HAMachine {
         }
     }
 
-    /// Whether to renew, and with or without the leader key. A member that suspects the leader renews its session, to
-    /// have a confirmed one when the leader key becomes free.
-    private var renewalKind: Bool? {
-        let isIdle = world.store.facts?.needsIdleRenewal == true
+    private enum RenewalKind {
+        case session
+        case sessionAndLeaderKey
+    }
+
+    /// What has to be renewed; nil: nothing. A member that suspects the leader renews its session, to have a confirmed one
+    /// when the leader key becomes free.
+    private var renewalKind: RenewalKind? {
+        let needsIdleRenewal = world.store.facts?.needsIdleRenewal == true
         switch world.lease.phase {
-        case .held(let term): return renewalKind(of: term, isIdle)
-        case .proving, .unresolved: return true
+        case .held(let term): return renewalKind(of: term, needsIdleRenewal)
+        case .proving, .unresolved: return .sessionAndLeaderKey
         case .none:
             let competes =
                 (world.election.isUnderWay || world.isCandidate) && world.publication.member != nil
                 && !world.settings.tags.isNoFailover
-            return competes || isIdle || world.store.isSessionDoubted ? false : nil
-        case .acquiring, .ending, .releasing: return isIdle ? false : nil
+            return competes || needsIdleRenewal || world.store.isSessionDoubted ? .session : nil
+        case .acquiring, .ending, .releasing: return needsIdleRenewal ? .session : nil
         }
     }
 
-    private func renewalKind(of term: Term, _ isIdle: Bool) -> Bool? {
+    private func renewalKind(of term: Term, _ needsIdleRenewal: Bool) -> RenewalKind? {
         // Another session may have the leader key by now.
         if world.store.change?.isMoving == true { return nil }
-        guard world.failsafe.leaseLost != nil else { return term.isFrozen && !isIdle ? nil : true }
+        guard world.failsafe.leaseLost != nil else {
+            return term.isFrozen && !needsIdleRenewal ? nil : .sessionAndLeaderKey
+        }
+        let isKeyBack = world.isLeaderKeyOurs && world.view?.leader?.fence == term.fence && world.isViewFresh
         switch world.failsafe.retake {
-        case .proving: return true
-        case .none where world.isLeaderKeyOurs && world.view?.leader?.fence == term.fence && world.isViewFresh:
-            return true
-        case .none, .committing, .unresolved: return isIdle || world.store.isSessionDoubted ? false : nil
+        case .proving: return .sessionAndLeaderKey
+        case .none where isKeyBack: return .sessionAndLeaderKey
+        case .none, .committing, .unresolved: return needsIdleRenewal || world.store.isSessionDoubted ? .session : nil
         }
     }
 
@@ -168,41 +176,14 @@ extension HAMachine {
 
     private mutating func proved(_ deadlines: LeaseDeadlines, sent: Instant) {
         switch world.lease.phase {
-        case .held(let term):
-            if term.isFrozen { return }
-            // A renewal that was sent after F, or answered after Q, never counts.
-            let known = world.deadlines(of: term)
-            if sent > known.finish || world.now > known.quit {
-                record(
-                    "lease.tooLate", .warning, "the lease was renewed too late: it has expired",
-                    [Fact("fence", term.fence)])
-                return end(term, "the lease was renewed too late", .immediate)
-            }
-            world.failsafe.proved(at: sent)
-            let isKnown = world.isViewFresh && world.view.map { $0.requestedAt >= world.failsafe.activeSince } ?? false
-            if world.failsafe.isActive, !isKnown {
-                // A store that has gone back renews the session as well, with the leader key of an older term. It answers, so
-                // the pause after failed reads is over.
-                world.store.reads.want(at: world.now)
-            } else if world.failsafe.lastRound > 0, world.failsafe.isReplaced(by: deadlines) {
-                endFailsafe("the store responds, and this member holds the leader key")
-            } else if world.failsafe.isActive {
-                world.failsafe.regain()
-            }
-            world.migrations.running?.holdBack(deadlines)
-            world.store.editChange { $0.holdBack(deadlines) }
-            let deadlines = world.migration?.allowed(deadlines) ?? world.store.change?.allowed(deadlines) ?? deadlines
-            guard deadlines.end > term.deadlines.end, deadlines.covers(term.deadlines),
-                let moved = world.lease.move(to: deadlines)
-            else { return }
-            emit(armed(moved))
+        case .held(let term): extend(term, to: deadlines, sent: sent)
         case .unresolved: world.lease.keep(proof: deadlines)
         case .proving(let fence, _):
             // Through a ZooKeeper follower a renewal proves an earlier one, which is old after a long time without a leader.
             // A term that began with it would end before the next renewal.
-            guard world.now < deadlines.finish, let facts = world.store.facts,
-                sent + interval(facts) * 3 / 2 < deadlines.finish
-            else { return }
+            guard world.now < deadlines.finish, let facts = world.store.facts else { return }
+            let outlastsNextRenewal = sent + interval(facts) * 3 / 2 < deadlines.finish
+            guard outlastsNextRenewal else { return }
             begin(Term(fence: fence, deadlines: deadlines, since: world.now))
         case .none, .acquiring:
             guard world.isCandidate else { break }
@@ -210,6 +191,44 @@ extension HAMachine {
             // One that was under way when the leader named this member may have been a mere heartbeat.
             if world.election.candidacy?.confirm(sent: sent) == false { world.store.renewals.due(at: world.now) }
         case .ending, .releasing: break
+        }
+    }
+
+    /// Moves the deadlines of the present term, and tells the guard.
+    private mutating func extend(_ term: Term, to deadlines: LeaseDeadlines, sent: Instant) {
+        if term.isFrozen { return }
+        // A renewal that was sent after F, or answered after Q, never counts.
+        let known = world.deadlines(of: term)
+        if sent > known.finish || world.now > known.quit {
+            record(
+                "lease.tooLate", .warning, "the lease was renewed too late: it has expired",
+                [Fact("fence", term.fence)])
+            return end(term, "the lease was renewed too late", .immediate)
+        }
+        leaveFailsafe(for: deadlines, sent: sent)
+        // While the leader key moves to another store or session, the earlier of both leases counts.
+        world.migrations.running?.holdBack(deadlines)
+        world.store.editChange { $0.holdBack(deadlines) }
+        let deadlines = world.migration?.allowed(deadlines) ?? world.store.change?.allowed(deadlines) ?? deadlines
+        guard deadlines.end > term.deadlines.end, deadlines.covers(term.deadlines),
+            let moved = world.lease.move(to: deadlines)
+        else { return }
+        emit(armed(moved))
+    }
+
+    /// The store has confirmed the lease, so grants may no longer be needed.
+    private mutating func leaveFailsafe(for deadlines: LeaseDeadlines, sent: Instant) {
+        world.failsafe.proved(at: sent)
+        let hasReadSinceOutage =
+            world.isViewFresh && world.view.map { $0.requestedAt >= world.failsafe.activeSince } ?? false
+        if world.failsafe.isActive, !hasReadSinceOutage {
+            // A store that has gone back renews the session as well, with the leader key of an older term. It answers, so
+            // the pause after failed reads is over.
+            world.store.reads.want(at: world.now)
+        } else if world.failsafe.lastRound > 0, world.failsafe.isReplaced(by: deadlines) {
+            endFailsafe("the store responds, and this member holds the leader key")
+        } else if world.failsafe.isActive {
+            world.failsafe.regain()
         }
     }
 

@@ -31,7 +31,8 @@ extension HAMachine {
             return world.succession.endHandover()
         }
         record("lease.lost", .warning, "lost the lease: \(reason)", [Fact("fence", term.fence)])
-        if world.isPaused, !world.server.isPromoteSignalled || world.isRunningPrimary {
+        let isBeingPromoted = world.server.isPromoteSignalled && !world.isRunningPrimary
+        if world.isPaused, !isBeingPromoted {
             leave(term, isOver: true)
         } else {
             end(term, reason, mode)
@@ -104,15 +105,7 @@ extension HAMachine {
         enterPromotion(.none)
         announceDemotion(because: "this member releases the leader key")
         let hasLed = !world.lease.isNone && world.rollback.loss == nil
-        let fence: Fence
-        switch world.lease.phase {
-        case .held(let term), .ending(let term, _): fence = term.fence
-        case .none:
-            guard let leader = world.view?.leader else { return }
-            fence = leader.fence
-        case .proving(let held, _): fence = held
-        case .acquiring, .unresolved, .releasing: return
-        }
+        guard let fence = releasableFence else { return }
         world.lease.noteEnded(fence)
         dropUnusedMarker(fence)
         world.guardian.arm(nil)
@@ -126,6 +119,22 @@ extension HAMachine {
         }
         if world.failsafe.lastRound > 0 { endFailsafe("this member releases the leader key") }
         world.lease.release(fence)
+        sendRelease(of: fence, to: heirs, with: writes, hasLed: hasLed)
+    }
+
+    /// The number of the leader key; nil if there is none, or a transaction about it is still under way.
+    private var releasableFence: Fence? {
+        switch world.lease.phase {
+        case .held(let term), .ending(let term, _): term.fence
+        case .proving(let fence, _): fence
+        case .none: world.view?.leader?.fence
+        case .acquiring, .unresolved, .releasing: nil
+        }
+    }
+
+    /// Deletes the leader key, in one transaction with what the next election must know.
+    private mutating func sendRelease(of fence: Fence, to heirs: SyncState?, with writes: [ClusterWrite], hasLed: Bool)
+    {
         var heirs = heirs
         if heirs == nil, let former = world.syncToRestore {
             noteRestoring(former)

@@ -44,11 +44,10 @@ enum PromotionRules {
                 "promote.obstacle", .warning, "releasing the leader key instead of promoting: \(obstacle.text)",
                 [Fact("fence", term.fence)], .release)
         }
-        let left = term.deadlines.end - world.now
-        let needed = term.deadlines.neededForPromotion(renewalInterval: world.store.facts?.renewalInterval ?? .zero)
         let facts = [
             Fact("fence", term.fence), Fact("timeline", timeline), Fact("position", world.position),
-            Fact("lease_left_ms", milliseconds: left), Fact("needed_ms", milliseconds: needed),
+            Fact("lease_left_ms", milliseconds: term.deadlines.end - world.now),
+            Fact("needed_ms", milliseconds: neededLease(world, term)),
         ]
         if let verdict = JobRules.backoff(world, facts) { return verdict }
         // The archive may have WAL or a history file that this member lacks. The limit leaves time for two more attempts.
@@ -58,75 +57,84 @@ enum PromotionRules {
         }
         switch world.promotion.phase {
         case .none:
-            if let verdict = RestartRules.raised(world) { return verdict }
-            if let sample = world.sample, sample.takenAt < world.synchrony.appliedAt {
-                return .wait("promote.names", "checking synchronous_standby_names before the promotion", facts)
-            }
-            // Without strict mode the old value loses no commit, because `sync` will name this member alone.
-            if let sample = world.sample, world.needsStandbyNames(sample),
-                world.settings.synchronous.isStrict || world.synchrony.failures == 0
-            {
-                if world.synchrony.failures > 5 {
-                    return Verdict(
-                        "promote.namesRefused", .warning,
-                        "PostgreSQL has not applied synchronous_standby_names: releasing the leader key", facts,
-                        .failPromotion("PostgreSQL has not applied its settings: check its log for errors"))
-                }
-                if world.now < world.synchrony.nextAt {
-                    return .wait(
-                        "job.backoff", "waiting before synchronous_standby_names is changed again", facts,
-                        until: world.synchrony.nextAt)
-                }
-                return Verdict(
-                    "promote.names", .action, "changing synchronous_standby_names before the promotion", facts,
-                    .startJob(.nameStandbys(.standby(nil))))
-            }
+            if let verdict = RestartRules.raised(world) ?? standbyNames(world, facts) { return verdict }
             if world.settings.hasPrePromote, world.promotion.agreedTerm != term.fence {
                 return Verdict("promote.hook", .action, "running pre_promote", facts, .runPrePromote(term.fence))
             }
-            return prepare(world, term, timeline, left, needed, facts)
+            return prepare(world, term, timeline, facts)
         case .hook(let fence):
-            if fence == term.fence, world.job == nil { return prepare(world, term, timeline, left, needed, facts) }
+            if fence == term.fence, world.job == nil { return prepare(world, term, timeline, facts) }
             return .wait("promote.hook", "running pre_promote", facts)
         case .preparing(let fence, let next, nil, nil) where fence == term.fence:
-            // PostgreSQL has ended in the meantime, and with it what was prepared.
-            guard world.lineage.marker == PromotionMarker(timeline: next, fence: world.lineage.name(in: fence))
-            else {
-                return prepare(world, term, timeline, left, needed, facts)
-            }
-            guard world.guardian.armedTerm == fence else {
-                let limit = world.promotion.since + max(term.deadlines.granted, .seconds(5))
-                if world.now >= limit {
-                    return Verdict(
-                        "promote.notArmed", .warning, "the guard does not accept the lease", facts,
-                        .failPromotion("the guard does not enforce the lease"))
-                }
-                return .wait("promote.arming", "waiting until the guard enforces the lease", facts, until: limit)
-            }
-            if left <= needed {
-                return .wait("promote.leaseTooShort", "waiting for a lease renewal before promoting", facts)
-            }
-            return Verdict(
-                "promote.begin", .action, "promoting PostgreSQL", facts, .promote(fence))
+            // The marker is gone if PostgreSQL has ended in the meantime.
+            let isPrepared =
+                world.lineage.marker == PromotionMarker(timeline: next, fence: world.lineage.name(in: fence))
+            return isPrepared ? signal(world, term, facts) : prepare(world, term, timeline, facts)
         case .preparing(let fence, _, _, _) where fence == term.fence:
             return .wait("promote.preparing", "recording the promotion before it starts", facts)
         case .preparing, .promoting:
-            return prepare(world, term, timeline, left, needed, facts)
+            return prepare(world, term, timeline, facts)
         }
     }
 
-    private static func prepare(
-        _ world: World, _ term: Term, _ timeline: Timeline, _ left: Duration, _ needed: Duration, _ facts: [Fact]
-    ) -> Verdict {
+    /// The first commits of the new primary must wait for the right standbys. Nil once they would.
+    private static func standbyNames(_ world: World, _ facts: [Fact]) -> Verdict? {
+        guard let sample = world.sample else { return nil }
+        if sample.takenAt < world.synchrony.appliedAt {
+            return .wait("promote.names", "checking synchronous_standby_names before the promotion", facts)
+        }
+        // Without strict mode the old value loses no commit, because `sync` will name this member alone.
+        let isWorthTrying = world.settings.synchronous.isStrict || world.synchrony.failures == 0
+        guard world.needsStandbyNames(sample), isWorthTrying else { return nil }
+        if world.synchrony.failures > 5 {
+            return Verdict(
+                "promote.namesRefused", .warning,
+                "PostgreSQL has not applied synchronous_standby_names: releasing the leader key", facts,
+                .failPromotion("PostgreSQL has not applied its settings: check its log for errors"))
+        }
+        if world.now < world.synchrony.nextAt {
+            return .wait(
+                "job.backoff", "waiting before synchronous_standby_names is changed again", facts,
+                until: world.synchrony.nextAt)
+        }
+        return Verdict(
+            "promote.names", .action, "changing synchronous_standby_names before the promotion", facts,
+            .startJob(.nameStandbys(.standby(nil))))
+    }
+
+    /// The promotion is recorded on disk and in the store. It begins once the guard enforces a lease that is long enough.
+    private static func signal(_ world: World, _ term: Term, _ facts: [Fact]) -> Verdict {
+        guard world.guardian.armedTerm == term.fence else {
+            let limit = world.promotion.since + max(term.deadlines.granted, .seconds(5))
+            if world.now >= limit {
+                return Verdict(
+                    "promote.notArmed", .warning, "the guard does not accept the lease", facts,
+                    .failPromotion("the guard does not enforce the lease"))
+            }
+            return .wait("promote.arming", "waiting until the guard enforces the lease", facts, until: limit)
+        }
+        return shortLease(world, term, facts)
+            ?? Verdict("promote.begin", .action, "promoting PostgreSQL", facts, .promote(term.fence))
+    }
+
+    private static func neededLease(_ world: World, _ term: Term) -> Duration {
+        term.deadlines.neededForPromotion(renewalInterval: world.store.facts?.renewalInterval ?? .zero)
+    }
+
+    private static func shortLease(_ world: World, _ term: Term, _ facts: [Fact]) -> Verdict? {
+        guard term.deadlines.end - world.now <= neededLease(world, term) else { return nil }
+        return .wait("promote.leaseTooShort", "waiting for a lease renewal before promoting", facts)
+    }
+
+    /// Chooses the new timeline, which is then recorded.
+    private static func prepare(_ world: World, _ term: Term, _ timeline: Timeline, _ facts: [Fact]) -> Verdict {
         if let grant = world.liveGrant {
             return .wait(
                 "failsafe.granted",
                 "delaying the promotion: this member has agreed that \(grant.holder) stays the leader in failsafe mode for now",
                 facts, until: grant.until)
         }
-        if left <= needed {
-            return .wait("promote.leaseTooShort", "waiting for a lease renewal before promoting", facts)
-        }
+        if let verdict = shortLease(world, term, facts) { return verdict }
         // The records tell which numbers are taken. They must come from a view of our own term.
         guard world.isViewFresh, let view = world.view, world.isLeaderKeyOurs else {
             return .wait("store.stale", "waiting for a fresh view of the store", facts)

@@ -94,7 +94,14 @@ package enum StallRules {
                 return "a new leader would have no standby, and synchronous_mode_strict is on"
             }
         }
-        if world.acknowledged != nil { return nil }
+        // In the synchronous modes, an eligible standby has every acknowledged commit.
+        return world.acknowledged == nil ? possibleLoss(with: best, sync, stall, world) : nil
+    }
+
+    /// Why a failover to this standby could lose more commits than the site has accepted.
+    private static func possibleLoss(with best: PeerStatus, _ sync: SyncState, _ stall: Stall, _ world: World)
+        -> String?
+    {
         let report = world.health.report
         let flushed = [report.flushed, world.confirmations.reached, world.view?.status?.optime].compactMap(\.self).max()
         let lag = (flushed ?? .zero).bytes(aheadOf: position(best, world))

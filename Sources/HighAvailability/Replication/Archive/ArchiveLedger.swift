@@ -119,9 +119,11 @@ package struct ArchiveLedger: Hashable, Sendable {
             let isPassed = tried.passedAt != nil
             // The archive has the real history, or another member's end of the segment.
             let isTaken = tried.isDifferent || isPassed
-            let isNeedless =
-                data.placeholders.contains(name) && isTaken || data.isAbandoned(name) && (isTaken || !data.canReadBack)
-            if isNeedless || isPassed && (tried.isGivenUp || lacksRoom) { settle(name) }
+            let isNeedlessPlaceholder = data.placeholders.contains(name) && isTaken
+            let isNeedlessSegment = data.isAbandoned(name) && (isTaken || !data.canReadBack)
+            let isNeedless = isNeedlessPlaceholder || isNeedlessSegment
+            let isCopyDropped = isPassed && (tried.isGivenUp || lacksRoom)
+            if isNeedless || isCopyDropped { settle(name) }
         }
     }
 

@@ -15,28 +15,7 @@ enum FollowRules {
                 "reinitialize.stop", .action, "stopping PostgreSQL to reinitialize this member",
                 [Fact("why", world.rejoin.needsClone)], .startJob(.stop(.fast)))
         }
-        guard let sample = world.sample else {
-            // It may never answer, because it looks for its last checkpoint in the WAL of the leader's timeline.
-            if !world.isPaused, let control = world.unansweredStandby, let divergence = world.divergence(of: control),
-                !world.isStandbyCluster || world.timeline(of: control) < world.leaderTimeline ?? Timeline(0)
-            {
-                return stop(
-                    divergence, leader, [Fact("leader", leader.name), Fact("leader_timeline", world.leaderTimeline)])
-            }
-            // A standby that lacks WAL which it had replayed before answers only once it has received that from the
-            // leader.
-            if !world.isPaused, !world.server.mayAcknowledge, world.server.receiving.upstream != nil,
-                !world.mayBeTwin, world.dataTimeline.map(world.isTwin(on:)) != true, let wanted = world.wantedUpstream,
-                !isSame(world.server.receiving.upstream, wanted), world.now >= world.jobs.nextAt
-            {
-                return Verdict(
-                    "follow.upstream", .action, "following \(wanted.name)",
-                    [Fact("leader", leader.name), Fact("upstream", wanted.name)], .startJob(.follow(wanted)))
-            }
-            return .wait(
-                "postgres.noAnswer", "PostgreSQL is running but does not respond yet",
-                until: world.earliest(world.jobs.nextAt, world.historyDueAt))
-        }
+        guard let sample = world.sample else { return withoutAnswer(world, leader) }
         if !sample.isInRecovery {
             if world.isPaused {
                 return Verdict(
@@ -59,6 +38,32 @@ enum FollowRules {
             .otherwise(RestartRules.raised(world))
             .otherwise(LogicalSlotRules.copy(world))
             .otherwise(following(world, sample, leader))
+    }
+
+    /// PostgreSQL runs, but accepts no connection.
+    private static func withoutAnswer(_ world: World, _ leader: ClusterView.Leader) -> Verdict {
+        let waiting = Verdict.wait(
+            "postgres.noAnswer", "PostgreSQL is running but does not respond yet",
+            until: world.earliest(world.jobs.nextAt, world.historyDueAt))
+        if world.isPaused { return waiting }
+        // It may never answer, because it looks for its last checkpoint in the WAL of the leader's timeline.
+        if let control = world.unansweredStandby, let divergence = world.divergence(of: control) {
+            // The leader of a standby cluster may only lag behind this member.
+            let isCertain = !world.isStandbyCluster || world.timeline(of: control) < world.leaderTimeline ?? Timeline(0)
+            if isCertain {
+                return stop(
+                    divergence, leader, [Fact("leader", leader.name), Fact("leader_timeline", world.leaderTimeline)])
+            }
+        }
+        // A standby that lacks WAL which it had replayed before answers only once it has received that from the leader.
+        let isKnownStandby = !world.server.mayAcknowledge && world.server.receiving.upstream != nil
+        let hasUniqueTimeline = !world.mayBeTwin && world.dataTimeline.map(world.isTwin(on:)) != true
+        guard isKnownStandby, hasUniqueTimeline, let wanted = world.wantedUpstream,
+            !isSame(world.server.receiving.upstream, wanted), world.now >= world.jobs.nextAt
+        else { return waiting }
+        return Verdict(
+            "follow.upstream", .action, "following \(wanted.name)",
+            [Fact("leader", leader.name), Fact("upstream", wanted.name)], .startJob(.follow(wanted)))
     }
 
     private static func following(_ world: World, _ sample: PostgresSample, _ leader: ClusterView.Leader) -> Verdict {
@@ -97,18 +102,24 @@ enum FollowRules {
             if isCertain { return stop(divergence, leader, facts) }
         }
         // A standby never has more WAL than the primary that it follows had a moment later.
-        if sample.timeline == theirs, isLeaderAhead(world, leader.name),
-            isStuck, let since = world.server.receiving.notStreamingSince,
-            let peer = world.peers.answer(of: leader.name, since: max(since, sample.takenAt)),
-            peer.timeline == theirs,
-            let position = peer.position, let replayed = sample.replayLSN,
-            replayed > position, !isContradictedByUpstream(leader, world)
+        if isStuck, sample.timeline == theirs, let position = laterPosition(of: leader, than: sample, world),
+            let replayed = sample.replayLSN, replayed > position, !isContradictedByUpstream(leader, world)
         {
             return Verdict(
                 "follow.diverged", .warning, "this member's WAL goes beyond the leader's: stopping to rejoin",
                 facts + [Fact("leader_position", position)], .stopDiverged(leader.fence))
         }
         return world.later(world.server.receiving.notStreamingSince.map { $0 + divergencePatience })
+    }
+
+    /// The leader's position on the timeline of this sample, reported after the sample and after streaming has ended.
+    private static func laterPosition(of leader: ClusterView.Leader, than sample: PostgresSample, _ world: World)
+        -> LSN?
+    {
+        guard isLeaderAhead(world, leader.name), let since = world.server.receiving.notStreamingSince,
+            let peer = world.peers.answer(of: leader.name, since: max(since, sample.takenAt))
+        else { return nil }
+        return peer.timeline == sample.timeline ? peer.position : nil
     }
 
     private static func stop(_ divergence: Divergence, _ leader: ClusterView.Leader, _ facts: [Fact]) -> Verdict {

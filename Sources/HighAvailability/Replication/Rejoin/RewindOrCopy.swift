@@ -42,7 +42,8 @@ enum RewindOrCopy {
             return diverged(world, "this member's data has diverged from the leader's", facts)
         }
         // In a standby cluster both follow the remote cluster, and the leader only has not got so far.
-        if timeline == theirs || timeline > theirs && world.isStandbyCluster && !wasPrimary {
+        let isLeaderBehind = timeline > theirs && world.isStandbyCluster && !wasPrimary
+        if timeline == theirs || isLeaderBehind {
             return start(world, "rejoin.start", facts)
         }
         return compare(world, control, with: leader, isBehind: timeline < theirs, facts)
@@ -57,7 +58,8 @@ enum RewindOrCopy {
         guard world.leaderServer != nil else {
             let trouble = world.leaderServerTrouble
             // A standby is judged again while it runs. Other data would serve reads from WAL that may be abandoned.
-            if trouble != nil, control.isStandby && world.missedRestore == nil || isRewound {
+            let isOrdinaryStandby = control.isStandby && world.missedRestore == nil
+            if trouble != nil, isOrdinaryStandby || isRewound {
                 return start(world, "rejoin.start", facts)
             }
             if let trouble, world.leaderHistory.keepsFailing {

@@ -47,7 +47,7 @@ enum PartnerRules {
 
     /// Why PostgreSQL must not become the primary yet; nil if it may.
     static func beforeWrites(_ world: World) -> Verdict? {
-        guard world.partner.exists, world.partner.role != .independent else { return nil }
+        guard world.partner.isBinding else { return nil }
         if world.isReplaced { return Verdict("site.replaced", .warning, replacedText) }
         let other = world.partnerSite
         guard world.partner.role == .primary, other.isSettled else {

@@ -19,6 +19,7 @@ enum SiteChangeRules {
     static let longestWait: Duration = .seconds(120)
 
     private static let unsent = "the commits that it has not sent are lost"
+    private static let unchecked = "nothing verifies that it has this site's last commits"
     private static let acceptLoss = "To accept a loss of commits, add --accept-loss"
 
     static func judge(_ world: World, _ change: SiteChange) -> Finding {
@@ -50,26 +51,9 @@ enum SiteChangeRules {
 
     private static func demotion(_ world: World, _ change: SiteChange, _ remote: RemoteCluster) -> Finding {
         let partner = world.partner(in: change)
-        let isBound = partner.exists && partner.role != .independent
-        let unchecked = "nothing verifies that it has this site's last commits"
+        let isBound = partner.isBinding
         if !remote.servers.isEmpty {
-            switch change.upstream {
-            case nil:
-                return world.now - change.since < longestWait
-                    ? .wait("a response from \(remote.text)") : .refuse("\(remote.text) could not be checked in time")
-            case .facts(let theirs)? where theirs.systemIdentifier != world.systemIdentifier:
-                return .refuse(
-                    "\(remote.text) belongs to another cluster (system identifier \(theirs.systemIdentifier)). "
-                        + "Correct the host", "demote.otherCluster")
-            case .facts(let theirs)? where theirs.startTime == world.sample?.postmasterStartTime:
-                return .refuse("\(remote.text) is this server. Correct the host", "demote.itself")
-            case .facts(let theirs)? where theirs.apiURL == nil:
-                return unverified(change, "\(remote.text) is not managed by this release of Matriarch", unchecked)
-            case .facts?: break
-            case .silent(let why)?, .refuses(let why)?:
-                let why = "cannot connect to \(remote.text): \(why)"
-                return isBound ? loss(change, why) : unverified(change, why, unchecked)
-            }
+            if let finding = judgeServer(remote, world, change) { return finding }
         } else if !partner.exists {
             return unverified(change, "the other cluster is known only by its archive", unchecked)
         }
@@ -96,6 +80,27 @@ enum SiteChangeRules {
             return isBound && partner.includes(site) ? loss(change, why) : unverified(change, why, "see `diverged`")
         }
         return .handOver(site)
+    }
+
+    /// Nil if the server that this site would follow belongs to the same cluster, and its agents can be asked.
+    private static func judgeServer(_ remote: RemoteCluster, _ world: World, _ change: SiteChange) -> Finding? {
+        switch change.upstream {
+        case nil:
+            return world.now - change.since < longestWait
+                ? .wait("a response from \(remote.text)") : .refuse("\(remote.text) could not be checked in time")
+        case .facts(let theirs)? where theirs.systemIdentifier != world.systemIdentifier:
+            return .refuse(
+                "\(remote.text) belongs to another cluster (system identifier \(theirs.systemIdentifier)). "
+                    + "Correct the host", "demote.otherCluster")
+        case .facts(let theirs)? where theirs.startTime == world.sample?.postmasterStartTime:
+            return .refuse("\(remote.text) is this server. Correct the host", "demote.itself")
+        case .facts(let theirs)? where theirs.apiURL == nil:
+            return unverified(change, "\(remote.text) is not managed by this release of Matriarch", unchecked)
+        case .facts?: return nil
+        case .silent(let why)?, .refuses(let why)?:
+            let why = "cannot connect to \(remote.text): \(why)"
+            return world.partner(in: change).isBinding ? loss(change, why) : unverified(change, why, unchecked)
+        }
     }
 
     /// The checkpoint has written new WAL, so a site that has it is streaming now, whatever its WAL receiver reports.
@@ -145,36 +150,44 @@ enum SiteChangeRules {
         }
         // In a swap, this request can arrive before the other site's members have read their own demotion from the store.
         if change.accepted == .nothing, !site.isStandby, isPatient { return .wait("the other site's demotion") }
-        if !isPartner, !site.isStandby || other.leader?.member.isStreaming == true && site.lastPrimary == nil {
+        let followsThirdSite = other.leader?.member.isStreaming == true && site.lastPrimary == nil
+        if !isPartner, !site.isStandby || followsThirdSite {
             return unverified(change, "\(other.name) is not a partner of this one", twoWriters)
         }
         if !site.isStandby, other.mayAcceptWrites {
-            if change.accepted == .replacement {
-                guard site.partnerURLs != nil, site.role == .primary, other.leader?.member.isPaused != true else {
-                    return .refuse(
-                        "\(other.name) would not stop: it is paused, or does not have this site as its partner")
-                }
-                return .pass(warning: "replacing \(other.name), which accepts writes")
-            }
-            return .refuse(
-                "\(other.name) is reachable and accepts writes. Use `matriarch swap-sites` there to lose nothing. "
-                    + "To stop that site and lose what it has not sent, add --replace-partner. For a copy that leaves "
-                    + "it running, add --independent")
+            return replacement(of: site, other, change)
         }
-        var why = missing
-        if other.mayAcceptWrites {
-            why = "\(other.name) has not stopped its primary yet"
-        } else if let name = site.lastPrimary, other.finalPosition == nil {
-            why =
-                "the final WAL position of \(other.name) is unknown, because its last primary \(name) does not report it"
-        } else if let ahead = other.words.first(where: world.lacksWAL(of:)) {
-            why = lack(upTo: ahead.reach.position, on: ahead.reach.timeline, world, other)
-        }
-        guard let why else {
+        guard let why = unsentWAL(of: site, other, world) ?? missing else {
             if site.isStandby, !site.isOutdated || other.finalPosition != nil { return .pass() }
             return unverified(change, "\(other.name) has no leader that responds", unsent)
         }
         return isPatient ? .wait("the other site's last WAL") : loss(change, why)
+    }
+
+    /// The partner accepts writes. It is replaced only on an order, and only if it will stop.
+    private static func replacement(of site: SiteReport, _ other: OtherSite, _ change: SiteChange) -> Finding {
+        if change.accepted == .replacement {
+            guard site.partnerURLs != nil, site.role == .primary, other.leader?.member.isPaused != true else {
+                return .refuse(
+                    "\(other.name) would not stop: it is paused, or does not have this site as its partner")
+            }
+            return .pass(warning: "replacing \(other.name), which accepts writes")
+        }
+        return .refuse(
+            "\(other.name) is reachable and accepts writes. Use `matriarch swap-sites` there to lose nothing. "
+                + "To stop that site and lose what it has not sent, add --replace-partner. For a copy that leaves "
+                + "it running, add --independent")
+    }
+
+    /// Why the other site may have WAL that this one lacks; nil if none of its members does.
+    private static func unsentWAL(of site: SiteReport, _ other: OtherSite, _ world: World) -> String? {
+        if other.mayAcceptWrites { return "\(other.name) has not stopped its primary yet" }
+        if let name = site.lastPrimary, other.finalPosition == nil {
+            return
+                "the final WAL position of \(other.name) is unknown, because its last primary \(name) does not report it"
+        }
+        guard let ahead = other.words.first(where: world.lacksWAL(of:)) else { return nil }
+        return lack(upTo: ahead.reach.position, on: ahead.reach.timeline, world, other)
     }
 
     private static func hasAllWAL(of name: String, _ world: World) -> Bool {
@@ -190,4 +203,9 @@ enum SiteChangeRules {
         "\(other.name) has WAL up to \(end)\(timeline.map { " on timeline \($0)" } ?? ""), but this site has received it "
             + "only up to \(world.position ?? .zero) on timeline \(world.dataTimeline ?? Timeline(0))"
     }
+}
+
+extension Partnership {
+    /// Whether there is a partner, and only one of both sites may accept writes.
+    var isBinding: Bool { exists && role != .independent }
 }

@@ -122,32 +122,7 @@ package struct SynchronousPlan: Hashable, Sendable {
     package var wanted: SynchronousNames {
         if keepsStandbys, written.number > 0 { return written }
         if awaitsFirst, written.number > 0, standbys.isEmpty || canBeProven { return written }
-        var fit = standbys
-        // A single standby is compared with the primary.
-        let furthest = standbys.count == 1 ? max(position, standbys[0].position) : standbys.map(\.position).max()
-        // The last one in another zone has no substitute, however slow it is.
-        let far = standbys.filter(\.isElsewhere).max {
-            ($0.isNoFailover ? 0 : 1, $0.position) < ($1.isNoFailover ? 0 : 1, $1.position)
-        }
-        if let limit = settings.maximumLag, let furthest {
-            fit.removeAll { furthest.bytes(aheadOf: $0.position) > limit && $0 != far }
-        }
-        // Clients wait for every voter, whereas commits wait only for the fastest ones.
-        let prompt = fit.filter { !delayingClients.contains($0.name) || $0 == far }
-        if prompt.count(where: { !$0.isNoFailover }) >= settings.count { fit = prompt }
-        // A standby that now logs in under another name is the same one.
-        let current = Set(written.folded.map(StandbyLogin.memberName))
-        fit.sort { one, other in
-            func rank(_ standby: Standby) -> (Int, Int64, Int, LSN) {
-                (
-                    standby.isNoFailover ? 0 : 1, standby.priority,
-                    current.contains(SynchronousNames.fold(standby.name)) ? 1 : 0, standby.position
-                )
-            }
-            let first = rank(one)
-            let second = rank(other)
-            return first == second ? one.name < other.name : first > second
-        }
+        var fit = ranked(promptStandbys)
         if let spread = ZoneRules.spread(fit, settings) {
             fit = spread
         } else if settings.isZoneStrict, hasZone {
@@ -165,6 +140,34 @@ package struct SynchronousPlan: Hashable, Sendable {
         // Commits wait for the last standbys to return.
         return written.number > 0 ? written : .blocking
     }
+
+    /// The standbys that would not slow down commits or logical replication clients.
+    private var promptStandbys: [Standby] {
+        var fit = standbys
+        // A single standby is compared with the primary.
+        let furthest = standbys.count == 1 ? max(position, standbys[0].position) : standbys.map(\.position).max()
+        // The last one in another zone has no substitute, however slow it is.
+        let far = standbys.filter(\.isElsewhere).max {
+            ($0.isNoFailover ? 0 : 1, $0.position) < ($1.isNoFailover ? 0 : 1, $1.position)
+        }
+        if let limit = settings.maximumLag, let furthest {
+            fit.removeAll { furthest.bytes(aheadOf: $0.position) > limit && $0 != far }
+        }
+        // Clients wait for every voter, whereas commits wait only for the fastest ones.
+        let prompt = fit.filter { !delayingClients.contains($0.name) || $0 == far }
+        return prompt.count(where: { !$0.isNoFailover }) >= settings.count ? prompt : fit
+    }
+
+    /// The best first. A standby keeps its place unless another one has better tags.
+    private func ranked(_ standbys: [Standby]) -> [Standby] {
+        // A standby that now logs in under another name is the same one.
+        let current = Set(written.folded.map(StandbyLogin.memberName))
+        func rank(_ standby: Standby) -> (mayLead: Int, priority: Int64, isCurrent: Int, position: LSN) {
+            let isCurrent = current.contains(SynchronousNames.fold(standby.name))
+            return (standby.isNoFailover ? 0 : 1, standby.priority, isCurrent ? 1 : 0, standby.position)
+        }
+        return standbys.sorted { rank($0) == rank($1) ? $0.name < $1.name : rank($0) > rank($1) }
+    }
 }
 
 extension SynchronousNames {
@@ -175,7 +178,8 @@ extension SynchronousNames {
         var next = wanted
         // With a quorum, the names have to be there before more of them are waited for. Without one, all names are waited
         // for, so a number that is too high for a moment makes commits wait, and one that is too low would lose them.
-        if wanted.isQuorum == (wanted.number < number) {
+        let changesNumberFirst = wanted.isQuorum ? wanted.number < number : wanted.number > number
+        if changesNumberFirst {
             next.names = names
         } else {
             next.number = number
