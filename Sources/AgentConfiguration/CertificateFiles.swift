@@ -2,14 +2,14 @@ import ConfigurationTree
 
 /// The files with certificates and keys that a configuration names.
 extension Settings {
-    public struct CertificateFile: Hashable, Sendable {
-        public var path: String
+    package struct CertificateFile: Hashable, Sendable {
+        package var path: String
         /// Others are checked with it.
-        public var isAuthority: Bool
+        package var isAuthority: Bool
     }
 
     /// Those with certificates, each once.
-    public var certificateFiles: [CertificateFile] {
+    package var certificateFiles: [CertificateFile] {
         let own = [restAPI.certificateFile, control.certificateFile, store.node["cert"]?.text]
         let authorities = [restAPI.caFile, control.caFile, store.node["cacert"]?.text]
         var seen: Set<String> = []
@@ -21,7 +21,7 @@ extension Settings {
     }
 
     /// The same with the files of the keys.
-    public var renewableFiles: [String] {
+    package var renewableFiles: [String] {
         let files =
             [restAPI.certificateFile, restAPI.keyFile, restAPI.caFile]
             + [control.certificateFile, control.keyFile, control.caFile]

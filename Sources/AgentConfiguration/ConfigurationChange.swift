@@ -1,32 +1,32 @@
-public import ClusterModel
+package import ClusterModel
 import ConfigurationTree
 import HighAvailability
 
 /// A change of the dynamic configuration, judged before it is stored.
 ///
 /// Only what the change brings counts. A wrong value that is there already must not keep anyone from, say, a pause.
-public struct ConfigurationChange: Sendable {
+package struct ConfigurationChange: Sendable {
     /// One complaint.
-    public struct Finding: Hashable, Sendable, CustomStringConvertible {
+    package struct Finding: Hashable, Sendable, CustomStringConvertible {
         /// The setting's name, with dots.
-        public var key: String
+        package var key: String
         /// What is wrong, and what is allowed.
-        public var message: String
+        package var message: String
 
-        public var description: String { key.isEmpty ? message : "\(key): \(message)" }
+        package var description: String { key.isEmpty ? message : "\(key): \(message)" }
     }
 
     /// Wrong values.
-    public let wrong: [Finding]
+    package let wrong: [Finding]
     /// Times that are possible, but not together, or longer than any lease. They are stored, and members adjust them.
-    public let unfit: [Finding]
+    package let unfit: [Finding]
     /// Names that mean nothing here. They are stored all the same, because scripts keep their own settings there.
-    public let warnings: [Finding]
+    package let warnings: [Finding]
 
     /// Why the change must not be stored; empty if it may.
-    public var refusals: [String] { wrong.map(\.description) }
+    package var refusals: [String] { wrong.map(\.description) }
 
-    public init(from old: JSONObject, to new: JSONObject) {
+    package init(from old: JSONObject, to new: JSONObject) {
         let before = Judgement(old)
         let after = Judgement(new)
         func added(_ part: (Judgement) -> [Finding]) -> [Finding] {
@@ -41,7 +41,7 @@ public struct ConfigurationChange: Sendable {
 
 extension ConfigurationChange {
     /// The parameters of PostgreSQL that a change sets anew, for all roles. Only the installed server can judge them.
-    public static func parameters(from old: JSONObject?, to new: JSONObject) -> [PostgresParameter] {
+    package static func parameters(from old: JSONObject?, to new: JSONObject) -> [PostgresParameter] {
         let mark = SourceMark(source: "config")
         var found: [PostgresParameter] = []
         for key in ["parameters", "parameters_primary", "parameters_replica", "parameters_standby_leader"] {

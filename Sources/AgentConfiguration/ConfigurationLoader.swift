@@ -1,15 +1,15 @@
 import ClusterModel
-public import ConfigurationTree
+package import ConfigurationTree
 
 /// Reads, merges and checks the configuration. Blocks on file reads: do not call it on the cooperative pool.
-public enum ConfigurationLoader {
+package enum ConfigurationLoader {
     /// The result of loading. `settings` is nil if there is an error among the complaints. The runtime removes the
     /// listed variables from its environment.
-    public typealias Loaded = (
+    package typealias Loaded = (
         settings: Settings?, complaints: [ConfigurationComplaint], consumedEnvironment: Set<String>
     )
     /// The result of loading an operator's configuration.
-    public typealias LoadedForOperator = (
+    package typealias LoadedForOperator = (
         settings: OperatorSettings?, complaints: [ConfigurationComplaint], consumedEnvironment: Set<String>
     )
 
@@ -48,7 +48,7 @@ public enum ConfigurationLoader {
 
     /// The configuration as it is written, merged with the environment variables, for commands that need little of it. Empty
     /// if there is neither a path nor a variable; nil if a file cannot be read. No source of a secret is read.
-    public static func tree(
+    package static func tree(
         path: String?, environment: [String: String], knownStores: [String]
     ) -> (tree: ConfigurationNode?, complaints: [ConfigurationComplaint]) {
         let merged = merge(
@@ -58,7 +58,7 @@ public enum ConfigurationLoader {
     }
 
     /// Whether a configuration has the section of a store, supported or not.
-    public static func namesStore(_ tree: ConfigurationNode, knownStores: [String]) -> Bool {
+    package static func namesStore(_ tree: ConfigurationNode, knownStores: [String]) -> Bool {
         let names = allStores(knownStores)
         return tree.pairs.contains { names.contains($0.key) }
     }
@@ -76,7 +76,7 @@ public enum ConfigurationLoader {
     ///
     /// Scope, name, namespace, store, directories and thread pools keep their values.
     /// - Parameter storeIsTaken: the running store has accepted its new section, so that it needs no restart.
-    public static func reloading(
+    package static func reloading(
         _ running: Settings, with newer: Settings, storeIsTaken: Bool = false
     ) -> (settings: Settings, complaints: [ConfigurationComplaint]) {
         var complaints: [ConfigurationComplaint] = []
@@ -160,7 +160,7 @@ public enum ConfigurationLoader {
     /// Combines the dynamic and the local configuration, with a warning for each value that had to be adjusted.
     ///
     /// `allPeersOurs` is false while a member does not run Matriarch. `majorVersion` is PostgreSQL's, if it is known.
-    public static func effective(
+    package static func effective(
         local: Settings, dynamic: DynamicSettings, allPeersOurs: Bool, majorVersion: Int? = nil
     ) -> (configuration: EffectiveConfiguration, complaints: [ConfigurationComplaint]) {
         var (timing, complaints) = dynamic.timing(allPeersOurs: allPeersOurs)

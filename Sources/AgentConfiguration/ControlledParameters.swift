@@ -1,15 +1,15 @@
 import ConfigurationTree
 
 /// The PostgreSQL parameters that the agent controls, checked; invalid or missing ones have their defaults.
-public struct ControlledParameters: Sendable, Equatable {
+package struct ControlledParameters: Sendable, Equatable {
     /// The parameters for the postmaster's command line and the file, in a fixed order: `listen_addresses`, `port`,
     /// `cluster_name`, `wal_level`, ...
-    public var commandLine: ParameterList
+    package var commandLine: ParameterList
     /// `wal_keep_size` in megabytes; only in the file.
-    public var walKeepSizeMegabytes: Int
+    package var walKeepSizeMegabytes: Int
 
     /// `wal_keep_size`, or `wal_keep_segments` before PostgreSQL 13.
-    public func walKeep(majorVersion: Int) -> PostgresParameter {
+    package func walKeep(majorVersion: Int) -> PostgresParameter {
         majorVersion >= 13
             ? PostgresParameter(name: "wal_keep_size", value: "\(walKeepSizeMegabytes)MB")
             : PostgresParameter(name: "wal_keep_segments", value: "\(max(1, (walKeepSizeMegabytes + 15) / 16))")
@@ -51,13 +51,13 @@ public struct ControlledParameters: Sendable, Equatable {
     private static let defaultWALKeepSize = 128
 
     /// The names that a local file cannot set, in lower case.
-    public static func isControlled(_ name: String) -> Bool {
+    package static func isControlled(_ name: String) -> Bool {
         let name = name.lowercased()
         return isDerived(name) || walKeepNames.contains(name) || table.contains { $0.name == name }
     }
 
     /// `listen_addresses`, `port`, `cluster_name`: not configurable, because they follow from `listen` and `scope`.
-    public static func isDerived(_ name: String) -> Bool {
+    package static func isDerived(_ name: String) -> Bool {
         derived.contains(name.lowercased())
     }
 

@@ -3,7 +3,7 @@ import SystemServices
 
 extension DeploymentCheck.Probes {
     /// Checks of the host that this runs on.
-    public static let host = DeploymentCheck.Probes(
+    package static let host = DeploymentCheck.Probes(
         bindingFailure: { HostProbes.bindingFailure($0) },
         majorVersion: { HostProbes.majorVersion($0) },
         isExecutable: { HostProbes.locate($0) != nil },

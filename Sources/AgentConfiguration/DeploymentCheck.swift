@@ -1,11 +1,11 @@
-public import ConfigurationTree
+package import ConfigurationTree
 
 /// Checks whether valid settings fit this host: ports, programs, the data directory.
 ///
 /// `matriarch validate` runs it after the configuration itself has passed. The probes may block; tests replace them.
-public enum DeploymentCheck {
+package enum DeploymentCheck {
     /// The content of a data directory.
-    public enum DataDirectory: Sendable, Equatable {
+    package enum DataDirectory: Sendable, Equatable {
         case missing
         /// Empty except for dot files and `lost+found`.
         case empty
@@ -18,28 +18,28 @@ public enum DeploymentCheck {
     }
 
     /// Questions about the host.
-    public struct Probes: Sendable {
+    package struct Probes: Sendable {
         /// Nil if a server can listen there, else the reason why not.
-        public var bindingFailure: @Sendable (HostPort) -> String?
+        package var bindingFailure: @Sendable (HostPort) -> String?
         /// The major version of a PostgreSQL program, or the reason why it is unknown.
-        public var majorVersion: @Sendable (_ program: String) -> Result<Int, ProbeFailure>
+        package var majorVersion: @Sendable (_ program: String) -> Result<Int, ProbeFailure>
         /// Whether a program (a path, or a name in `PATH`) is executable.
-        public var isExecutable: @Sendable (String) -> Bool
-        public var isReadable: @Sendable (String) -> Bool
-        public var dataDirectory: @Sendable (String) -> DataDirectory
+        package var isExecutable: @Sendable (String) -> Bool
+        package var isReadable: @Sendable (String) -> Bool
+        package var dataDirectory: @Sendable (String) -> DataDirectory
     }
 
     /// Why a probe has no result.
-    public struct ProbeFailure: Error, Sendable, Equatable {
-        public var reason: String
+    package struct ProbeFailure: Error, Sendable, Equatable {
+        package var reason: String
 
-        public init(_ reason: String) {
+        package init(_ reason: String) {
             self.reason = reason
         }
     }
 
     /// The oldest and newest major versions of PostgreSQL that the agent supports.
-    public static let supportedVersions = 13...19
+    package static let supportedVersions = 13...19
 
     /// The warning about a version that is newer than those; nil for any other.
     package static func warning(aboutVersion major: Int) -> String? {
@@ -50,7 +50,7 @@ public enum DeploymentCheck {
     }
 
     /// All problems found. Use `ignoringPorts` on a host where the agent is already running.
-    public static func run(
+    package static func run(
         _ settings: Settings, ignoringPorts: Bool = false, probes: Probes = .host
     ) -> [ConfigurationComplaint] {
         var complaints: [ConfigurationComplaint] = []

@@ -1,15 +1,15 @@
-public import ClusterModel
-public import ConfigurationTree
+package import ClusterModel
+package import ConfigurationTree
 
 extension DynamicSettings {
     /// What a member makes of a document that is already in the store.
-    public struct Admitted: Sendable {
+    package struct Admitted: Sendable {
         /// Their `document` is the stored one with good values in place of the wrong ones.
-        public var settings: DynamicSettings
+        package var settings: DynamicSettings
         /// For the log.
-        public var complaints: [ConfigurationComplaint]
+        package var complaints: [ConfigurationComplaint]
         /// Each wrong value with the reason and with what counts instead, for operators.
-        public var remarks: [String]
+        package var remarks: [String]
     }
 
     /// Decodes a document that another program, or an older release, may have stored with wrong values.
@@ -25,7 +25,7 @@ extension DynamicSettings {
     ///   failsafe grant lasts from the request.
     ///
     /// - Parameter last: the last good document of this member, which is also saved beside its data.
-    public static func admit(_ document: JSONObject, last: JSONObject?, source: String) -> Admitted {
+    package static func admit(_ document: JSONObject, last: JSONObject?, source: String) -> Admitted {
         var repair = Repair(source: source)
         var good = document
         if decodeStrictly(document).complaints.containsError { good = repair.repaired(document, at: [], last) }

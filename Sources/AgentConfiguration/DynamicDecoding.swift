@@ -1,18 +1,18 @@
-public import ClusterModel
-public import ConfigurationTree
+package import ClusterModel
+package import ConfigurationTree
 
 extension DynamicSettings {
     /// Checks a document from the store. Returns nil and the complaints if any value in it is an error.
     ///
     /// `source` names the document in complaints, such as `key /service/demo/config`.
-    public static func decode(
+    package static func decode(
         _ document: JSONValue, source: String
     ) -> (settings: DynamicSettings?, complaints: [ConfigurationComplaint]) {
         decode(ConfigurationNode(document, at: SourceMark(source: source)))
     }
 
     /// Checks a document that has positions, such as `bootstrap.dcs` of a file.
-    public static func decode(
+    package static func decode(
         _ node: ConfigurationNode, path: String = ""
     ) -> (settings: DynamicSettings?, complaints: [ConfigurationComplaint]) {
         let reader = ConfigurationReader(node, path: path)

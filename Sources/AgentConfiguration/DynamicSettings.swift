@@ -1,88 +1,88 @@
-public import ClusterModel
-public import ConfigurationTree
+package import ClusterModel
+package import ConfigurationTree
 
 /// The cluster's dynamic configuration (the store's key `config`), checked.
-public struct DynamicSettings: Sendable, Equatable {
+package struct DynamicSettings: Sendable, Equatable {
     /// The mode of synchronous replication.
-    public enum SynchronousMode: String, Sendable, Equatable { case off, on, quorum }
+    package enum SynchronousMode: String, Sendable, Equatable { case off, on, quorum }
 
     /// As configured; see `timing(allPeersOurs:)` for the value in effect.
-    public var ttl = SettingsTable.number("ttl")
+    package var ttl = SettingsTable.number("ttl")
     /// As configured, in seconds.
-    public var loopWait = SettingsTable.number("loop_wait")
+    package var loopWait = SettingsTable.number("loop_wait")
     /// As configured, in seconds.
-    public var retryTimeout = SettingsTable.number("retry_timeout")
+    package var retryTimeout = SettingsTable.number("retry_timeout")
     /// A member further behind the leader than this, in bytes, cannot be elected.
-    public var maximumLagOnFailover = Int64(SettingsTable.number("maximum_lag_on_failover"))
+    package var maximumLagOnFailover = Int64(SettingsTable.number("maximum_lag_on_failover"))
     /// Zero or less means no limit.
-    public var maximumLagOnSyncnode = Int64(SettingsTable.number("maximum_lag_on_syncnode"))
-    public var checksTimeline = false
+    package var maximumLagOnSyncnode = Int64(SettingsTable.number("maximum_lag_on_syncnode"))
+    package var checksTimeline = false
     /// Matriarch only: a leader with less free space, in bytes, gives the leadership to a member that has more. 0: never.
-    public var minimumFreeSpace = Int64(SettingsTable.number("minimum_free_space"))
+    package var minimumFreeSpace = Int64(SettingsTable.number("minimum_free_space"))
     /// 0 means no limit.
-    public var maximumTimelinesHistory = 0
-    public var primaryStartTimeout = SettingsTable.duration("primary_start_timeout")
+    package var maximumTimelinesHistory = 0
+    package var primaryStartTimeout = SettingsTable.duration("primary_start_timeout")
     /// Matriarch only: how long a primary may be stalled; nil unless the site has set it.
-    public var primaryStallTimeout: Duration?
-    public var primaryStopTimeout: Duration = .zero
-    public var primaryRaceBackoff: Duration = .zero
+    package var primaryStallTimeout: Duration?
+    package var primaryStopTimeout: Duration = .zero
+    package var primaryRaceBackoff: Duration = .zero
     /// Matriarch only: after how much silence the standbys replace the leader. 0: never; nil: they only note it.
-    public var takeoverAfter: Duration?
-    public var synchronousMode = SynchronousMode.off
-    public var synchronousModeStrict = false
+    package var takeoverAfter: Duration?
+    package var synchronousMode = SynchronousMode.off
+    package var synchronousModeStrict = false
     /// Matriarch only: without a standby outside the leader's zone, commits wait.
-    public var synchronousZoneStrict = false
+    package var synchronousZoneStrict = false
     /// `manage_synchronized_standby_slots`; nil if it is not set.
-    public var managesStandbySlots: Bool?
+    package var managesStandbySlots: Bool?
     /// Matriarch only.
-    public var preferredZone: String?
-    public var preferredZoneAfter = SettingsTable.duration("preferred_zone_after")
-    public var synchronousNodeCount = SettingsTable.number("synchronous_node_count")
-    public var failsafeMode = false
-    public var failsafeMajority = false
-    public var pause = false
-    public var memberSlotsTTL = SettingsTable.duration("member_slots_ttl")
+    package var preferredZone: String?
+    package var preferredZoneAfter = SettingsTable.duration("preferred_zone_after")
+    package var synchronousNodeCount = SettingsTable.number("synchronous_node_count")
+    package var failsafeMode = false
+    package var failsafeMajority = false
+    package var pause = false
+    package var memberSlotsTTL = SettingsTable.duration("member_slots_ttl")
     /// The permanent slots for a cluster of this kind (`cluster_type`).
-    public var slots: [PermanentSlot] = []
+    package var slots: [PermanentSlot] = []
     /// Names below `slots` that are not carried out here: with a mistake, or for the other kind of cluster. Slots that have
     /// them are left alone.
-    public var reservedSlots: [String] = []
+    package var reservedSlots: [String] = []
     /// Patterns of slots to ignore, as configured.
-    public var ignoreSlots: [JSONValue] = []
-    public var standbyCluster: StandbyClusterSettings?
+    package var ignoreSlots: [JSONValue] = []
+    package var standbyCluster: StandbyClusterSettings?
     /// Matriarch only: base backups into the WAL archive; nil: none by itself.
-    public var backups: BackupPlan?
+    package var backups: BackupPlan?
     /// The prefix of keys in complaints: empty, or `bootstrap.dcs`.
-    public var pathPrefix = ""
+    package var pathPrefix = ""
     /// The document with positions, for complaints and for `postgresql`.
-    public var node = ConfigurationNode(.map([]), at: SourceMark(source: "built-in defaults"))
-    public var usesSlots = true
+    package var node = ConfigurationNode(.map([]), at: SourceMark(source: "built-in defaults"))
+    package var usesSlots = true
     /// The whole document as stored, including unknown keys.
-    public var document = JSONObject()
+    package var document = JSONObject()
 
-    public init() {}
+    package init() {}
 
     /// The document's `postgresql` section; nil if absent.
-    public var postgresqlNode: ConfigurationNode? { node["postgresql"] }
+    package var postgresqlNode: ConfigurationNode? { node["postgresql"] }
 
     /// The settings of a standby cluster: where to stream or restore WAL from.
-    public var isStandbyCluster: Bool { standbyCluster?.isActive ?? false }
+    package var isStandbyCluster: Bool { standbyCluster?.isActive ?? false }
 }
 
 /// `standby_cluster`: the remote cluster that this one follows.
-public struct StandbyClusterSettings: Sendable, Equatable {
-    public var host: String?
-    public var port: String?
-    public var primarySlotName: String?
-    public var createReplicaMethods: [String]?
-    public var restoreCommand: String?
-    public var archiveCleanupCommand: String?
-    public var recoveryMinApplyDelay: String?
+package struct StandbyClusterSettings: Sendable, Equatable {
+    package var host: String?
+    package var port: String?
+    package var primarySlotName: String?
+    package var createReplicaMethods: [String]?
+    package var restoreCommand: String?
+    package var archiveCleanupCommand: String?
+    package var recoveryMinApplyDelay: String?
 
-    public init() {}
+    package init() {}
 
     /// Whether host, port or restore command is set; otherwise the section is ignored.
-    public var isActive: Bool {
+    package var isActive: Bool {
         [host, port, restoreCommand].contains { !($0 ?? "").isEmpty }
     }
 }

@@ -1,16 +1,16 @@
 /// The configuration in effect on this member: the local settings merged with the cluster's dynamic configuration.
-public struct EffectiveConfiguration: Sendable, Equatable {
+package struct EffectiveConfiguration: Sendable, Equatable {
     /// The local settings, unchanged.
-    public var local: Settings
+    package var local: Settings
     /// The dynamic configuration, as stored.
-    public var dynamic: DynamicSettings
+    package var dynamic: DynamicSettings
     /// The timing in effect, adjusted if necessary.
-    public var timing: Timing
+    package var timing: Timing
     /// `postgresql`, local over dynamic; its `parameters` exclude the controlled ones.
-    public var postgresql: PostgresSettings
+    package var postgresql: PostgresSettings
     /// The parameters that only the dynamic configuration may set, with their values.
-    public var controlled: ControlledParameters
-    public var standbyCluster: StandbyClusterSettings?
+    package var controlled: ControlledParameters
+    package var standbyCluster: StandbyClusterSettings?
     /// Of the installed PostgreSQL; nil if it is not known.
-    public var majorVersion: Int?
+    package var majorVersion: Int?
 }

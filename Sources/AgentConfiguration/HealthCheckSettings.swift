@@ -1,27 +1,27 @@
 import ClusterModel
-public import ConfigurationTree
+package import ConfigurationTree
 
 /// `health_check`, Matriarch only: the operator's own check of this member.
 ///
 /// It is read only from the member's own file, so that write access to the store does not allow running commands.
-public struct HealthCheckSettings: Sendable, Equatable {
+package struct HealthCheckSettings: Sendable, Equatable {
     /// The name of the plugin that runs `health_check.command`.
-    public static let commandMethod = "command"
+    package static let commandMethod = "command"
 
     /// The name of the plugin, which decodes `health_check.<method>`; nil if no check is configured.
-    public var method: String?
+    package var method: String?
     /// The whole section.
-    public var node = ConfigurationNode(.map([]), at: SourceMark(source: "built-in defaults"))
+    package var node = ConfigurationNode(.map([]), at: SourceMark(source: "built-in defaults"))
     /// From the end of one run to the start of the next.
-    public var interval = SettingsTable.duration("health_check.interval")
-    public var timeout = SettingsTable.duration("health_check.timeout")
+    package var interval = SettingsTable.duration("health_check.interval")
+    package var timeout = SettingsTable.duration("health_check.timeout")
     /// How many runs in a row must fail.
-    public var failures = SettingsTable.number("health_check.failures")
+    package var failures = SettingsTable.number("health_check.failures")
 
-    public init() {}
+    package init() {}
 
     /// Whether both have the same plugin with the same settings. The times and the number of failures may differ.
-    public func isSameCheck(as other: HealthCheckSettings) -> Bool {
+    package func isSameCheck(as other: HealthCheckSettings) -> Bool {
         guard let method, method == other.method else { return false }
         return node[method]?.json == other.node[method]?.json
     }

@@ -1,9 +1,9 @@
-public import ClusterModel
-public import ConfigurationTree
+package import ClusterModel
+package import ConfigurationTree
 
 extension ConfigurationNode {
     /// A JSON value as a node. All its parts get the same position, because JSON from the store has no lines.
-    public init(_ value: JSONValue, at mark: SourceMark) {
+    package init(_ value: JSONValue, at mark: SourceMark) {
         switch value {
         case .null: self.init(ConfigurationNode.Content.null, at: mark)
         case .bool(let value): self.init(.scalar(text: value ? "true" : "false", isPlain: true), at: mark)
@@ -24,7 +24,7 @@ extension ConfigurationNode {
     /// The node as JSON, in the same order. Plain scalars get their YAML type; quoted ones are strings.
     ///
     /// A secret from a file or a command appears as its source, so that saving a section does not save the secret.
-    public var json: JSONValue { json(withSecrets: false) }
+    package var json: JSONValue { json(withSecrets: false) }
 
     /// The same with the values of such secrets.
     package var jsonWithSecrets: JSONValue { json(withSecrets: true) }

@@ -1,29 +1,29 @@
-public import ClusterModel
+package import ClusterModel
 import ConfigurationTree
 import Glibc
 
 /// The format of log lines: `log.type`, `log.format` and `log.dateformat`.
 ///
 /// Uses Python's syntax, as Patroni's files do: `%(asctime)s %(levelname)-8s %(message)s`.
-public struct LogFormat: Sendable, Equatable {
+package struct LogFormat: Sendable, Equatable {
     /// The fields of a line.
-    public enum Field: String, Sendable, CaseIterable {
+    package enum Field: String, Sendable, CaseIterable {
         case asctime, created, filename, funcName, levelname, levelno, lineno, message, module, msecs, name, pathname
         case process
     }
 
     /// The values for one line.
-    public struct Record: Sendable {
-        public var time: WallTime
-        public var level: LogSettings.Level
-        public var message: String
-        public var logger = "matriarch"
-        public var file = ""
-        public var function = ""
-        public var line: UInt = 0
-        public var process: Int32 = 0
+    package struct Record: Sendable {
+        package var time: WallTime
+        package var level: LogSettings.Level
+        package var message: String
+        package var logger = "matriarch"
+        package var file = ""
+        package var function = ""
+        package var line: UInt = 0
+        package var process: Int32 = 0
 
-        public init(time: WallTime, level: LogSettings.Level, message: String) {
+        package init(time: WallTime, level: LogSettings.Level, message: String) {
             self.time = time
             self.level = level
             self.message = message
@@ -58,7 +58,7 @@ public struct LogFormat: Sendable, Equatable {
     /// The `strftime` format; nil means `2026-01-31 12:00:00,123`.
     var dateFormat: String?
 
-    public init() {}
+    package init() {}
 
     // MARK: Writing
 
@@ -66,7 +66,7 @@ public struct LogFormat: Sendable, Equatable {
     ///
     /// - Parameter isTimedByReader: the reader records the time itself, so the line has it only if the configuration
     ///   asks for it with `format` or `dateformat`.
-    public func text(_ record: Record, isTimedByReader: Bool = false) -> String {
+    package func text(_ record: Record, isTimedByReader: Bool = false) -> String {
         let pieces = pieces ?? (isTimedByReader && dateFormat == nil ? Self.untimed : Self.standard)
         return pieces.map { piece in
             switch piece {
@@ -77,7 +77,7 @@ public struct LogFormat: Sendable, Equatable {
     }
 
     /// A line of JSON.
-    public func object(_ record: Record) -> JSONObject {
+    package func object(_ record: Record) -> JSONObject {
         JSONObject(members.map { (key: $0.key, value: value(of: $0.field, record)) })
     }
 
@@ -228,7 +228,7 @@ public struct LogFormat: Sendable, Equatable {
 
 extension LogSettings.Level {
     /// The name as it appears in lines.
-    public var name: String {
+    package var name: String {
         switch self {
         case .debug: "DEBUG"
         case .info: "INFO"

@@ -1,8 +1,8 @@
-public import HighAvailability
+package import HighAvailability
 
 extension MachineSettings {
     /// Takes the values of the dynamic configuration. The others come from each member's configuration file.
-    public init(_ dynamic: DynamicSettings, _ timing: Timing) {
+    package init(_ dynamic: DynamicSettings, _ timing: Timing) {
         self.init(
             ttl: timing.ttl, loopWait: timing.loopWait, retryTimeout: timing.retryTimeout,
             maximumLagOnFailover: UInt64(max(0, dynamic.maximumLagOnFailover)), checkTimeline: dynamic.checksTimeline,

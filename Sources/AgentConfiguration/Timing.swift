@@ -1,14 +1,14 @@
-public import ConfigurationTree
+package import ConfigurationTree
 import HighAvailability
 
 /// `ttl`, `loop_wait` and `retry_timeout` in effect: within their limits, and loop_wait + 2 retry_timeout <= ttl.
-public struct Timing: Sendable, Equatable {
-    public var ttl: Duration
-    public var loopWait: Duration
-    public var retryTimeout: Duration
+package struct Timing: Sendable, Equatable {
+    package var ttl: Duration
+    package var loopWait: Duration
+    package var retryTimeout: Duration
 
     /// The values in effect, for the log, and the values that Patroni would use instead, if they differ.
-    public func inForce(asked: DynamicSettings) -> String {
+    package func inForce(asked: DynamicSettings) -> String {
         func shown(_ timing: Timing) -> String {
             "ttl \(timing.ttl.components.seconds), loop_wait \(timing.loopWait.components.seconds), retry_timeout "
                 + "\(timing.retryTimeout.components.seconds)"
@@ -24,7 +24,7 @@ extension DynamicSettings {
     /// Patroni's minimums (20, 1, 3) apply while a member runs Patroni, because it silently raises lower values. With
     /// only Matriarch members they are 2, 1 and 1. A `ttl` above the longest lease that the guard enforces is lowered to it.
     /// The stored document is not changed.
-    public func timing(allPeersOurs: Bool) -> (timing: Timing, complaints: [ConfigurationComplaint]) {
+    package func timing(allPeersOurs: Bool) -> (timing: Timing, complaints: [ConfigurationComplaint]) {
         timing(allPeersOurs: allPeersOurs, longest: Int(LeaseDeadlines.longestLifetime.components.seconds))
     }
 

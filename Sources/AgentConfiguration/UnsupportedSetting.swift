@@ -1,15 +1,15 @@
 import ClusterModel
-public import ConfigurationTree
+package import ConfigurationTree
 
 /// Settings that Patroni supports and this release does not: the rows of ``SettingsTable`` that say what happens instead.
-public enum UnsupportedSetting {
+package enum UnsupportedSetting {
     static let newCluster = "bootstrap.dcs."
 
     private static let rows = SettingsTable.rows.filter { $0.unsupported != nil }
 
     /// A warning for each unsupported setting in a member's configuration, including `bootstrap.dcs`. It says what
     /// happens instead.
-    public static func findings(in settings: Settings) -> [ConfigurationComplaint] {
+    package static func findings(in settings: Settings) -> [ConfigurationComplaint] {
         var found = findings(in: settings.tree, isCluster: false, prefix: "")
         if let node = settings.bootstrap?.dynamicNode {
             found += findings(in: node, isCluster: true, prefix: newCluster)
@@ -18,7 +18,7 @@ public enum UnsupportedSetting {
     }
 
     /// The same for a dynamic configuration.
-    public static func findings(in dynamic: DynamicSettings) -> [ConfigurationComplaint] {
+    package static func findings(in dynamic: DynamicSettings) -> [ConfigurationComplaint] {
         let prefix = dynamic.pathPrefix.isEmpty ? "" : dynamic.pathPrefix + "."
         return findings(in: dynamic.node, isCluster: true, prefix: prefix)
     }
@@ -55,5 +55,5 @@ extension ConfigurationNode {
 
 extension ConfigurationComplaint {
     /// Whether it is about `bootstrap.dcs`, which only a new cluster uses.
-    public var isOfNewCluster: Bool { path.hasPrefix(UnsupportedSetting.newCluster) }
+    package var isOfNewCluster: Bool { path.hasPrefix(UnsupportedSetting.newCluster) }
 }

@@ -1,27 +1,27 @@
 import CLibYAML
-public import ConfigurationTree
+package import ConfigurationTree
 
 /// Reads YAML into configuration nodes with libyaml.
 ///
 /// Supports anchors, aliases, `<<` and `!!str`; reports duplicate keys. Accepts only one document. Depth, size and the
 /// expansion of aliases are limited, and the parser does not recurse, so no text can exhaust the stack.
-public enum YAMLParser {
+package enum YAMLParser {
     /// Maximum depth.
-    public static let maximumDepth = 64
+    package static let maximumDepth = 64
     /// Maximum length of a text, in bytes.
-    public static let maximumSize = 4 << 20
+    package static let maximumSize = 4 << 20
     /// Maximum number of values, counting an alias as the values that it stands for.
-    public static let maximumNodes = 200_000
+    package static let maximumNodes = 200_000
     /// Maximum number of bytes in all values, counted in the same way.
-    public static let maximumText = 2 * maximumSize
+    package static let maximumText = 2 * maximumSize
 
     /// Parses one document; an empty text is `null`. Throws all complaints, at least one.
-    public static func parse(text: String, source: String) throws(ConfigurationComplaints) -> ConfigurationNode {
+    package static func parse(text: String, source: String) throws(ConfigurationComplaints) -> ConfigurationNode {
         try parse(bytes: Array(text.utf8), source: source)
     }
 
     /// Parses one document, in an encoding that ``FileText`` knows.
-    public static func parse(bytes: [UInt8], source: String) throws(ConfigurationComplaints) -> ConfigurationNode {
+    package static func parse(bytes: [UInt8], source: String) throws(ConfigurationComplaints) -> ConfigurationNode {
         try read(bytes, source: source, duplicates: .error).root
     }
 

@@ -12,7 +12,7 @@ import SystemServices
 /// From the start of the agent to its exit.
 extension Agent {
     /// Runs until the state machine decides that the agent exits. Returns the exit status and the reason.
-    public func run() async -> (code: Int32, text: String) {
+    package func run() async -> (code: Int32, text: String) {
         await loadCatalog()
         let told = Task { [callbacks] in await callbacks.run() }
         let runner = self.runner
@@ -107,7 +107,7 @@ extension Agent {
     }
 
     /// SIGTERM and SIGINT.
-    public nonisolated func stop() {
+    package nonisolated func stop() {
         yield(.stopAsked)
     }
 

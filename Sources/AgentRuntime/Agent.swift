@@ -6,7 +6,7 @@ import ConfigurationTree
 import Dispatch
 import HighAvailability
 import LeaseGuard
-public import Logging
+package import Logging
 package import PeerClient
 import PluginInterfaces
 import PostgresControl
@@ -18,7 +18,7 @@ import SystemServices
 /// The machine has its own thread and never waits: slow effects are tasks whose end is an event. So no job, slow query
 /// or store delays a renewal. Periodic work (renewals, sampling PostgreSQL) has its own threads too, because the
 /// shared pool would start and end a thread each time. Periodic checks sleep on the machine's thread, and share its wake-ups.
-public actor Agent {
+package actor Agent {
     nonisolated let machineThread: WorkerThread
     nonisolated let executor: ThreadExecutor
     /// A waiting task resumes through its task executor first, even for code on the actor. With this one, both are the same
@@ -27,7 +27,7 @@ public actor Agent {
     nonisolated let storeThread: ThreadTaskExecutor
     nonisolated let postgresThread: ThreadTaskExecutor
     nonisolated let postgresExecutor: ThreadExecutor
-    public nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
+    package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
 
     nonisolated let setup: AgentSetup
     nonisolated let logger: Logger
@@ -108,7 +108,7 @@ public actor Agent {
     var closing: Task<Void, Never>?
 
     /// - Throws: the reason why the agent cannot start.
-    public init(setup: AgentSetup, logger: Logger) throws {
+    package init(setup: AgentSetup, logger: Logger) throws {
         var setup = setup
         if let trouble = setup.choosePassfile() { logger.warning("\(trouble)") }
         self.setup = setup

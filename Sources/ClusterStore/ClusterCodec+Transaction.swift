@@ -1,10 +1,10 @@
-public import ClusterModel
-public import PluginInterfaces
+package import ClusterModel
+package import PluginInterfaces
 
 extension ClusterCodec {
     /// Makes the transaction for a change. Throws if the change needs a session and there is none, if a member's name
     /// cannot be a key, or if the transaction exceeds the store's limits.
-    public static func transaction(
+    package static func transaction(
         for change: ClusterChange, id: TransactionID, name: String, session: SessionID?, limits: StoreLimits
     ) throws(StoreError) -> StoreTransaction {
         var transaction = StoreTransaction(id: id, compares: [], writes: [])

@@ -1,14 +1,14 @@
-public import ClusterModel
-public import PluginInterfaces
+package import ClusterModel
+package import PluginInterfaces
 
 /// Translates between a store's entries and the model of a cluster. Pure.
 ///
 /// Other programs write into the same store. Values that cannot be read are left out and named in the view's
 /// `problems`.
-public enum ClusterCodec {
+package enum ClusterCodec {
     /// Makes a view from a snapshot. `era` is the highest era known so far; a higher one in the snapshot counts
     /// instead.
-    public static func view(of snapshot: StoreSnapshot, era: UInt32 = 0) -> ClusterView {
+    package static func view(of snapshot: StoreSnapshot, era: UInt32 = 0) -> ClusterView {
         let stored = storedEra(in: snapshot)
         let revision = revision(snapshot.revision, era: max(era, stored ?? 0))
         var view = ClusterView(revision: revision, requestedAt: snapshot.requestedAt)
@@ -90,7 +90,7 @@ public enum ClusterCodec {
     }
 
     /// The value of the key `era`; nil if it is absent or not a possible era.
-    public static func storedEra(in snapshot: StoreSnapshot) -> UInt32? {
+    package static func storedEra(in snapshot: StoreSnapshot) -> UInt32? {
         snapshot[ClusterKey.era].flatMap { Fence.era(String(decoding: $0.value, as: UTF8.self)) }
     }
 

@@ -1,5 +1,5 @@
-public import ClusterModel
-public import PluginInterfaces
+package import ClusterModel
+package import PluginInterfaces
 import Synchronization
 
 /// A cluster's keys in a coordination store, read as a ``ClusterView`` and changed by transactions.
@@ -13,17 +13,17 @@ import Synchronization
 ///         as: "pg1", session: session, within: .seconds(2))
 /// }
 /// ```
-public struct ClusterStore: Sendable {
-    public let store: any CoordinationStore
+package struct ClusterStore: Sendable {
+    package let store: any CoordinationStore
     private let known: Knowledge
 
-    public init(store: any CoordinationStore, era: UInt32 = 0) {
+    package init(store: any CoordinationStore, era: UInt32 = 0) {
         self.store = store
         known = Knowledge(era: era)
     }
 
     /// The highest era seen so far. It increases when the store was restored or replaced.
-    public var era: UInt32 { known.era.load(ordering: .relaxed) }
+    package var era: UInt32 { known.era.load(ordering: .relaxed) }
 
     /// The file in `state_dir` with the servers that the store has discovered.
     package static let serversFile = "store-servers"
@@ -32,7 +32,7 @@ public struct ClusterStore: Sendable {
     static let cutAttempts = 5
 
     /// Reads the whole cluster at one revision.
-    public func read(_ consistency: StoreConsistency, within limit: Duration) async throws(StoreError) -> ClusterView {
+    package func read(_ consistency: StoreConsistency, within limit: Duration) async throws(StoreError) -> ClusterView {
         try await cut(within: limit) { (remaining) async throws(StoreError) in
             try await store.read(.all, consistency, within: remaining)
         }
@@ -41,7 +41,7 @@ public struct ClusterStore: Sendable {
     /// Reads only the few keys to which a member reacts at once, to notice that a signal was lost.
     ///
     /// Any server may answer that is at least as new as the revision.
-    public func glimpse(
+    package func glimpse(
         since revision: StoreRevision, within limit: Duration
     ) async throws(StoreError) -> ClusterGlimpse {
         // The cluster's era hides the store's own, which the store needs to compare revisions.
@@ -53,22 +53,22 @@ public struct ClusterStore: Sendable {
     /// Makes a change. `name` is this member's name, the value of the leader key.
     ///
     /// After `.unknown` call ``resolve(session:within:)`` before any other change.
-    public func commit(
+    package func commit(
         _ change: ClusterChange, as name: String, session: (any StoreSession)?, within limit: Duration
     ) async -> ChangeOutcome {
         await exchange(change, as: name, session: session, within: limit).outcome
     }
 
     /// How a change has ended.
-    public struct Exchange: Sendable {
-        public var outcome: ChangeOutcome
-        public var versions = WrittenVersions()
+    package struct Exchange: Sendable {
+        package var outcome: ChangeOutcome
+        package var versions = WrittenVersions()
         /// The store's error, if the outcome has one.
-        public var error: StoreError?
+        package var error: StoreError?
     }
 
     /// Makes a change like ``commit(_:as:session:within:)``, and also returns the new versions, which saves a read.
-    public func exchange(
+    package func exchange(
         _ change: ClusterChange, as name: String, session: (any StoreSession)?, within limit: Duration
     ) async -> Exchange {
         let transaction: StoreTransaction
@@ -94,7 +94,7 @@ public struct ClusterStore: Sendable {
     }
 
     /// Deletes the leader key through the session that holds it. After `.unknown` call ``resolve(session:within:)``.
-    public func releaseLeader(_ session: any StoreSession, within limit: Duration) async -> ChangeOutcome {
+    package func releaseLeader(_ session: any StoreSession, within limit: Duration) async -> ChangeOutcome {
         switch await session.releaseLeader(within: limit) {
         case .committed(let revision, _): return .committed(ClusterCodec.revision(revision, era: era))
         case .refused(let compare): return .refused(compare?.explanation ?? "the store refused the release")
@@ -106,7 +106,7 @@ public struct ClusterStore: Sendable {
     }
 
     /// Frees the key of a leader that does not renew its lease any more; see ``StoreSession/expireLeader(_:_:)``.
-    public func expireLeader(_ leader: ClusterView.Leader, by session: any StoreSession) async -> ChangeOutcome {
+    package func expireLeader(_ leader: ClusterView.Leader, by session: any StoreSession) async -> ChangeOutcome {
         guard let holder = leader.session else { return .refused("the leader key has no session") }
         switch await session.expireLeader(holder, leader.version) {
         case .committed(let revision, _): return .committed(ClusterCodec.revision(revision, era: era))
@@ -119,7 +119,7 @@ public struct ClusterStore: Sendable {
 
     /// Reads the cluster after an unknown outcome. The view shows whether the change took effect; if it did not, it
     /// cannot do so later.
-    public func resolve(
+    package func resolve(
         session: (any StoreSession)?, within limit: Duration
     ) async throws(StoreError) -> ClusterView {
         guard let session else { return try await read(.linearizable, within: limit) }
@@ -132,7 +132,7 @@ public struct ClusterStore: Sendable {
     }
 
     /// A transaction ID that this process has not used before.
-    public static func nextTransaction() -> TransactionID {
+    package static func nextTransaction() -> TransactionID {
         TransactionID(transactionNumber.wrappingAdd(1, ordering: .relaxed).newValue)
     }
 

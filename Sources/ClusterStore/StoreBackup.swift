@@ -1,28 +1,28 @@
-public import ClusterModel
-public import PluginInterfaces
+package import ClusterModel
+package import PluginInterfaces
 
 /// A cluster's keys in one JSON document, and the plan to restore them. Pure.
 ///
 /// The backup leaves out the leader key and the members' keys, which belong to running agents, and a pending request,
 /// which must not be carried out twice. It contains `sync`, but a restore never writes that key: a backup cannot tell
 /// which standbys are synchronous now, and a wrong answer could make a member lead that lacks acknowledged writes.
-public struct StoreBackup: Hashable, Sendable {
+package struct StoreBackup: Hashable, Sendable {
     /// The version of the document's format.
-    public static let format: Int64 = 1
+    package static let format: Int64 = 1
 
-    public var scope: String
+    package var scope: String
     /// `/namespace/scope/`.
-    public var root: String
+    package var root: String
     /// The configuration section of the store, such as `zookeeper`.
-    public var store: String
-    public var takenAt: String
+    package var store: String
+    package var takenAt: String
     /// The revision at which the keys were read.
-    public var revision: StoreRevision
-    public var entries: [StoreKey: [UInt8]]
+    package var revision: StoreRevision
+    package var entries: [StoreKey: [UInt8]]
     /// The keys that the backup leaves out.
-    public var leftOut: [StoreKey]
+    package var leftOut: [StoreKey]
 
-    public init(of snapshot: StoreSnapshot, scope: String, root: String, store: String, takenAt: String) {
+    package init(of snapshot: StoreSnapshot, scope: String, root: String, store: String, takenAt: String) {
         self.scope = scope
         self.root = root
         self.store = store
@@ -43,8 +43,8 @@ public struct StoreBackup: Hashable, Sendable {
     }
 
     /// Why a backup cannot be read or restored.
-    public struct Problem: Error, Hashable, Sendable, CustomStringConvertible {
-        public var description: String
+    package struct Problem: Error, Hashable, Sendable, CustomStringConvertible {
+        package var description: String
 
         init(_ description: String) {
             self.description = description
@@ -52,7 +52,7 @@ public struct StoreBackup: Hashable, Sendable {
     }
 
     /// Reads a document made by ``text``.
-    public init(text: String) throws(Problem) {
+    package init(text: String) throws(Problem) {
         let value: JSONValue
         do {
             value = try JSONValue.parse(text)
@@ -95,7 +95,7 @@ public struct StoreBackup: Hashable, Sendable {
     }
 
     /// The document. Keys are sorted, and values are readable text where possible.
-    public var text: String {
+    package var text: String {
         var stored = JSONObject()
         for (key, value) in entries.sorted(by: { $0.key < $1.key }) {
             if let text = String(validating: value, as: UTF8.self) {
@@ -134,24 +134,24 @@ public struct StoreBackup: Hashable, Sendable {
     // MARK: - Restoring
 
     /// What a restore will do.
-    public struct Plan: Hashable, Sendable {
+    package struct Plan: Hashable, Sendable {
         /// The keys to create, the keys to replace, and the keys to leave alone with the reason.
-        public var created: [StoreKey] = []
-        public var replaced: [StoreKey] = []
-        public var kept: [(key: StoreKey, why: String)] = []
-        public var era: UInt32?
-        public var transaction: StoreTransaction
+        package var created: [StoreKey] = []
+        package var replaced: [StoreKey] = []
+        package var kept: [(key: StoreKey, why: String)] = []
+        package var era: UInt32?
+        package var transaction: StoreTransaction
 
-        public var isEmpty: Bool { created.isEmpty && replaced.isEmpty }
+        package var isEmpty: Bool { created.isEmpty && replaced.isEmpty }
 
-        public static func == (left: Plan, right: Plan) -> Bool { left.transaction == right.transaction }
+        package static func == (left: Plan, right: Plan) -> Bool { left.transaction == right.transaction }
 
-        public func hash(into hasher: inout Hasher) { hasher.combine(transaction) }
+        package func hash(into hasher: inout Hasher) { hasher.combine(transaction) }
     }
 
     /// Plans one transaction. It takes effect only if the keys are still as in the snapshot.
     /// - Throws: why nothing can be restored.
-    public func plan(
+    package func plan(
         for snapshot: StoreSnapshot, replacing: Bool, id: TransactionID
     ) throws(Problem) -> Plan {
         let leader = snapshot[ClusterKey.leader].map { String(decoding: $0.value, as: UTF8.self) }

@@ -1,5 +1,5 @@
 import CLeaseGuard
-public import ClusterModel
+package import ClusterModel
 import Glibc
 
 /// Requests to the guard.
@@ -13,7 +13,7 @@ extension GuardClient {
     /// Arm the term first if the mode is enforced. Refused while processes of the previous PostgreSQL are left: wait
     /// for `.silent`. Returns as soon as the program runs, before PostgreSQL accepts connections.
     /// - Returns: the postmaster's process ID.
-    public func start(_ request: PostmasterStart, within: Duration = .seconds(5)) async throws(GuardError) -> Int32 {
+    package func start(_ request: PostmasterStart, within: Duration = .seconds(5)) async throws(GuardError) -> Int32 {
         guard let bytes = request.blob() else {
             throw GuardError(.invalid, "an argument or a variable holds a NUL")
         }
@@ -32,7 +32,7 @@ extension GuardClient {
     }
 
     /// Sends a signal to the postmaster.
-    public func signal(_ signal: PostmasterSignal, within: Duration = .seconds(2)) async throws(GuardError) {
+    package func signal(_ signal: PostmasterSignal, within: Duration = .seconds(2)) async throws(GuardError) {
         var raw = new(MG_SIGNAL)
         raw.signal =
             switch signal {
@@ -49,7 +49,7 @@ extension GuardClient {
     /// Stops PostgreSQL at once: SIGQUIT to all its processes, SIGKILL after `killAfter`, at K at the latest.
     ///
     /// This cannot be undone, and the armed term is over. Wait for `.silent`.
-    public func stopImmediately(killAfter: Duration = .milliseconds(500), within: Duration = .seconds(2))
+    package func stopImmediately(killAfter: Duration = .milliseconds(500), within: Duration = .seconds(2))
         async throws(GuardError)
     {
         var raw = new(MG_STOP)
@@ -62,7 +62,7 @@ extension GuardClient {
     /// Refused unless a deadline of this term is armed and at least an eighth of the lease is left. The guard enforces
     /// the deadline from now on, although PostgreSQL is still in recovery. Set the mode `.primary` when recovery has
     /// ended.
-    public func promote(dataDirectory: String, term: Fence, within: Duration = .seconds(2)) async throws(GuardError) {
+    package func promote(dataDirectory: String, term: Fence, within: Duration = .seconds(2)) async throws(GuardError) {
         var raw = new(MG_PROMOTE)
         raw.term = term.raw
         _ = try await connection.ask(raw, text: dataDirectory, within: within)
@@ -73,7 +73,7 @@ extension GuardClient {
     ///   - startTime: the result of `startTime(of:)`. Refused if another process has this ID by now. Nil: not compared.
     ///   - mode: `.adopted`, `.replica` or `.paused`; or `.primary` if `term` is armed.
     ///   - grace: an adopted primary that gets no term in this time is stopped.
-    public func adopt(
+    package func adopt(
         pid: Int32, startTime: UInt64?, dataDirectory: String, mode: GuardMode = .adopted, term: Fence? = nil,
         grace: Duration = .seconds(30), within: Duration = .seconds(2)
     ) async throws(GuardError) {
@@ -91,7 +91,7 @@ extension GuardClient {
     ///   - term: needed for `.primary` and `.failsafe`, and armed.
     ///   - grace: needed for `.resumed`: how long a primary may run without a renewal (T).
     @discardableResult
-    public func setMode(
+    package func setMode(
         _ mode: GuardMode, term: Fence? = nil, grace: Duration = .zero, within: Duration = .seconds(2)
     ) async throws(GuardError) -> GuardStatus {
         var raw = new(MG_SET_MODE)
@@ -107,7 +107,7 @@ extension GuardClient {
     ///   - timeout: the longest time that may pass until it resets the host.
     ///   - isRequired: the guard then refuses a start as primary and a promotion without it.
     /// - Returns: why the device cannot be used; nil if it can. Later changes are reported as `.watchdog`.
-    public func useWatchdog(
+    package func useWatchdog(
         _ device: String, timeout: Duration, isRequired: Bool, within: Duration = .seconds(2)
     ) async throws(GuardError) -> String? {
         var raw = new(MG_WATCHDOG)
@@ -118,17 +118,17 @@ extension GuardClient {
     }
 
     /// Asks the guard for its status.
-    public func status(within: Duration = .seconds(2)) async throws(GuardError) -> GuardStatus {
+    package func status(within: Duration = .seconds(2)) async throws(GuardError) -> GuardStatus {
         GuardStatus(try await connection.ask(new(MG_QUERY), within: within).status)
     }
 
     /// Ends the guard. Refused while any process of PostgreSQL is left.
-    public func leave(within: Duration = .seconds(2)) async throws(GuardError) {
+    package func leave(within: Duration = .seconds(2)) async throws(GuardError) {
         _ = try await connection.ask(new(MG_LEAVE), within: within)
     }
 
     /// The start time of a process, in clock ticks since boot; nil if there is no such process.
-    public static func startTime(of pid: Int32) -> UInt64? {
+    package static func startTime(of pid: Int32) -> UInt64? {
         let ticks = mg_start_time(pid)
         return ticks > 0 ? ticks : nil
     }

@@ -1,5 +1,5 @@
 import CLeaseGuard
-public import ClusterModel
+package import ClusterModel
 import SystemServices
 
 /// The agent's connection to its guard.
@@ -13,7 +13,7 @@ import SystemServices
 /// let pid = try await client.start(start)
 /// for await report in client.reports { ... }
 /// ```
-public final class GuardClient: Sendable {
+package final class GuardClient: Sendable {
     let connection: GuardConnection
 
     private init(_ connection: GuardConnection) {
@@ -25,10 +25,10 @@ public final class GuardClient: Sendable {
     }
 
     /// The path of the running program.
-    public static let ownExecutable = SystemFiles.linkTarget("/proc/self/exe") ?? ""
+    package static let ownExecutable = SystemFiles.linkTarget("/proc/self/exe") ?? ""
 
     /// The default path of the guard: `matriarch-guard` beside the running program.
-    public static var defaultExecutable: String {
+    package static var defaultExecutable: String {
         let path = ownExecutable
         guard let slash = path.lastIndex(of: "/") else { return "matriarch-guard" }
         return path[...slash] + "matriarch-guard"
@@ -40,7 +40,7 @@ public final class GuardClient: Sendable {
     /// - Parameter longestTerm: the guard refuses deadlines granted for longer than this.
     /// - Throws: `.unreachable` if there is no guard and `launch` is false, `.launchFailed` with the program's message,
     ///   `.timedOut`, `.incompatible`.
-    public static func connect(
+    package static func connect(
         stateDirectory: String, executable: String = GuardClient.defaultExecutable, launch: Bool = true,
         longestTerm: Duration = .seconds(300), within: Duration = .seconds(5)
     ) async throws(GuardError) -> GuardClient {
@@ -51,26 +51,26 @@ public final class GuardClient: Sendable {
     }
 
     /// The guard's reports, for one reader. The first is `.status`, the last `.disconnected`.
-    public var reports: AsyncStream<GuardReport> { connection.reports }
+    package var reports: AsyncStream<GuardReport> { connection.reports }
 
     /// The status that came with the latest answer or report.
-    public var latestStatus: GuardStatus { connection.status }
+    package var latestStatus: GuardStatus { connection.status }
 
     /// Whether the connection is open. It also is if the guard is stopped: watch `rounds`.
-    public var isAlive: Bool { connection.isOpen }
+    package var isAlive: Bool { connection.isOpen }
 
     /// How often the guard has read the page. It does so at least every T/8 or 4 s while a deadline is armed, and each
     /// second otherwise. If the number stays the same for longer, the guard is stopped (``StallWatch``), and the agent
     /// stops PostgreSQL itself.
-    public var rounds: UInt64 { connection.page.rounds }
+    package var rounds: UInt64 { connection.page.rounds }
 
     /// When the guard last read the page; nil if that cannot be read right now.
-    public var lastRound: Instant? {
+    package var lastRound: Instant? {
         connection.page.published.map { Instant(nanoseconds: $0.looked_at) }
     }
 
     /// Closes the connection. The guard goes on enforcing the last deadlines. During a bootstrap it stops PostgreSQL.
-    public func close() {
+    package func close() {
         connection.close("closed by the agent")
     }
 
@@ -85,20 +85,20 @@ public final class GuardClient: Sendable {
     /// - Returns: false, without effect, if the deadline is earlier than before, its term is older, over or frozen, its
     ///   instants are out of order, or the connection is closed.
     @discardableResult
-    public func arm(_ deadline: GuardDeadline, succeeds: Bool = false, shortens: Bool = false) -> Bool {
+    package func arm(_ deadline: GuardDeadline, succeeds: Bool = false, shortens: Bool = false) -> Bool {
         connection.page.arm(deadline, succeeds: succeeds, shortens: shortens)
     }
 
     /// Whether the guard takes no deadline of this term any more.
-    public func hasEnded(_ term: Fence) -> Bool { connection.page.hasEnded(term.raw) }
+    package func hasEnded(_ term: Fence) -> Bool { connection.page.hasEnded(term.raw) }
 
     /// Freezes the term's deadlines. The guard answers with `.status` and `isFrozen`.
-    public func freeze() {
+    package func freeze() {
         connection.page.freeze()
     }
 
     /// Ends the term for good. If PostgreSQL runs under it, the guard stops it at once.
-    public func endTerm() {
+    package func endTerm() {
         connection.page.endTerm()
     }
 }

@@ -1,5 +1,5 @@
 /// The state of PostgreSQL, which decides what the guard enforces.
-public enum GuardMode: UInt32, Sendable, Hashable, CaseIterable {
+package enum GuardMode: UInt32, Sendable, Hashable, CaseIterable {
     /// Nothing is running.
     case none = 0
     /// A new cluster without clients. Stopped as soon as the agent's connection ends.

@@ -1,7 +1,7 @@
-public import ClusterModel
+package import ClusterModel
 
 /// What the guard reports without a request.
-public enum GuardReport: Hashable, Sendable {
+package enum GuardReport: Hashable, Sendable {
     /// The first report of a connection. Also sent after changes that have no report of their own, for example if
     /// PostgreSQL was promoted by hand, or if ``GuardStatus/isKilled`` has become true.
     case status(GuardStatus)

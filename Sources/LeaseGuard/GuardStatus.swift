@@ -1,35 +1,35 @@
 import CLeaseGuard
-public import ClusterModel
+package import ClusterModel
 
 /// The guard's state at one moment.
-public struct GuardStatus: Hashable, Sendable {
+package struct GuardStatus: Hashable, Sendable {
     /// The guard's process ID.
-    public var pid: Int32
+    package var pid: Int32
     /// The running postmaster; nil if it has exited, even if some of its child processes are left.
-    public var postmaster: Int32?
+    package var postmaster: Int32?
     /// Its data directory, until all its processes have exited.
-    public var dataDirectory: String?
+    package var dataDirectory: String?
     /// The guard did not start this postmaster. If the guard dies, it is not stopped.
-    public var isAdopted: Bool
-    public var mode: GuardMode
+    package var isAdopted: Bool
+    package var mode: GuardMode
     /// The armed term; nil if there is no deadline.
-    public var term: Fence?
+    package var term: Fence?
     /// The newest term that has ended. The guard accepts no more deadlines for it.
-    public var endedTerm: Fence?
-    public var quit: Instant?
-    public var kill: Instant?
+    package var endedTerm: Fence?
+    package var quit: Instant?
+    package var kill: Instant?
     /// The term's deadlines cannot change any more.
-    public var isFrozen: Bool
+    package var isFrozen: Bool
     /// No process of PostgreSQL is left.
-    public var acceptsNoWrites: Bool
+    package var acceptsNoWrites: Bool
     /// Every process of PostgreSQL that is left has a pending SIGKILL. None of them answers a client again.
-    public var isKilled: Bool
+    package var isKilled: Bool
     /// The guard is stopping PostgreSQL. This cannot be undone.
-    public var isStopping: Bool
+    package var isStopping: Bool
     /// PostgreSQL runs and will be stopped at the deadline.
-    public var isEnforced: Bool
+    package var isEnforced: Bool
     /// What the guard lacks, each as a short sentence.
-    public var degradations: [String]
+    package var degradations: [String]
 
     init(_ raw: mg_status) {
         func has(_ flag: UInt32) -> Bool { raw.flags & flag != 0 }

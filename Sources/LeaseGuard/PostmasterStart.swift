@@ -1,26 +1,26 @@
 import CLeaseGuard
-public import ClusterModel
+package import ClusterModel
 
 /// How the guard is to start PostgreSQL.
-public struct PostmasterStart: Hashable, Sendable {
+package struct PostmasterStart: Hashable, Sendable {
     /// The `postgres` program, as an absolute path.
-    public var executable: String
+    package var executable: String
     /// Its arguments, without the program's own name.
-    public var arguments: [String]
+    package var arguments: [String]
     /// Its whole environment. The server's user can read it in `/proc/PID/environ`.
-    public var environment: [String: String]
+    package var environment: [String: String]
     /// Its working directory at the start; nil: the guard's. PostgreSQL then changes to its data directory.
-    public var workingDirectory: String?
+    package var workingDirectory: String?
     /// The file for its output, created with mode 0600; nil: the guard's own output.
-    public var logFile: String?
+    package var logFile: String?
     /// The data directory, as an absolute path; the same as in the arguments.
-    public var dataDirectory: String
+    package var dataDirectory: String
     /// `.bootstrap`, `.replica` or `.paused`; or `.primary` or `.failsafe` if `term` is armed.
-    public var mode: GuardMode
+    package var mode: GuardMode
     /// The term that it runs under; needed if the mode is enforced.
-    public var term: Fence?
+    package var term: Fence?
 
-    public init(
+    package init(
         executable: String, arguments: [String], environment: [String: String] = PostmasterStart.inheritedEnvironment(),
         workingDirectory: String? = nil, logFile: String? = nil, dataDirectory: String, mode: GuardMode,
         term: Fence? = nil
@@ -36,7 +36,7 @@ public struct PostmasterStart: Hashable, Sendable {
     }
 
     /// This process's environment without the agent's settings, which include passwords.
-    public static func inheritedEnvironment() -> [String: String] {
+    package static func inheritedEnvironment() -> [String: String] {
         var values: [String: String] = [:]
         guard var at = mg_environment() else { return values }
         while let entry = at.pointee {
@@ -70,7 +70,7 @@ public struct PostmasterStart: Hashable, Sendable {
 }
 
 /// The signals that the guard sends to the postmaster.
-public enum PostmasterSignal: Sendable, Hashable, CaseIterable {
+package enum PostmasterSignal: Sendable, Hashable, CaseIterable {
     /// SIGINT: end all sessions, then a shutdown checkpoint.
     case fastShutdown
     /// SIGTERM: wait for all sessions to end.

@@ -1,5 +1,5 @@
 import CLeaseGuard
-public import ClusterModel
+package import ClusterModel
 
 /// Detects a stopped guard by the rounds that it counts in the page. Pure.
 ///
@@ -16,8 +16,8 @@ public import ClusterModel
 ///
 /// For T of 8 s and more, N is at most 0.19 T and Q at least 0.61 T away. Through a ZooKeeper follower, where Q is
 /// computed from the renewal two before (T/6 apart), it is 0.36 T away; at T = 2 s, 831 ms.
-public struct StallWatch: Sendable {
-    public enum Finding: Hashable, Sendable {
+package struct StallWatch: Sendable {
+    package enum Finding: Hashable, Sendable {
         /// Not known yet: look again after this time.
         case lookAgain(Duration)
         /// The guard has been stopped for this long.
@@ -25,20 +25,20 @@ public struct StallWatch: Sendable {
     }
 
     /// N: the time after the guard's last round until it counts as stopped.
-    public let patience: Duration
+    package let patience: Duration
     /// An overdue guard gets this much more time while we watch, because the whole host or this process may have been
     /// paused.
-    public let confirmation: Duration
+    package let confirmation: Duration
     private var overdue: (round: Instant, lookAt: Instant)?
 
-    public init(granted: Duration, stoppingBudget: Duration) {
+    package init(granted: Duration, stoppingBudget: Duration) {
         let interval: Duration = .nanoseconds(mg_round_interval(granted.nanosecondsClamped))
         patience = max(interval + stoppingBudget / 2, .milliseconds(750))
         confirmation = stoppingBudget / 4
     }
 
     /// Judges the time of the guard's last round.
-    public mutating func look(lastRound: Instant, now: Instant) -> Finding {
+    package mutating func look(lastRound: Instant, now: Instant) -> Finding {
         let due = lastRound + patience - confirmation
         if now < due {
             overdue = nil

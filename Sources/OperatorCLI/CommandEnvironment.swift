@@ -1,41 +1,41 @@
 import AgentConfiguration
-public import ClusterModel
-public import ClusterReports
-public import ConfigurationTree
+package import ClusterModel
+package import ClusterReports
+package import ConfigurationTree
 import PluginInterfaces
 
 /// Everything outside the program that a command uses, so that tests can replace it.
-public struct CommandEnvironment: Sendable {
+package struct CommandEnvironment: Sendable {
     /// Writes to standard output. Removes terminal control characters, because much of the text comes from members and
     /// the store.
-    public var write: @Sendable (String) -> Void
+    package var write: @Sendable (String) -> Void
     /// Writes a line to standard error.
-    public var complain: @Sendable (String) -> Void
+    package var complain: @Sendable (String) -> Void
     /// Shows a prompt and reads a line; nil at the end of the input.
-    public var ask: @Sendable (String) -> String?
+    package var ask: @Sendable (String) -> String?
     /// Like `ask`, but does not show what is typed.
-    public var askSecret: @Sendable (String) -> String? = { _ in nil }
+    package var askSecret: @Sendable (String) -> String? = { _ in nil }
     /// Whether standard output is a terminal.
-    public var isTerminal: Bool
+    package var isTerminal: Bool
     /// The terminal's width; nil if there is no limit.
-    public var width: @Sendable () -> Int?
-    public var variable: @Sendable (String) -> String?
-    public var now: @Sendable () -> WallTime
-    public var sleep: @Sendable (Duration) async throws -> Void
+    package var width: @Sendable () -> Int?
+    package var variable: @Sendable (String) -> String?
+    package var now: @Sendable () -> WallTime
+    package var sleep: @Sendable (Duration) async throws -> Void
     /// Reads a configuration file (or directory) as a tree, merged with the environment variables; nil: these alone.
-    public var readConfiguration: @Sendable (String?) throws -> ConfigurationNode
+    package var readConfiguration: @Sendable (String?) throws -> ConfigurationNode
     /// Reads YAML text; the second argument names its source in error messages.
-    public var readYAML: @Sendable (String, String) throws -> JSONValue
+    package var readYAML: @Sendable (String, String) throws -> JSONValue
     /// Reads a whole file; `-` means standard input.
-    public var readFile: @Sendable (String) throws -> String
+    package var readFile: @Sendable (String) throws -> String
     /// Whether a file exists at this path.
-    public var fileExists: @Sendable (String) -> Bool
+    package var fileExists: @Sendable (String) -> Bool
     /// Opens an editor with a text; nil if the text was not changed or the editor failed.
-    public var edit: @Sendable (String) throws -> String?
-    public var makeAPI: @Sendable (ControlConfiguration) throws -> any ClusterAPI
+    package var edit: @Sendable (String) throws -> String?
+    package var makeAPI: @Sendable (ControlConfiguration) throws -> any ClusterAPI
     /// All errors and warnings about a configuration, and, if requested, about this host. Without a path, the environment
     /// variables are the configuration; so it is for the functions below.
-    public var validate: @Sendable (_ path: String?, _ host: Bool) throws -> [ConfigurationComplaint]
+    package var validate: @Sendable (_ path: String?, _ host: Bool) throws -> [ConfigurationComplaint]
 
     /// Clears the screen; does nothing if standard output is not a terminal.
     var clearScreen: @Sendable () -> Void = {}
@@ -63,12 +63,12 @@ public struct CommandEnvironment: Sendable {
         throw CommandFailure("this program was built without store plugins")
     }
     /// Writes a file atomically, readable only by its owner.
-    public var writeFile: @Sendable (_ path: String, _ text: String) throws -> Void = { path, _ in
+    package var writeFile: @Sendable (_ path: String, _ text: String) throws -> Void = { path, _ in
         throw CommandFailure("cannot write \(path)")
     }
 
     /// The environment that commands use. Tests set their own.
-    @TaskLocal public static var current: CommandEnvironment = .live
+    @TaskLocal package static var current: CommandEnvironment = .live
 
     func writeLine(_ line: String = "") { write(line + "\n") }
 
@@ -98,14 +98,14 @@ struct OpenedStore: Sendable {
 }
 
 /// An error to show to the user. The program exits with `status`.
-public struct CommandFailure: Error, Hashable, Sendable, CustomStringConvertible {
-    public var description: String
+package struct CommandFailure: Error, Hashable, Sendable, CustomStringConvertible {
+    package var description: String
     /// 1: the command failed or was refused; 2: it was called with wrong arguments.
-    public var status: Int32
+    package var status: Int32
 
     static let noLeader = CommandFailure("the cluster has no leader; try again when it has one")
 
-    public init(_ description: String, status: Int32 = 1) {
+    package init(_ description: String, status: Int32 = 1) {
         self.description = description
         self.status = status
     }

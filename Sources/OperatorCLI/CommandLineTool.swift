@@ -1,10 +1,10 @@
-public import ArgumentParser
-public import PluginInterfaces
+package import ArgumentParser
+package import PluginInterfaces
 
 /// The operator's commands, and the function that runs a program made of them.
-public enum CommandLineTool {
+package enum CommandLineTool {
     /// All commands of this module, in the order in which the help shows them.
-    public static let operatorCommands: [any ParsableCommand.Type] = [
+    package static let operatorCommands: [any ParsableCommand.Type] = [
         ListCommand.self, TopologyCommand.self, ExplainCommand.self, HistoryCommand.self, CallbacksCommand.self,
         WaitCommand.self,
         PlanCommand.self, WhatIfCommand.self, SwitchoverCommand.self, FailoverCommand.self,
@@ -20,7 +20,7 @@ public enum CommandLineTool {
     ]
 
     /// Runs a program whose commands know these plugins; see `run(_:arguments:)`.
-    public static func run(
+    package static func run(
         _ root: any ParsableCommand.Type, arguments: [String], plugins: PluginRegistry
     ) async -> Int32 {
         await CommandEnvironment.$current.withValue(.live(plugins: plugins)) {
@@ -30,7 +30,7 @@ public enum CommandLineTool {
 
     /// Runs a program. Exit status: 0 success (help included), 1 failed or refused, 2 wrong arguments. A command can
     /// exit with another status by throwing `ExitCode`.
-    public static func run(_ root: any ParsableCommand.Type, arguments: [String]) async -> Int32 {
+    package static func run(_ root: any ParsableCommand.Type, arguments: [String]) async -> Int32 {
         let environment = CommandEnvironment.current
         var root = root
         var arguments = arguments

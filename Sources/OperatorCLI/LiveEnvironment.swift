@@ -3,14 +3,14 @@ import ClusterModel
 import ClusterReports
 import ConfigurationTree
 import Glibc
-public import PluginInterfaces
+package import PluginInterfaces
 
 extension CommandEnvironment {
     /// The real terminal, files and clocks, without plugins; see `live(plugins:)`.
     static let live = live(plugins: PluginRegistry())
 
     /// The real terminal, files and clocks.
-    public static func live(plugins: PluginRegistry) -> CommandEnvironment {
+    package static func live(plugins: PluginRegistry) -> CommandEnvironment {
         CommandEnvironment(
             write: { text in writeAll(text.printableLines, to: 1) },
             complain: { text in

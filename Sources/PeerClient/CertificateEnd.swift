@@ -1,18 +1,18 @@
-public import ClusterModel
+package import ClusterModel
 import NIOSSL
 
 /// When the certificate in a file expires.
-public struct CertificateEnd: Hashable, Sendable {
+package struct CertificateEnd: Hashable, Sendable {
     private static let longestNotice: Duration = .seconds(14 * 86_400)
 
-    public var end: WallTime
+    package var end: WallTime
     /// The warning starts this long before expiry. A certificate that lasts only days is renewed in time within its last quarter.
     private var notice: Duration
 
     /// Nil if the file cannot be read or has no certificate. Blocks.
     ///
     /// - Parameter isAuthority: whether others are checked with it. Then one certificate that is still valid is enough.
-    public init?(of path: String, isAuthority: Bool) {
+    package init?(of path: String, isAuthority: Bool) {
         guard let found = try? NIOSSLCertificate.fromPEMFile(path) else { return nil }
         // The owner's own comes first; those that have signed it follow.
         let last = isAuthority ? found.max { $0.notValidAfter < $1.notValidAfter } : found.first
@@ -22,7 +22,7 @@ public struct CertificateEnd: Hashable, Sendable {
     }
 
     /// The message to report at the given time; nil if there is no problem.
-    public func complaint(_ path: String, at now: WallTime) -> String? {
+    package func complaint(_ path: String, at now: WallTime) -> String? {
         guard end - now < notice else { return nil }
         return "the certificate \(path) \(end < now ? "expired" : "expires") on \(end.iso8601(fractionDigits: 0))"
     }

@@ -1,20 +1,20 @@
 import AsyncHTTPClient
-public import ClusterModel
+package import ClusterModel
 import NIOCore
 import NIOHTTP1
 import NetworkClients
 import PluginInterfaces
 
 /// A member's answer to `POST /failsafe`.
-public struct FailsafeReply: Hashable, Sendable {
-    public var status: Int
-    public var body: String
+package struct FailsafeReply: Hashable, Sendable {
+    package var status: Int
+    package var body: String
     /// The header `lsn`: the last position that it has received.
-    public var position: LSN?
+    package var position: LSN?
     /// The duration of the grant, from Matriarch's own header; nil from other agents, which grant their `ttl`.
-    public var lasts: Duration?
+    package var lasts: Duration?
 
-    public init(status: Int, body: String, position: LSN? = nil, lasts: Duration? = nil) {
+    package init(status: Int, body: String, position: LSN? = nil, lasts: Duration? = nil) {
         self.status = status
         self.body = body
         self.position = position
@@ -24,10 +24,10 @@ public struct FailsafeReply: Hashable, Sendable {
 
 extension PeerClient {
     /// Matriarch's own header with the duration of a grant, in milliseconds.
-    public static let grantHeader = "matriarch-granted-ms"
+    package static let grantHeader = "matriarch-granted-ms"
 
     /// Asks a member for a failsafe grant, or to refuse further grants. If the connection was just being closed, it asks again, which is harmless.
-    public func postFailsafe(
+    package func postFailsafe(
         _ body: JSONValue, to apiURL: String, path: String = "/failsafe", within limit: Duration
     ) async -> Result<FailsafeReply, PeerError> {
         let deadline = SystemClock.now() + limit

@@ -1,7 +1,7 @@
 import AsyncHTTPClient
-public import ClusterModel
+package import ClusterModel
 import HighAvailability
-public import Logging
+package import Logging
 import NIOCore
 import NIOHTTP1
 import NIOPosix
@@ -15,7 +15,7 @@ import SystemServices
 ///
 /// A process shares one client, which has its own thread. Every call has a deadline and is neither retried nor
 /// redirected.
-public final class PeerClient: Sendable {
+package final class PeerClient: Sendable {
     private static let loops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     /// Streams are read on the client's own thread, so that a heartbeat wakes no other.
     private static let loopExecutor = LoopExecutor(loops.next())
@@ -35,7 +35,7 @@ public final class PeerClient: Sendable {
     private let followers = Followers()
 
     /// Throws if certificates or keys cannot be read.
-    public init(settings: PeerClientSettings = PeerClientSettings(), logger: Logger) throws {
+    package init(settings: PeerClientSettings = PeerClientSettings(), logger: Logger) throws {
         self.credentials = Mutex(Credentials(settings: settings))
         self.logger = logger
         // The idle timeout is below the servers' own, so that no call meets a connection that is being closed.
@@ -45,7 +45,7 @@ public final class PeerClient: Sendable {
 
     /// Uses other credentials and certificates from the next request on. If one cannot be read, throws and changes
     /// nothing.
-    public func use(_ settings: PeerClientSettings) throws {
+    package func use(_ settings: PeerClientSettings) throws {
         let tls = try Self.tls(settings)
         // Refuses a key that does not belong to the certificate.
         _ = try NIOSSLContext(configuration: tls)
@@ -53,7 +53,7 @@ public final class PeerClient: Sendable {
     }
 
     /// A member's status. Ignores the HTTP status: a member that is not the primary answers 503.
-    public func status(
+    package func status(
         of name: String, apiURL: String, within: Duration
     ) async -> Result<PeerStatus, PeerError> {
         let askedAt = SystemClock.now()
@@ -75,7 +75,7 @@ public final class PeerClient: Sendable {
     /// Whether something answers HTTP at this address.
     ///
     /// Any answer counts, except that of the agent instance `own`, which is the caller itself.
-    public func isAlive(apiURL: String, besides own: String = "", within: Duration) async -> Bool {
+    package func isAlive(apiURL: String, besides own: String = "", within: Duration) async -> Bool {
         do throws(PeerError) {
             let url = try PeerURL(apiURL)
             let answer = try await execute(request("GET", url.with(path: "/patroni")), within: within)
@@ -89,7 +89,7 @@ public final class PeerClient: Sendable {
     /// Calls any endpoint of a member's API. The path of `base`, its `api_url`, is replaced.
     ///
     /// A request for protected decisions is repeated with the password if the member asks for it.
-    public func call(
+    package func call(
         method: String, base: String, path: String, body: JSONValue? = nil, within: Duration
     ) async -> Result<(status: Int, body: String), PeerError> {
         do throws(PeerError) {
@@ -125,7 +125,7 @@ public final class PeerClient: Sendable {
     /// The stream lasts until the reader stops or the client shuts down, and keeps only the newest event. Missing
     /// heartbeats are always detected and reported as `.ended`. Ask for the heartbeats themselves only if you need
     /// them: each wakes a thread.
-    public func follow(name: String, apiURL: String, heartbeats: Bool = false) -> AsyncStream<PeerWord> {
+    package func follow(name: String, apiURL: String, heartbeats: Bool = false) -> AsyncStream<PeerWord> {
         let (words, continuation) = AsyncStream.makeStream(of: PeerWord.self, bufferingPolicy: .bufferingNewest(16))
         let follower = PeerFollower(
             name: name, apiURL: apiURL,
@@ -150,7 +150,7 @@ public final class PeerClient: Sendable {
     /// Ends all streams and connections. The client cannot be used afterwards.
     ///
     /// Takes only a moment: a connection attempt to a host that is down ends later.
-    public func shutdown() async {
+    package func shutdown() async {
         for task in followers.close() {
             task.cancel()
             await task.value

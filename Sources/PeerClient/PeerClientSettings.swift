@@ -1,29 +1,29 @@
 /// How to call other members: the `ctl` section, completed from `restapi`.
-public struct PeerClientSettings: Hashable, Sendable {
+package struct PeerClientSettings: Hashable, Sendable {
     /// How to verify a server's certificate.
-    public enum Verification: Hashable, Sendable {
+    package enum Verification: Hashable, Sendable {
         case none
         /// It must be signed by the CA; the host name is not checked.
         case chain
         case chainAndHost
     }
 
-    public var username: String?
+    package var username: String?
     /// Never shown.
-    public var password: String?
-    public var certificatePath: String?
-    public var keyPath: String?
-    public var keyPassword: String?
+    package var password: String?
+    package var certificatePath: String?
+    package var keyPath: String?
+    package var keyPassword: String?
     /// The CA that signs the servers' certificates; nil means the system's CAs.
-    public var caPath: String?
-    public var verification: Verification
+    package var caPath: String?
+    package var verification: Verification
     /// Whether to send the password to a member that requires it for reading its decisions (`restapi.protect_decisions`).
-    public var readsProtectedDecisions = false
+    package var readsProtectedDecisions = false
     /// Who makes the changes, and why, for the members' logs.
-    public var operatorName: String?
-    public var reason: String?
+    package var operatorName: String?
+    package var reason: String?
 
-    public init(
+    package init(
         username: String? = nil, password: String? = nil, certificatePath: String? = nil, keyPath: String? = nil,
         keyPassword: String? = nil, caPath: String? = nil, verification: Verification = .none
     ) {
@@ -38,7 +38,7 @@ public struct PeerClientSettings: Hashable, Sendable {
 
     /// The verification for calls between agents: the CA, if a CA or a client certificate is configured, and not
     /// `insecure`.
-    public func betweenAgents(insecure: Bool) -> PeerClientSettings {
+    package func betweenAgents(insecure: Bool) -> PeerClientSettings {
         var result = self
         result.verification = insecure || certificatePath == nil && caPath == nil ? .none : .chain
         return result
@@ -46,7 +46,7 @@ public struct PeerClientSettings: Hashable, Sendable {
 
     /// The verification for an operator's calls: CA and host name, unless `insecure`. An operator's configuration file need
     /// not say whether the members protect their decisions.
-    public func forOperator(insecure: Bool) -> PeerClientSettings {
+    package func forOperator(insecure: Bool) -> PeerClientSettings {
         var result = self
         result.verification = insecure ? .none : .chainAndHost
         result.readsProtectedDecisions = true
@@ -55,9 +55,9 @@ public struct PeerClientSettings: Hashable, Sendable {
 }
 
 extension PeerClientSettings: CustomStringConvertible, CustomReflectable {
-    public var description: String {
+    package var description: String {
         "PeerClientSettings(username: \(username ?? "none"), verification: \(verification))"
     }
 
-    public var customMirror: Mirror { Mirror(self, children: ["description": description]) }
+    package var customMirror: Mirror { Mirror(self, children: ["description": description]) }
 }

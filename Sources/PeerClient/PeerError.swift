@@ -1,5 +1,5 @@
 /// Why a call to a member failed. Contains no credentials.
-public enum PeerError: Error, Hashable, Sendable, CustomStringConvertible {
+package enum PeerError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The member's `api_url` is not an HTTP URL.
     case badURL(String)
     /// The connection failed or was lost.
@@ -10,7 +10,7 @@ public enum PeerError: Error, Hashable, Sendable, CustomStringConvertible {
     case badAnswer(String)
     case shutDown
 
-    public var description: String {
+    package var description: String {
         switch self {
         case .badURL(let text): "'\(text)' is not an HTTP URL"
         case .unreachable(let text): text

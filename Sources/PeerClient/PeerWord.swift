@@ -1,7 +1,7 @@
-public import ClusterModel
+package import ClusterModel
 
 /// An event from a followed member.
-public enum PeerWord: Hashable, Sendable {
+package enum PeerWord: Hashable, Sendable {
     /// The member's status, at first and after each change.
     case status(PeerStatus)
     /// A heartbeat without changes. Sent only if requested.

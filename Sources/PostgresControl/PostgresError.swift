@@ -1,6 +1,6 @@
 /// An error between the agent and a PostgreSQL server. Never contains a password.
-public struct PostgresError: Error, Hashable, Sendable, CustomStringConvertible {
-    public enum Kind: String, Hashable, Sendable {
+package struct PostgresError: Error, Hashable, Sendable, CustomStringConvertible {
+    package enum Kind: String, Hashable, Sendable {
         /// There is no answer at this address.
         case unreachable
         /// The server does not accept connections now: it is starting up, shutting down or in recovery.
@@ -25,16 +25,16 @@ public struct PostgresError: Error, Hashable, Sendable, CustomStringConvertible 
         case refused
     }
 
-    public var kind: Kind
+    package var kind: Kind
     /// What was attempted, what happened, and how to fix it.
-    public var message: String
-    public var sqlState: String?
+    package var message: String
+    package var sqlState: String?
 
-    public init(_ kind: Kind, _ message: String, sqlState: String? = nil) {
+    package init(_ kind: Kind, _ message: String, sqlState: String? = nil) {
         self.kind = kind
         self.message = message
         self.sqlState = sqlState
     }
 
-    public var description: String { sqlState.map { "\(message) (SQLSTATE \($0))" } ?? message }
+    package var description: String { sqlState.map { "\(message) (SQLSTATE \($0))" } ?? message }
 }

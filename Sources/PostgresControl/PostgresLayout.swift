@@ -2,27 +2,27 @@ import Glibc
 import SystemServices
 
 /// A text that is never printed: its description and mirror are hidden.
-public struct Password: Hashable, Sendable, CustomStringConvertible, CustomDebugStringConvertible, CustomReflectable {
+package struct Password: Hashable, Sendable, CustomStringConvertible, CustomDebugStringConvertible, CustomReflectable {
     private let text: String
 
-    public init(_ text: String) {
+    package init(_ text: String) {
         self.text = text
     }
 
     /// The text itself; use it only where it is needed.
-    public func reveal() -> String { text }
+    package func reveal() -> String { text }
 
-    public var description: String { "<hidden>" }
-    public var debugDescription: String { "<hidden>" }
-    public var customMirror: Mirror { Mirror(self, children: EmptyCollection<Mirror.Child>()) }
+    package var description: String { "<hidden>" }
+    package var debugDescription: String { "<hidden>" }
+    package var customMirror: Mirror { Mirror(self, children: EmptyCollection<Mirror.Child>()) }
 }
 
 /// A PostgreSQL setting or libpq connection option.
-public struct ServerSetting: Hashable, Sendable {
-    public var name: String
-    public var value: String
+package struct ServerSetting: Hashable, Sendable {
+    package var name: String
+    package var value: String
 
-    public init(_ name: String, _ value: String) {
+    package init(_ name: String, _ value: String) {
         self.name = name
         self.value = value
     }
@@ -32,17 +32,17 @@ public struct ServerSetting: Hashable, Sendable {
 }
 
 /// How a role connects.
-public struct RoleLogin: Hashable, Sendable {
-    public var user: String
-    public var password: Password?
+package struct RoleLogin: Hashable, Sendable {
+    package var user: String
+    package var password: Password?
     /// libpq's options, such as `sslmode` and `sslcert`, without passwords.
-    public var options: [ServerSetting]
-    public var sslPassword: Password?
+    package var options: [ServerSetting]
+    package var sslPassword: Password?
     /// The logins that were configured before, the newest first. They are used while the server refuses this one: an operator
     /// changes a password in PostgreSQL and in each member's file, one after the other.
-    public var older: [RoleLogin] = []
+    package var older: [RoleLogin] = []
 
-    public init(
+    package init(
         user: String, password: Password? = nil, options: [ServerSetting] = [], sslPassword: Password? = nil
     ) {
         self.user = user
@@ -62,7 +62,7 @@ public struct RoleLogin: Hashable, Sendable {
 }
 
 /// Where a server listens.
-public enum ListeningScope: Hashable, Sendable {
+package enum ListeningScope: Hashable, Sendable {
     /// As configured.
     case configured
     /// Only on a Unix socket in a private directory (mode 0700) with its own `pg_hba.conf`, so that no other user can
@@ -71,77 +71,77 @@ public enum ListeningScope: Hashable, Sendable {
 }
 
 /// The configuration of a PostgreSQL server, as far as this module needs it.
-public struct PostgresLayout: Hashable, Sendable {
-    public var dataDirectory: String
+package struct PostgresLayout: Hashable, Sendable {
+    package var dataDirectory: String
     /// The directory of `postgresql.conf` and related files; by default the data directory.
-    public var configDirectory: String
+    package var configDirectory: String
     /// If nil, programs are found in PATH.
-    public var binDirectory: String?
+    package var binDirectory: String?
     /// Alternative names of programs, by their usual name.
-    public var binaryNames: [String: String] = [:]
+    package var binaryNames: [String: String] = [:]
     /// The value of `listen_addresses`.
-    public var listenAddresses = "127.0.0.1"
-    public var port = 5432
+    package var listenAddresses = "127.0.0.1"
+    package var port = 5432
     /// The address published to other members.
-    public var connectHost = "127.0.0.1"
-    public var connectPort = 5432
-    public var useUnixSocket = false
+    package var connectHost = "127.0.0.1"
+    package var connectPort = 5432
+    package var useUnixSocket = false
     /// The same for connections with the replication protocol.
-    public var useUnixSocketForReplication = false
+    package var useUnixSocketForReplication = false
     /// The parameter `unix_socket_directories`, if set.
-    public var unixSocketDirectories: String?
-    public var database = "postgres"
+    package var unixSocketDirectories: String?
+    package var database = "postgres"
     /// The scope, which becomes `cluster_name`.
-    public var clusterName: String
-    public var memberName: String
+    package var clusterName: String
+    package var memberName: String
     /// The agent's REST API. The server reports it as a setting, so that another site can find this one's agents.
-    public var apiURL: String?
+    package var apiURL: String?
     static let apiSetting = "matriarch.api_url"
-    public var stateDirectory: String
+    package var stateDirectory: String
     /// libpq's password file, in which this module keeps the passwords of its roles.
-    public var passfile: String
+    package var passfile: String
     /// The other servers to which this member may have to log in with that file.
-    public var otherServers: [ServerEndpoint] = []
-    public var superuser = RoleLogin(user: "postgres")
-    public var replication = RoleLogin(user: "replicator")
+    package var otherServers: [ServerEndpoint] = []
+    package var superuser = RoleLogin(user: "postgres")
+    package var replication = RoleLogin(user: "replicator")
     /// If nil, the superuser is used.
-    public var rewind: RoleLogin?
+    package var rewind: RoleLogin?
     /// The effective parameters for all roles, without the controlled ones.
-    public var parameters: [ServerSetting] = []
+    package var parameters: [ServerSetting] = []
     /// What applies if neither the included file nor the configuration sets it.
-    public var defaults: [ServerSetting] = []
+    package var defaults: [ServerSetting] = []
     /// What differs by role (`parameters_primary`, `pg_hba_replica` and the like).
-    public struct Overrides: Hashable, Sendable {
+    package struct Overrides: Hashable, Sendable {
         /// They take precedence over those for all roles.
-        public var parameters: [ServerSetting] = []
+        package var parameters: [ServerSetting] = []
         /// They replace those for all roles.
-        public var hbaLines: [String]?
-        public var identLines: [String]?
+        package var hbaLines: [String]?
+        package var identLines: [String]?
 
-        public init() {}
+        package init() {}
     }
-    public var asPrimary: Overrides?
-    public var asReplica: Overrides?
-    public var asStandbyLeader: Overrides?
+    package var asPrimary: Overrides?
+    package var asReplica: Overrides?
+    package var asStandbyLeader: Overrides?
     /// Parameters that are also passed on the command line, such as `max_connections`. Without `listen_addresses`,
     /// `port` and `cluster_name`, which follow from the fields above.
-    public var controlledParameters: [ServerSetting] = []
+    package var controlledParameters: [ServerSetting] = []
     /// The whole content of pg_hba.conf; if nil, the file is not changed.
-    public var hbaLines: [String]?
-    public var identLines: [String]?
+    package var hbaLines: [String]?
+    package var identLines: [String]?
     /// The file to include instead of `<base>.base.conf`.
-    public var customConf: String?
-    public var configBaseName = "postgresql"
+    package var customConf: String?
+    package var configBaseName = "postgresql"
     /// The user's settings for standbys (`restore_command`, `recovery_min_apply_delay`).
-    public var recoveryConf: [ServerSetting] = []
+    package var recoveryConf: [ServerSetting] = []
     /// Whether standbys keep copies of logical slots. The primary then has to know which old rows the copies need.
-    public var copiesLogicalSlots = false
+    package var copiesLogicalSlots = false
     /// What the next start gets on its command line, where it counts more than any file.
-    public var startOverrides: [ServerSetting] = []
-    public var usePgRewind = false
-    public var pgCtlTimeout: Duration = .seconds(60)
+    package var startOverrides: [ServerSetting] = []
+    package var usePgRewind = false
+    package var pgCtlTimeout: Duration = .seconds(60)
 
-    public init(dataDirectory: String, stateDirectory: String, clusterName: String, memberName: String) {
+    package init(dataDirectory: String, stateDirectory: String, clusterName: String, memberName: String) {
         self.dataDirectory = dataDirectory
         self.configDirectory = dataDirectory
         self.clusterName = clusterName
@@ -171,21 +171,21 @@ public struct PostgresLayout: Hashable, Sendable {
     private static let mostServers = 200
 
     /// Keeps the logins that a change of the configuration replaces, for servers that do not accept the new ones yet.
-    public mutating func keepLogins(of before: PostgresLayout) {
+    package mutating func keepLogins(of before: PostgresLayout) {
         superuser.older = superuser.kept(from: before.superuser)
         replication.older = replication.kept(from: before.replication)
         if let old = before.rewind, let logins = rewind?.kept(from: old) { rewind?.older = logins }
     }
 
     /// The path or name that starts a program: `program("pg_rewind")`.
-    public func program(_ name: String) -> String {
+    package func program(_ name: String) -> String {
         let file = binaryNames[name] ?? name
         guard let binDirectory, !file.contains("/") else { return file }
         return binDirectory.hasSuffix("/") ? binDirectory + file : binDirectory + "/" + file
     }
 
     /// The program's absolute path, from PATH if no directory is configured; nil if it does not exist.
-    public func programPath(_ name: String) -> String? {
+    package func programPath(_ name: String) -> String? {
         let file = program(name)
         if file.contains("/") { return access(file, X_OK) == 0 ? file : nil }
         let path = getenv("PATH").map { String(cString: $0) } ?? "/usr/local/bin:/usr/bin:/bin"
@@ -196,7 +196,7 @@ public struct PostgresLayout: Hashable, Sendable {
     }
 
     /// How to connect to the local server while it listens in the given way.
-    public func endpoint(_ scope: ListeningScope = .configured, isReplication: Bool = false) -> ServerEndpoint {
+    package func endpoint(_ scope: ListeningScope = .configured, isReplication: Bool = false) -> ServerEndpoint {
         if case .privateSocket(let directory) = scope { return ServerEndpoint(host: directory, port: port) }
         var endpoint = ServerEndpoint(host: localAddress, port: port)
         if isReplication ? useUnixSocketForReplication : useUnixSocket {
@@ -214,7 +214,7 @@ public struct PostgresLayout: Hashable, Sendable {
     ///
     /// PostgreSQL takes another port, other addresses and other socket directories only when it starts. Until then it is
     /// reached at the old ones, whatever is configured.
-    public func listening(as running: PostmasterFile?) -> PostgresLayout {
+    package func listening(as running: PostmasterFile?) -> PostgresLayout {
         guard let running, let port = running.port else { return self }
         var layout = self
         layout.port = port
@@ -256,20 +256,20 @@ public struct PostgresLayout: Hashable, Sendable {
         }
     }
 
-    public var mainConfigFile: String { configDirectory + "/" + configBaseName + ".conf" }
-    public var baseConfigFile: String { configDirectory + "/" + configBaseName + ".base.conf" }
+    package var mainConfigFile: String { configDirectory + "/" + configBaseName + ".conf" }
+    package var baseConfigFile: String { configDirectory + "/" + configBaseName + ".base.conf" }
 
     /// The role that pg_rewind uses.
-    public var rewindLogin: RoleLogin { rewind ?? superuser }
+    package var rewindLogin: RoleLogin { rewind ?? superuser }
 
     /// The parameters that operators have configured, for all roles. A name may occur several times.
-    public var configuredParameters: [ServerSetting] {
+    package var configuredParameters: [ServerSetting] {
         let overrides = [asPrimary, asReplica, asStandbyLeader].flatMap { $0?.parameters ?? [] }
         return parameters + overrides + recoveryConf + controlledParameters
     }
 
     /// The effective value of a parameter, wherever it is configured.
-    public func parameter(_ name: String) -> String? {
+    package func parameter(_ name: String) -> String? {
         (parameters + controlledParameters).last { $0.name.lowercased() == name.lowercased() }?.value
     }
 }

@@ -1,5 +1,5 @@
-public import ClusterModel
-public import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 /// The part of the agent that the REST server uses. No call may block.
 ///
@@ -7,7 +7,7 @@ public import HighAvailability
 /// 2. Calls with a deadline return within it, or return nil.
 /// 3. `perform` returns when the request is completed, rejected, or (for scheduled ones) accepted. The server has its
 ///    own timeout: it then answers that the result is unknown, and the request continues.
-public protocol AgentControl: Sendable {
+package protocol AgentControl: Sendable {
     /// The latest status, from memory; never waits.
     func status() -> AgentStatus
 
@@ -56,25 +56,25 @@ public protocol AgentControl: Sendable {
 }
 
 extension AgentControl {
-    public func callbacks() -> CallbackReport { CallbackReport() }
+    package func callbacks() -> CallbackReport { CallbackReport() }
 
-    public func answer(_ question: PageQuestion) async -> JSONObject { ["error": "this agent has no web page"] }
+    package func answer(_ question: PageQuestion) async -> JSONObject { ["error": "this agent has no web page"] }
 
-    public func journal() async -> [JSONValue] { [] }
+    package func journal() async -> [JSONValue] { [] }
 
-    public func keep(_ decision: Decision) {}
+    package func keep(_ decision: Decision) {}
 
-    public func upgradeAgent() async -> OperatorAnswer {
+    package func upgradeAgent() async -> OperatorAnswer {
         OperatorAnswer(.notProcessable, "this agent cannot replace itself")
     }
 
-    public func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer { .off }
+    package func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer { .off }
 
-    public func prepareMigration(_ body: JSONObject) async -> OperatorAnswer {
+    package func prepareMigration(_ body: JSONObject) async -> OperatorAnswer {
         OperatorAnswer(.notProcessable, "this agent does not support store migration")
     }
 
-    public func forgetMigration(_ id: String) async -> OperatorAnswer {
+    package func forgetMigration(_ id: String) async -> OperatorAnswer {
         OperatorAnswer(.notFound, "this member has no prepared migration with this id")
     }
 }

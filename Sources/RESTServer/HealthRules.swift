@@ -1,13 +1,13 @@
-public import ClusterModel
-public import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 /// The HTTP status for load balancers. Pure: no query, no store, no clock.
-public enum HealthRules {
+package enum HealthRules {
     /// The answer to a health check, which is any path that is not another endpoint: 200 or 503.
     ///
     /// A path only needs to contain the word, as with Patroni, so `/my-leader` works too. The order of the words
     /// matters.
-    public static func answer(path: String, query: QueryItems, status: AgentStatus, now: Instant) -> Int {
+    package static func answer(path: String, query: QueryItems, status: AgentStatus, now: Instant) -> Int {
         isHealthy(path: path, query: query, live: LiveStatus(status, now: now)) ? 200 : 503
     }
 
@@ -74,7 +74,7 @@ public enum HealthRules {
     }
 
     /// Whether the agent itself is alive: its state machine runs when it is due.
-    public static func isLive(status: AgentStatus, now: Instant) -> Bool {
+    package static func isLive(status: AgentStatus, now: Instant) -> Bool {
         if status.isPaused { return true }
         let live = LiveStatus(status, now: now)
         let patience = live.role == .primary && live.isRunning ? status.ttl : status.ttl + status.ttl
@@ -82,7 +82,7 @@ public enum HealthRules {
     }
 
     /// Whether the member is ready: it is the leader, or it is streaming with little replication lag.
-    public static func isReady(query: QueryItems, status: AgentStatus, now: Instant) -> Bool {
+    package static func isReady(query: QueryItems, status: AgentStatus, now: Instant) -> Bool {
         let live = LiveStatus(status, now: now)
         if live.holdsLease { return !live.isStalled }
         guard live.isRunning, !live.isUnfitForReads, live.replicationState == .streaming else { return false }

@@ -1,9 +1,9 @@
-public import ClusterModel
-public import HighAvailability
+package import ClusterModel
+package import HighAvailability
 
 /// The text of `GET /metrics`, in Prometheus format. Matriarch's own metrics have their own prefix.
-public enum MetricsDocument {
-    public static func make(
+package enum MetricsDocument {
+    package static func make(
         status: AgentStatus, callbacks: CallbackReport = CallbackReport(), now: Instant
     ) -> String {
         let live = LiveStatus(status, now: now)

@@ -1,7 +1,7 @@
 import ClusterModel
 
 /// The query parameters of a request, percent-decoded. If a name is repeated, the first one counts.
-public struct QueryItems: Hashable, Sendable, ExpressibleByDictionaryLiteral {
+package struct QueryItems: Hashable, Sendable, ExpressibleByDictionaryLiteral {
     private var items: [Item] = []
 
     private struct Item: Hashable, Sendable {
@@ -9,7 +9,7 @@ public struct QueryItems: Hashable, Sendable, ExpressibleByDictionaryLiteral {
         var value: String
     }
 
-    public init(_ text: some StringProtocol = "") {
+    package init(_ text: some StringProtocol = "") {
         for pair in text.split(separator: "&") {
             let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard let name = parts.first else { continue }
@@ -18,11 +18,11 @@ public struct QueryItems: Hashable, Sendable, ExpressibleByDictionaryLiteral {
         }
     }
 
-    public init(dictionaryLiteral elements: (String, String)...) {
+    package init(dictionaryLiteral elements: (String, String)...) {
         items = elements.map { Item(name: $0.0, value: $0.1) }
     }
 
-    public subscript(name: String) -> String? { items.first { $0.name == name }?.value }
+    package subscript(name: String) -> String? { items.first { $0.name == name }?.value }
 
     /// The `tag_<name>` parameters, without this prefix.
     var tags: [(name: String, value: String)] {

@@ -1,10 +1,10 @@
 import Glibc
 import HummingbirdCore
-public import Logging
+package import Logging
 import NIOCore
 import NIOPosix
 import NIOSSL
-public import ServiceLifecycle
+import ServiceLifecycle
 import Synchronization
 import SystemServices
 
@@ -15,7 +15,7 @@ import SystemServices
 ///
 /// `run()` lasts until a graceful shutdown or until its task is cancelled. It throws only if it cannot start to
 /// listen, for example because the port is in use or a certificate is unreadable.
-public final class RESTServer: Service {
+package final class RESTServer: Service {
     private struct State {
         var settings: RESTSettings
         var access: AccessControl
@@ -37,7 +37,7 @@ public final class RESTServer: Service {
     private let onListening: @Sendable (Int) -> Void
 
     /// - Parameter onListening: called with the port each time the server starts to listen.
-    public init(
+    package init(
         settings: RESTSettings, control: any AgentControl, logger: Logger,
         onListening: @escaping @Sendable (Int) -> Void = { _ in }
     ) {
@@ -47,7 +47,7 @@ public final class RESTServer: Service {
         self.onListening = onListening
     }
 
-    public func run() async throws {
+    package func run() async throws {
         let settings = state.withLock { $0.settings }
         contexts.replace(with: try await Self.loadTLS(settings))
         await loadAccess(settings)
@@ -76,7 +76,7 @@ public final class RESTServer: Service {
     /// Applies new settings at once; opens a new listener if the address has changed.
     ///
     /// Returns the error, if any; nothing has changed then.
-    public func apply(_ settings: RESTSettings) async -> String? {
+    package func apply(_ settings: RESTSettings) async -> String? {
         do {
             contexts.replace(with: try await Self.loadTLS(settings))
         } catch {
@@ -95,7 +95,7 @@ public final class RESTServer: Service {
     /// Reloads certificate, key and CAs for new connections.
     ///
     /// Returns the error, if any; the old ones then stay in use.
-    public func reloadCertificates() async -> String? {
+    package func reloadCertificates() async -> String? {
         do {
             contexts.replace(with: try await Self.loadTLS(state.withLock { $0.settings }))
             return nil

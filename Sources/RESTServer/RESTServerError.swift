@@ -1,8 +1,8 @@
 /// Why the REST server cannot run, with advice on how to fix it.
-public struct RESTServerError: Error, Hashable, Sendable, CustomStringConvertible {
-    public var description: String
+package struct RESTServerError: Error, Hashable, Sendable, CustomStringConvertible {
+    package var description: String
 
-    public init(_ description: String) {
+    package init(_ description: String) {
         self.description = description
     }
 }

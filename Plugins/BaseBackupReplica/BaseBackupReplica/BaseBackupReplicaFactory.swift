@@ -1,6 +1,6 @@
 import ChildProcesses
-public import ConfigurationTree
-public import PluginInterfaces
+package import ConfigurationTree
+package import PluginInterfaces
 
 /// Registers the replica creation method `basebackup`, the default.
 ///
@@ -11,8 +11,8 @@ public import PluginInterfaces
 ///   - waldir: /wal/demo
 ///   - tablespace-mapping: /disk2/demo=/disk5/demo
 /// ```
-public struct BaseBackupReplicaFactory: ReplicaFactory {
-    public let name = "basebackup"
+package struct BaseBackupReplicaFactory: ReplicaFactory {
+    package let name = "basebackup"
 
     /// Options that the agent sets itself, and options that do not create a plain data directory.
     static let forbidden: Set<String> = [
@@ -20,11 +20,11 @@ public struct BaseBackupReplicaFactory: ReplicaFactory {
         "password", "target", "incremental", "help",
     ]
 
-    public init() {}
+    package init() {}
 
     /// Never fails: invalid options are ignored, with a warning for each copy, because a new member matters more than
     /// an option.
-    public func makeMethod(_ section: ConfigurationNode?) throws(ConfigurationComplaints)
+    package func makeMethod(_ section: ConfigurationNode?) throws(ConfigurationComplaints)
         -> any ReplicaCreationMethod
     {
         let path = "postgresql.basebackup"

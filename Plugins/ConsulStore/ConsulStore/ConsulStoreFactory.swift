@@ -1,6 +1,6 @@
 import ClusterModel
-public import ConfigurationTree
-public import PluginInterfaces
+package import ConfigurationTree
+package import PluginInterfaces
 
 /// Creates stores from the section `consul:`.
 ///
@@ -11,16 +11,16 @@ public import PluginInterfaces
 ///   cacert: /etc/matriarch/consul-ca.pem
 ///   token: "..."
 /// ```
-public struct ConsulStoreFactory: StoreFactory {
-    public init() {}
+package struct ConsulStoreFactory: StoreFactory {
+    package init() {}
 
-    public var section: String { "consul" }
+    package var section: String { "consul" }
 
-    public func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
+    package func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
         ConsulSettings.read(section, path: self.section).complaints
     }
 
-    public func makeStore(
+    package func makeStore(
         _ section: ConfigurationNode, _ context: PluginContext
     ) throws(ConfigurationComplaints) -> any CoordinationStore {
         let (settings, complaints) = ConsulSettings.read(section, path: self.section)

@@ -1,6 +1,6 @@
 import ClusterModel
-public import Logging
-public import PluginInterfaces
+package import Logging
+package import PluginInterfaces
 
 /// A coordination store in one SQLite file, shared by the processes of **one host**.
 ///
@@ -16,11 +16,11 @@ public import PluginInterfaces
 /// - Changes by other processes are detected with inotify on the log file, and by a check every second.
 /// - A process that is stopped (SIGSTOP) in the middle of a transaction keeps the file locked until it continues or is
 ///   killed. This affects availability but never safety, because the other processes cannot renew their leases either.
-public final class EmbeddedCoordinationStore: CoordinationStore {
+package final class EmbeddedCoordinationStore: CoordinationStore {
     private let engine: EmbeddedEngine
 
     /// The first call opens the file and creates it if necessary; until that succeeds, calls return the error.
-    public convenience init(path: String, root: String, pollInterval: Duration = .seconds(1), logger: Logger) {
+    package convenience init(path: String, root: String, pollInterval: Duration = .seconds(1), logger: Logger) {
         self.init(
             path: path, root: root, pollInterval: pollInterval, bootID: BootIdentity.current, logger: logger)
     }
@@ -31,13 +31,13 @@ public final class EmbeddedCoordinationStore: CoordinationStore {
         engine.start()
     }
 
-    public var limits: StoreLimits {
+    package var limits: StoreLimits {
         StoreLimits(
             bytesPerValue: 1_000_000, bytesPerTransaction: 4_000_000, operationsPerTransaction: 128,
             versionsIncludeCreation: true)
     }
 
-    public func read(
+    package func read(
         _ keys: KeySelection, _ consistency: StoreConsistency, within limit: Duration
     ) async throws(StoreError) -> StoreSnapshot {
         let requestedAt = SystemClock.now()
@@ -56,11 +56,11 @@ public final class EmbeddedCoordinationStore: CoordinationStore {
         return snapshot
     }
 
-    public func readClusters(_ keys: [StoreKey], within limit: Duration) async throws(StoreError) -> [StoredCluster]? {
+    package func readClusters(_ keys: [StoreKey], within limit: Duration) async throws(StoreError) -> [StoredCluster]? {
         StoredCluster.group(try await read(.all, .linearizable, within: limit).entries, keeping: keys)
     }
 
-    public func commit(_ transaction: StoreTransaction, within limit: Duration) async -> CommitOutcome {
+    package func commit(_ transaction: StoreTransaction, within limit: Duration) async -> CommitOutcome {
         if let error = excess(of: transaction) { return .notSent(error) }
         return await engine.perform("a transaction", within: limit) {
             (engine) throws(EmbeddedFailure) -> CommitOutcome in
@@ -90,15 +90,15 @@ public final class EmbeddedCoordinationStore: CoordinationStore {
         return nil
     }
 
-    public func signals() -> AsyncStream<StoreSignal> { engine.signals() }
+    package func signals() -> AsyncStream<StoreSignal> { engine.signals() }
 
-    public func openSession(
+    package func openSession(
         _ request: SessionRequest, within limit: Duration
     ) async throws(StoreError) -> any StoreSession {
         try await EmbeddedSession.open(request, within: limit, on: engine)
     }
 
-    public func findings(within: Duration) async -> [StoreFinding] {
+    package func findings(within: Duration) async -> [StoreFinding] {
         [
             StoreFinding(
                 .warning, "the embedded store is a file on this host, so members on other hosts cannot join",
@@ -107,5 +107,5 @@ public final class EmbeddedCoordinationStore: CoordinationStore {
     }
 
     /// Open sessions are left to expire, or to be resumed by the next process.
-    public func close() async { await engine.stop() }
+    package func close() async { await engine.stop() }
 }

@@ -1,7 +1,7 @@
 import ClusterModel
-public import ConfigurationTree
+package import ConfigurationTree
 import Glibc
-public import PluginInterfaces
+package import PluginInterfaces
 
 /// Creates embedded stores from the section `embedded:`.
 ///
@@ -12,18 +12,18 @@ public import PluginInterfaces
 /// ```
 ///
 /// Only for processes of one host.
-public struct EmbeddedStoreFactory: StoreFactory {
-    public let section = "embedded"
+package struct EmbeddedStoreFactory: StoreFactory {
+    package let section = "embedded"
 
-    public init() {}
+    package init() {}
 
     static let pollBounds = 0.1...60.0
 
-    public func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
+    package func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
         read(section).complaints
     }
 
-    public func makeStore(
+    package func makeStore(
         _ section: ConfigurationNode, _ context: PluginContext
     ) throws(ConfigurationComplaints) -> any CoordinationStore {
         let (path, pollInterval, complaints) = read(section)
@@ -33,7 +33,7 @@ public struct EmbeddedStoreFactory: StoreFactory {
             path: path, root: context.root, pollInterval: pollInterval, logger: context.logger)
     }
 
-    public func isMissing(_ section: ConfigurationNode) throws(StoreError) -> Bool {
+    package func isMissing(_ section: ConfigurationNode) throws(StoreError) -> Bool {
         guard let path = read(section).path else { return false }
         return try EmbeddedFile(path: path).isMissing()
     }

@@ -1,6 +1,6 @@
 import ClusterModel
-public import ConfigurationTree
-public import PluginInterfaces
+package import ConfigurationTree
+package import PluginInterfaces
 
 /// Creates stores from the section `etcd3:`.
 ///
@@ -12,16 +12,16 @@ public import PluginInterfaces
 ///   username: matriarch
 ///   password: "secret"
 /// ```
-public struct EtcdStoreFactory: StoreFactory {
-    public init() {}
+package struct EtcdStoreFactory: StoreFactory {
+    package init() {}
 
-    public var section: String { "etcd3" }
+    package var section: String { "etcd3" }
 
-    public func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
+    package func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
         EtcdSettings.read(section, path: self.section).complaints
     }
 
-    public func makeStore(
+    package func makeStore(
         _ section: ConfigurationNode, _ context: PluginContext
     ) throws(ConfigurationComplaints) -> any CoordinationStore {
         let (settings, complaints) = EtcdSettings.read(section, path: self.section)

@@ -1,7 +1,7 @@
 import ChildProcesses
-public import ConfigurationTree
+package import ConfigurationTree
 import Logging
-public import PluginInterfaces
+package import PluginInterfaces
 
 /// Registers `bootstrap.method: initdb`, the default.
 ///
@@ -13,15 +13,15 @@ public import PluginInterfaces
 /// ```
 /// By default, connections require a password (`auth`, `auth-local`, `auth-host`), because initdb's own default lets
 /// every local user connect without one.
-public struct InitDBBootstrapFactory: BootstrapFactory {
-    public let name = "initdb"
+package struct InitDBBootstrapFactory: BootstrapFactory {
+    package let name = "initdb"
 
     /// Options that the agent sets itself, and options that do not create a usable data directory.
     static let forbidden: Set<String> = ["pgdata", "nosync", "pwfile", "sync-only", "version"]
 
-    public init() {}
+    package init() {}
 
-    public func makeMethod(_ section: ConfigurationNode?) throws(ConfigurationComplaints) -> any BootstrapMethod {
+    package func makeMethod(_ section: ConfigurationNode?) throws(ConfigurationComplaints) -> any BootstrapMethod {
         InitDBBootstrap(
             options: try CommandOptions(section, path: "bootstrap.initdb", tool: "initdb", forbidden: Self.forbidden))
     }

@@ -1,6 +1,6 @@
 import ChildProcesses
-public import ConfigurationTree
-public import PluginInterfaces
+package import ConfigurationTree
+package import PluginInterfaces
 
 /// Creates the handler for `postgresql.callbacks`: a command line for each of the five actions.
 ///
@@ -11,12 +11,12 @@ public import PluginInterfaces
 /// ```
 /// `timeout` limits each callback: seconds, or with a unit (`90s`, `5min`); 0 means no limit. The default is 5
 /// minutes. The agent itself uses `newer_event_waits` and `retries`.
-public struct ScriptCallbackFactory: CallbackFactory {
-    public static let defaultTimeout: Duration = .seconds(300)
+package struct ScriptCallbackFactory: CallbackFactory {
+    package static let defaultTimeout: Duration = .seconds(300)
 
-    public init() {}
+    package init() {}
 
-    public func makeHandler(_ section: ConfigurationNode?) throws(ConfigurationComplaints) -> (any CallbackHandler)? {
+    package func makeHandler(_ section: ConfigurationNode?) throws(ConfigurationComplaints) -> (any CallbackHandler)? {
         let path = "postgresql.callbacks"
         guard let section else { return nil }
         var complaints: [ConfigurationComplaint] = []

@@ -1,12 +1,12 @@
-public import ConfigurationTree
-public import PluginInterfaces
+package import ConfigurationTree
+package import PluginInterfaces
 
 /// Creates bootstrap and replica creation methods from sections with a `command:`.
-public struct ScriptCommandFactory: CommandFactory {
-    public init() {}
+package struct ScriptCommandFactory: CommandFactory {
+    package init() {}
 
     /// `bootstrap.<name>`; `command` is required.
-    public func makeBootstrapMethod(name: String, _ section: ConfigurationNode?) throws(ConfigurationComplaints)
+    package func makeBootstrapMethod(name: String, _ section: ConfigurationNode?) throws(ConfigurationComplaints)
         -> any BootstrapMethod
     {
         let path = "bootstrap.\(name)"
@@ -23,7 +23,7 @@ public struct ScriptCommandFactory: CommandFactory {
     }
 
     /// `postgresql.<name>`; without `command`, the method's name is the command.
-    public func makeReplicaMethod(name: String, _ section: ConfigurationNode?) throws(ConfigurationComplaints)
+    package func makeReplicaMethod(name: String, _ section: ConfigurationNode?) throws(ConfigurationComplaints)
         -> any ReplicaCreationMethod
     {
         ScriptReplica(

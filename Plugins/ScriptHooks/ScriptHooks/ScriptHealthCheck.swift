@@ -1,7 +1,7 @@
 import ChildProcesses
 import ClusterModel
-public import ConfigurationTree
-public import PluginInterfaces
+package import ConfigurationTree
+package import PluginInterfaces
 
 /// Creates the health check for `health_check.command`. It is the method that is used if no other is named.
 ///
@@ -9,13 +9,13 @@ public import PluginInterfaces
 /// health_check:
 ///   command: pg_isready --quiet --port 6432
 /// ```
-public struct ScriptHealthCheckFactory: HealthCheckFactory {
+package struct ScriptHealthCheckFactory: HealthCheckFactory {
     /// The section with this name is the command line itself.
-    public let name = "command"
+    package let name = "command"
 
-    public init() {}
+    package init() {}
 
-    public func makeCheck(_ section: ConfigurationNode?) throws(ConfigurationComplaints) -> any HealthCheck {
+    package func makeCheck(_ section: ConfigurationNode?) throws(ConfigurationComplaints) -> any HealthCheck {
         let path = "health_check.command"
         let mark = section?.mark ?? SourceMark(source: "configuration")
         guard let line = section?.text else {

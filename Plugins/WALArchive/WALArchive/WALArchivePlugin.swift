@@ -1,30 +1,30 @@
 import ClusterModel
-public import ConfigurationTree
+package import ConfigurationTree
 import Glibc
-public import PluginInterfaces
+package import PluginInterfaces
 
 /// The archive that comes with Matriarch: a directory, or a pair of commands. The section is `wal_archive`.
-public struct WALArchivePlugin: WALArchiveFactory {
-    public init() {}
+package struct WALArchivePlugin: WALArchiveFactory {
+    package init() {}
 
-    public func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
+    package func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
         ArchiveSettings.read(section).complaints
     }
 
-    public func makeArchive(
+    package func makeArchive(
         _ section: ConfigurationNode, scope: String,
         run: @escaping @Sendable (PluginCommand, (@Sendable (String) -> Void)?) async -> CommandEnd
     ) throws(ConfigurationComplaints) -> any WALArchive {
         try archive(section, scope, run)
     }
 
-    public func makeBootstrapMethod(
+    package func makeBootstrapMethod(
         _ archive: ConfigurationNode, scope: String, _ section: ConfigurationNode?, fetchCommand: String
     ) throws(ConfigurationComplaints) -> any BootstrapMethod {
         try RestoredCluster(self.archive(archive, scope), scope: scope, section, fetchCommand: fetchCommand)
     }
 
-    public func makeReplicaMethod(
+    package func makeReplicaMethod(
         _ archive: ConfigurationNode, scope: String
     ) throws(ConfigurationComplaints) -> any ReplicaCreationMethod {
         RestoredReplica(archive: try self.archive(archive, scope))

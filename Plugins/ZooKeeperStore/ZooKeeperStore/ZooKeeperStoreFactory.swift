@@ -1,7 +1,7 @@
 #if ZooKeeper
     import ClusterModel
-    public import ConfigurationTree
-    public import PluginInterfaces
+    package import ConfigurationTree
+    package import PluginInterfaces
 
     /// Creates stores from the section `zookeeper:`.
     ///
@@ -13,12 +13,12 @@
     ///   auth_data: {digest: "user:password"}
     ///   tick_time: 2000                      # the servers' own, in milliseconds
     /// ```
-    public struct ZooKeeperStoreFactory: StoreFactory {
-        public init() {}
+    package struct ZooKeeperStoreFactory: StoreFactory {
+        package init() {}
 
-        public var section: String { "zookeeper" }
+        package var section: String { "zookeeper" }
 
-        public func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
+        package func check(_ section: ConfigurationNode) -> [ConfigurationComplaint] {
             var (settings, complaints) = ZooKeeperSettings.read(section, path: self.section)
             do throws(SettingProblem) {
                 if let encryption = settings?.encryption { _ = try EncryptionContext(encryption) }
@@ -32,7 +32,7 @@
             return complaints
         }
 
-        public func makeStore(
+        package func makeStore(
             _ section: ConfigurationNode, _ context: PluginContext
         ) throws(ConfigurationComplaints) -> any CoordinationStore {
             let (settings, complaints) = ZooKeeperSettings.read(section, path: self.section)

@@ -1,39 +1,39 @@
-public import ClusterModel
+package import ClusterModel
 import ClusterStore
-public import HighAvailability
+package import HighAvailability
 import PluginInterfaces
 import PostgresControl
 
 extension Agent {
     /// The newest status, from memory.
-    public nonisolated var status: AgentStatus { shared.status }
+    package nonisolated var status: AgentStatus { shared.status }
 
     /// The callbacks, from memory.
-    public nonisolated var callbackReport: CallbackReport { callbacks.report }
+    package nonisolated var callbackReport: CallbackReport { callbacks.report }
 
-    public nonisolated func statusChanges() -> AsyncStream<Void> { shared.changes() }
+    package nonisolated func statusChanges() -> AsyncStream<Void> { shared.changes() }
 
     /// Sends an operator's request to the state machine and waits for the result.
-    public nonisolated func perform(_ request: OperatorRequest) async -> OperatorAnswer {
+    package nonisolated func perform(_ request: OperatorRequest) async -> OperatorAnswer {
         if let refusal = await parameterRefusal(request) { return refusal }
         let yield = self.yield
         return await shared.ask { yield(.asked($0, request)) }
     }
 
     /// Sends a leader's failsafe request to the state machine. Does not access the store or PostgreSQL.
-    public nonisolated func grant(_ request: GrantRequest) async -> GrantAnswer {
+    package nonisolated func grant(_ request: GrantRequest) async -> GrantAnswer {
         let yield = self.yield
         return await shared.askGrant { yield(.grantAsked($0, request)) }
     }
 
     /// Answers a candidate's request that this member refuse further failsafe grants to the last leader.
-    public nonisolated func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer {
+    package nonisolated func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer {
         let yield = self.yield
         return await shared.askGrant { yield(.turnAwayAsked($0, request)) }
     }
 
     /// Takes a new sample of PostgreSQL, which the state machine sees too.
-    public func freshSample(within limit: Duration) async -> PostgresSample? {
+    package func freshSample(within limit: Duration) async -> PostgresSample? {
         guard machine.duties.maySample, let monitor else { return nil }
         guard case .success(let sample) = await monitor.sample(within: limit) else { return nil }
         yield(.sample(sample))
@@ -41,14 +41,14 @@ extension Agent {
     }
 
     /// Reads the store now.
-    public func freshView(within limit: Duration) async -> ClusterView? {
+    package func freshView(within limit: Duration) async -> ClusterView? {
         try? await current.cluster.read(.linearizable, within: limit)
     }
 }
 
 extension Agent {
     /// An essential part has failed: the agent exits with status 1.
-    public nonisolated func fail(_ why: String) {
+    package nonisolated func fail(_ why: String) {
         yield(.failed(why))
     }
 }

@@ -1,8 +1,8 @@
-public import HighAvailability
+package import HighAvailability
 import Synchronization
 
 /// What other threads can use: the latest status, and requests that wait for an answer.
-public final class AgentShared: Sendable {
+package final class AgentShared: Sendable {
     private struct State {
         var status: AgentStatus
         var watchers: [UInt64: AsyncStream<Void>.Continuation] = [:]
@@ -20,7 +20,7 @@ public final class AgentShared: Sendable {
     }
 
     /// The latest status, without waiting.
-    public var status: AgentStatus { state.withLock { $0.status } }
+    package var status: AgentStatus { state.withLock { $0.status } }
 
     func publish(_ status: AgentStatus, isNews: Bool) {
         let watchers = state.withLock { state in
@@ -31,7 +31,7 @@ public final class AgentShared: Sendable {
     }
 
     /// A signal for each change of the status.
-    public func changes() -> AsyncStream<Void> {
+    package func changes() -> AsyncStream<Void> {
         let (stream, continuation) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         let id = state.withLock { state in
             state.last += 1

@@ -20,7 +20,7 @@ extension Agent {
     /// Uses certificates and keys that have changed on disk. What cannot be used yet is tried again at the next call.
     ///
     /// - Parameter others: has the parts outside the agent do the same; returns why they could not.
-    public func takeRenewals(others: @Sendable () async -> String?) async {
+    package func takeRenewals(others: @Sendable () async -> String?) async {
         await noteCertificateEnds()
         let ofServer = Self.serverParameters.compactMap { inForce.layout.parameter($0) }
         let ofNextStore = next?.migration?.section.renewableFiles ?? []
@@ -64,7 +64,7 @@ extension Agent {
 
     /// While the store does not answer, the reason may be a login that was changed there and in the configuration file. Other
     /// changes of the file wait for a reload.
-    public func takeNewLogin() async {
+    package func takeNewLogin() async {
         guard status.storeSilentSince != nil else { return }
         let name = local.store.name
         let loaded = await loadConfiguration(commandsOlderThan: Self.secretInterval) { $0.path.first == name }

@@ -1,4 +1,4 @@
-public import AgentConfiguration
+package import AgentConfiguration
 import ChildProcesses
 import ClusterModel
 import ClusterStore
@@ -117,7 +117,7 @@ extension Agent {
     /// returned. The member's status reports a failure until a later reload succeeds.
     ///
     /// - Parameter others: has the REST API take the new settings; returns why it could not.
-    public func reload(others: @Sendable () async -> String?) async -> String? {
+    package func reload(others: @Sendable () async -> String?) async -> String? {
         if let errors = await configuring({ await reloadFile() }) {
             noteReload(
                 failure:
@@ -227,7 +227,7 @@ extension Agent {
     }
 
     /// Calls `tell` periodically on the state machine's thread, with the time after which this agent counts as hung.
-    public func showLife(_ tell: @escaping @Sendable (Duration) -> Void) async {
+    package func showLife(_ tell: @escaping @Sendable (Duration) -> Void) async {
         await withTaskExecutorPreference(machineTasks) {
             while !Task.isCancelled {
                 let limit = longestHang
@@ -240,7 +240,7 @@ extension Agent {
     }
 
     /// The settings in effect, for parts outside the agent that are reloaded with it.
-    public var currentSettings: Settings { local }
+    package var currentSettings: Settings { local }
 
     var runner: JobRunner { makeRunner { _ in } }
 

@@ -15,7 +15,7 @@ extension Agent {
     /// Runs until the task is cancelled. The configuration file is not read: its other changes wait for a reload.
     ///
     /// - Parameter others: has the REST API take the new settings; returns why it could not.
-    public func followSecrets(others: @Sendable () async -> String?) async {
+    package func followSecrets(others: @Sendable () async -> String?) async {
         var reported: [String] = []
         while await waitForSecrets(hasProblems: !reported.isEmpty) {
             let problems = await configuring { await takeSecrets(others) }

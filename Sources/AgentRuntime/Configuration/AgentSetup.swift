@@ -1,24 +1,24 @@
-public import AgentConfiguration
+package import AgentConfiguration
 import ChildProcesses
 import ClusterModel
 import ConfigurationTree
 import HighAvailability
 import PeerClient
-public import PluginInterfaces
+package import PluginInterfaces
 import PostgresControl
 
 /// What an agent needs: the checked settings, the plugins, and the sources of the configuration.
-public struct AgentSetup: Sendable {
-    public var settings: Settings
-    public var registry: PluginRegistry
+package struct AgentSetup: Sendable {
+    package var settings: Settings
+    package var registry: PluginRegistry
     /// The configuration's absolute path, for reloads and for commands; nil if there are only environment variables.
-    public var configurationPath: String?
+    package var configurationPath: String?
     /// The environment at the start.
-    public var environment: [String: String]
+    package var environment: [String: String]
     /// The configured `pgpass` is not writable: use the state directory.
     var usesOwnPassfile = false
 
-    public init(
+    package init(
         settings: Settings, registry: PluginRegistry, configurationPath: String?, environment: [String: String]
     ) {
         self.settings = settings
@@ -28,7 +28,7 @@ public struct AgentSetup: Sendable {
     }
 
     /// `/<namespace>/<scope>/` with single slashes.
-    public var root: String {
+    package var root: String {
         "/" + (settings.namespace + "/" + settings.scope).split(separator: "/").joined(separator: "/") + "/"
     }
 

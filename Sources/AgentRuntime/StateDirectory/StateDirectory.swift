@@ -244,10 +244,10 @@ package struct StateLock: Sendable {
 }
 
 /// Why the agent cannot continue, as a message for the operator.
-public struct AgentError: Error, Hashable, Sendable, CustomStringConvertible {
-    public var description: String
+package struct AgentError: Error, Hashable, Sendable, CustomStringConvertible {
+    package var description: String
 
-    public init(_ description: String) {
+    package init(_ description: String) {
         self.description = description
     }
 }

@@ -1,9 +1,9 @@
 import AgentConfiguration
-public import ClusterModel
+package import ClusterModel
 import ClusterStore
 import ConfigurationTree
 import Dispatch
-public import HighAvailability
+package import HighAvailability
 import Logging
 import PluginInterfaces
 import SystemServices
@@ -44,7 +44,7 @@ extension Agent {
     /// Opens the new store of a migration and keeps its section. With `dry_run` it only checks.
     ///
     /// The answer says whether the cluster's keys exist in that store.
-    public nonisolated func prepareMigration(_ body: JSONObject) async -> OperatorAnswer {
+    package nonisolated func prepareMigration(_ body: JSONObject) async -> OperatorAnswer {
         await prepare(migration: body)
     }
 
@@ -162,7 +162,7 @@ extension Agent {
     }
 
     /// Forgets the store of a migration that did not happen.
-    public nonisolated func forgetMigration(_ id: String) async -> OperatorAnswer { await forget(migration: id) }
+    package nonisolated func forgetMigration(_ id: String) async -> OperatorAnswer { await forget(migration: id) }
 
     private func forget(migration id: String) async -> OperatorAnswer {
         let answer = await perform(.forgetMigration(id))

@@ -1,8 +1,8 @@
-public import ClusterModel
+package import ClusterModel
 package import HighAvailability
 
 /// The members' REST API as commands see it. `PeerClient` implements it; tests have their own.
-public protocol ClusterAPI: Sendable {
+package protocol ClusterAPI: Sendable {
     /// Makes one request. `base` is a member's address without path: `http://10.0.0.1:8008`.
     func call(_ method: String, base: String, path: String, body: JSONValue?, within: Duration) async -> APIOutcome
     /// Frees connections.
@@ -10,7 +10,7 @@ public protocol ClusterAPI: Sendable {
 }
 
 /// A member's answer, or the reason why there is none.
-public enum APIOutcome: Hashable, Sendable {
+package enum APIOutcome: Hashable, Sendable {
     case answer(APIAnswer)
     /// The reason, without the address: `connection refused`.
     case unreachable(String)
@@ -22,17 +22,17 @@ public enum APIOutcome: Hashable, Sendable {
 }
 
 /// A member's answer.
-public struct APIAnswer: Hashable, Sendable {
-    public var status: Int
-    public var body: String
+package struct APIAnswer: Hashable, Sendable {
+    package var status: Int
+    package var body: String
 
-    public init(status: Int, body: String) {
+    package init(status: Int, body: String) {
         self.status = status
         self.body = body
     }
 
     /// The body as JSON; nil if it is not JSON.
-    public var json: JSONValue? { try? JSONValue.parse(body) }
+    package var json: JSONValue? { try? JSONValue.parse(body) }
 
     /// The body of an answer with status 200; nil for any other.
     package var document: JSONValue? { status == 200 ? json : nil }

@@ -1,5 +1,5 @@
 import AgentConfiguration
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import ConfigurationTree
@@ -9,8 +9,8 @@ import PluginInterfaces
 import PostgresControl
 
 /// `matriarch backup`: base backups in the WAL archive.
-public struct BackupCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct BackupCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "backup",
         abstract: "Make, list, check and remove base backups in the WAL archive.",
         discussion: """
@@ -27,7 +27,7 @@ public struct BackupCommand: AsyncParsableCommand {
             BackupRehearseCommand.self,
         ])
 
-    public init() {}
+    package init() {}
 }
 
 /// `--keep` and `--keep-for`.

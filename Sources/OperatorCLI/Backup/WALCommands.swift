@@ -1,5 +1,5 @@
 import AgentConfiguration
-public import ArgumentParser
+package import ArgumentParser
 import ChildProcesses
 import ClusterModel
 import ConfigurationTree
@@ -7,8 +7,8 @@ import Glibc
 import PluginInterfaces
 
 /// `matriarch wal`: PostgreSQL's `archive_command` and `restore_command`.
-public struct WALCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct WALCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "wal",
         abstract: "Archive WAL files, and restore them from the archive.",
         discussion: """
@@ -21,7 +21,7 @@ public struct WALCommand: AsyncParsableCommand {
             """,
         subcommands: [WALPushCommand.self, WALFetchCommand.self, WALRedirectCommand.self])
 
-    public init() {}
+    package init() {}
 }
 
 private struct WALOptions: ParsableArguments {

@@ -1,9 +1,9 @@
-public import ArgumentParser
+import ArgumentParser
 import ClusterModel
 import ClusterReports
 
 /// Options that select a cluster and say how to reach its members.
-public struct ConnectionOptions: ParsableArguments, ClusterSelection {
+package struct ConnectionOptions: ParsableArguments, ClusterSelection {
     @Option(
         name: [.customShort("c"), .customLong("config"), .customLong("config-file")],
         help: ArgumentHelp(
@@ -38,9 +38,9 @@ public struct ConnectionOptions: ParsableArguments, ClusterSelection {
     static let reasonHelp = ArgumentHelp(
         "Why you make a change; the member logs it with the request.", valueName: "text")
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws { try refuseGroup() }
+    package func validate() throws { try refuseGroup() }
 }
 
 /// The same, followed by the name of a cluster, as patronictl's commands take it.

@@ -1,12 +1,12 @@
 import AgentConfiguration
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch show-config`: the dynamic configuration.
-public struct ShowConfigCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct ShowConfigCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "show-config",
         abstract: "Show the dynamic configuration, which all members share.",
         discussion: "Settings in a member's own configuration file are not shown.")
@@ -16,9 +16,9 @@ public struct ShowConfigCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format: yaml or json.")
     var format = OutputFormat.yaml
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await cluster.withAccess { access in
             let report = try await access.report()
             let document = JSONValue.object(try await access.dynamicConfiguration(report))
@@ -29,8 +29,8 @@ public struct ShowConfigCommand: AsyncParsableCommand {
 }
 
 /// `matriarch edit-config`: changes the dynamic configuration.
-public struct EditConfigCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct EditConfigCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "edit-config",
         abstract: "Change the dynamic configuration, which all members share.",
         discussion: """
@@ -81,9 +81,9 @@ public struct EditConfigCommand: AsyncParsableCommand {
     @Flag(help: "Only check and show the changes.")
     var dryRun = false
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         if replace != nil, apply != nil || !values.isEmpty || !parameters.isEmpty {
             throw ValidationError("--replace cannot be combined with --apply, --set or --pg")
         }
@@ -93,7 +93,7 @@ public struct EditConfigCommand: AsyncParsableCommand {
         }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         try await cluster.withAccess { try await run($0) }
     }
 

@@ -1,23 +1,23 @@
 import AgentConfiguration
 import ClusterModel
-public import ConfigurationTree
+package import ConfigurationTree
 
 /// How commands reach a cluster: the addresses of the members' APIs, and the credentials.
-public struct ControlConfiguration: Hashable, Sendable {
+package struct ControlConfiguration: Hashable, Sendable {
     /// The cluster's name, if the configuration has one.
-    public var scope: String?
+    package var scope: String?
     /// The addresses to start with; the first member that answers knows the others.
-    public var bases: [String] = []
-    public var username: String?
+    package var bases: [String] = []
+    package var username: String?
     /// Never printed.
-    public var password: String?
+    package var password: String?
     /// Do not verify the servers' certificates.
-    public var isInsecure = false
-    public var caFile: String?
-    public var certificateFile: String?
-    public var keyFile: String?
+    package var isInsecure = false
+    package var caFile: String?
+    package var certificateFile: String?
+    package var keyFile: String?
     /// Never printed.
-    public var keyPassword: String?
+    package var keyPassword: String?
     /// The sources of `password` and `keyPassword`, which are read only when a client is created.
     var unreadPassword: SourcedSecret?
     var unreadKeyPassword: SourcedSecret?
@@ -26,12 +26,12 @@ public struct ControlConfiguration: Hashable, Sendable {
     /// The store that answers if no member does.
     var store: StorePlace?
 
-    public init() {}
+    package init() {}
 
     /// Extracts what commands need from an agent's or an operator's configuration.
     ///
     /// Credentials come from `ctl`, else from `restapi`; so does the CA file.
-    public init(node: ConfigurationNode) {
+    package init(node: ConfigurationNode) {
         scope = node["scope"]?.scalarText
         let api = node["restapi"]
         let control = node["ctl"]

@@ -1,13 +1,13 @@
 import AgentConfiguration
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import Glibc
 import PostgresControl
 
 /// `matriarch generate-config`: a configuration for a server that runs without an agent.
-public struct GenerateConfigCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct GenerateConfigCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "generate-config",
         abstract: "Write a configuration file for a PostgreSQL server that is running on this host.",
         discussion: """
@@ -31,9 +31,9 @@ public struct GenerateConfigCommand: AsyncParsableCommand {
     @Option(help: ArgumentHelp("A superuser (default: $PGUSER, or your own name).", valueName: "role")) var user:
         String?
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         let terminal = CommandEnvironment.current
         let data = DataDirectory(directory).path
         guard let server = Postmaster.running(dataDirectory: data),

@@ -1,10 +1,10 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ConfigurationTree
 
 /// `matriarch settings`: what can be set, and what is.
-public struct SettingsCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct SettingsCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "settings",
         abstract: "Show the settings with their meaning, allowed values and default.",
         discussion: """
@@ -25,9 +25,9 @@ public struct SettingsCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml, tsv or markdown.")
     var format = SettingsFormat.table
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         let environment = CommandEnvironment.current
         var values: SettingsInEffect?
         if connection.isGiven, format != .markdown { values = try await SettingsInEffect(connection) }

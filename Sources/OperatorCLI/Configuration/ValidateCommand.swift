@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import ConfigurationTree
 
 /// `matriarch validate`: reports all errors in a configuration at once.
-public struct ValidateCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct ValidateCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "validate",
         abstract: "Check an agent's configuration file. Changes nothing.",
         discussion: """
@@ -30,9 +30,9 @@ public struct ValidateCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format: table (lines of text), json, yaml or tsv.")
     var format = OutputFormat.table
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         let environment = CommandEnvironment.current
         let path = try options.place(file)
         let name = path ?? AgentFileOptions.variables

@@ -1,10 +1,10 @@
-public import ArgumentParser
+package import ArgumentParser
 import Glibc
 import LocalCluster
 
 /// `matriarch demo`: a cluster of three on this machine, to look at and to break.
-public struct DemoCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct DemoCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "demo",
         abstract: "Run a cluster of three members on this machine, for trying Matriarch.",
         discussion: """
@@ -38,15 +38,15 @@ public struct DemoCommand: AsyncParsableCommand {
     @Option(help: "The directory with PostgreSQL's programs (default: the newest installed).")
     var binDir: String?
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         guard (1...65_500).contains(portBase) else {
             throw ValidationError("--port-base must be a number from 1 to 65500")
         }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         guard geteuid() != 0 else {
             throw CommandFailure("PostgreSQL refuses to run as root: sudo -u postgres matriarch demo")
         }

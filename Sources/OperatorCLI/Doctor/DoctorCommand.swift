@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import PluginInterfaces
 
 /// `matriarch doctor`: checks a host for everything that an agent needs.
-public struct DoctorCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct DoctorCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "doctor",
         abstract:
             "Check whether an agent can run on this host: configuration, files, guard, ports, clock, store, lease.",
@@ -32,13 +32,13 @@ public struct DoctorCommand: AsyncParsableCommand {
     @Flag(name: [.customShort("q"), .customLong("quiet")], help: "Show only warnings and errors.")
     var isQuiet = false
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         if timeout < 1 || timeout > 3600 { throw ValidationError("--timeout: 1 to 3600 seconds") }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         let environment = CommandEnvironment.current
         let path = try options.place(file)
         let name = path ?? AgentFileOptions.variables

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch failover`: makes a member the leader, with or without a current leader.
-public struct FailoverCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct FailoverCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "failover",
         abstract: "Make a member the leader, whether or not there is a healthy leader now.",
         discussion: """
@@ -18,9 +18,9 @@ public struct FailoverCommand: AsyncParsableCommand {
 
     @OptionGroup var options: FailoverOptions
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await options.cluster.withAccess { try await options.run($0) }
     }
 }

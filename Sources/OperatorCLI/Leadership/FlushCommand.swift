@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch flush`: cancels scheduled restarts or the scheduled switchover, or dismisses the warning about a logical slot.
-public struct FlushCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct FlushCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "flush",
         abstract: "Cancel scheduled restarts or a switchover, or dismiss a slot warning.",
         discussion: """
@@ -35,9 +35,9 @@ public struct FlushCommand: AsyncParsableCommand {
     @Flag(help: "Do not ask for confirmation.")
     var force = false
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         guard ["restart", "switchover", "slot-warning"].contains(words.last) else {
             throw ValidationError("specify what to cancel as the last argument: restart or switchover, or slot-warning")
         }
@@ -46,7 +46,7 @@ public struct FlushCommand: AsyncParsableCommand {
         }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         try await ClusterAccess.with(connection, words: words.dropLast()) { access in
             let report = try await access.report()
             // For a switchover too: a wrong name may be that of another cluster.

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch pause`: turns automatic management off.
-public struct PauseCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct PauseCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "pause",
         abstract: "Stop managing the cluster until `resume`: no failover, no start or stop of PostgreSQL.",
         discussion: """
@@ -16,23 +16,23 @@ public struct PauseCommand: AsyncParsableCommand {
 
     @OptionGroup var options: PauseOptions
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await options.set(paused: true)
     }
 }
 
 /// `matriarch resume`: turns automatic management on again.
-public struct ResumeCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct ResumeCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "resume", abstract: "Manage the cluster again after `pause`.")
 
     @OptionGroup var options: PauseOptions
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await options.set(paused: false)
     }
 }

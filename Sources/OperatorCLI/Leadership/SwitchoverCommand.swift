@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch switchover`: makes another member the leader while the cluster is healthy.
-public struct SwitchoverCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct SwitchoverCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "switchover",
         abstract: "Make another member the leader, now or at a given time.",
         discussion: """
@@ -22,9 +22,9 @@ public struct SwitchoverCommand: AsyncParsableCommand {
 
     @OptionGroup var options: SwitchoverOptions
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await options.cluster.withAccess { try await options.run($0) }
     }
 }

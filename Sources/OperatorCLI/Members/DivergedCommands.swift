@@ -1,5 +1,5 @@
 import AgentConfiguration
-public import ArgumentParser
+package import ArgumentParser
 import ChildProcesses
 import ClusterModel
 import ClusterReports
@@ -9,8 +9,8 @@ import PluginInterfaces
 import PostgresControl
 
 /// `matriarch diverged`: data on this host that diverged from the cluster's timeline.
-public struct DivergedCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct DivergedCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "diverged",
         abstract: "Find the writes that a failover lost, in the data that was kept on this host.",
         discussion: """
@@ -26,7 +26,7 @@ public struct DivergedCommand: AsyncParsableCommand {
         subcommands: [DivergedListCommand.self, DivergedShowCommand.self, DivergedRemoveCommand.self],
         defaultSubcommand: DivergedListCommand.self)
 
-    public init() {}
+    package init() {}
 }
 
 /// What the commands need of this host.

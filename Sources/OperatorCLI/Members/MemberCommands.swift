@@ -1,10 +1,10 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// Roles that select members.
-public enum RoleChoice: String, CaseIterable, ExpressibleByArgument, Sendable {
+package enum RoleChoice: String, CaseIterable, ExpressibleByArgument, Sendable {
     case leader, primary
     case standbyLeader = "standby-leader"
     case replica, standby, any
@@ -21,8 +21,8 @@ public enum RoleChoice: String, CaseIterable, ExpressibleByArgument, Sendable {
 }
 
 /// `matriarch restart`: restarts PostgreSQL, not the agents.
-public struct RestartCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct RestartCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "restart",
         abstract: "Restart PostgreSQL on members, now or at a given time.",
         discussion: """
@@ -45,9 +45,9 @@ public struct RestartCommand: AsyncParsableCommand {
 
     @OptionGroup var options: RestartOptions
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await ClusterAccess.with(options.connection, words: options.members) { try await options.run($0) }
     }
 }
@@ -155,8 +155,8 @@ struct RestartOptions: ParsableArguments {
 }
 
 /// `matriarch reload`: the agents read their configuration again.
-public struct ReloadCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct ReloadCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "reload",
         abstract: "Reload the members' configuration files.",
         discussion: """
@@ -175,9 +175,9 @@ public struct ReloadCommand: AsyncParsableCommand {
     @Flag(help: "Do not ask for confirmation.")
     var force = false
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await ClusterAccess.with(connection, words: members) { access in
             let report = try await access.fullReport()
             let chosen = try report.selected(members).filter(role.includes)
@@ -200,8 +200,8 @@ public struct ReloadCommand: AsyncParsableCommand {
 }
 
 /// `matriarch reinit`: removes a replica's data and clones it again.
-public struct ReinitCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct ReinitCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "reinit",
         abstract: "Reinitialize replicas: replace their data with a new base backup.",
         discussion: """
@@ -230,9 +230,9 @@ public struct ReinitCommand: AsyncParsableCommand {
     @Flag(help: "Cancel the reinitialization, and start PostgreSQL with the old data.")
     var cancel = false
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await ClusterAccess.with(connection, words: members) { try await run($0) }
     }
 

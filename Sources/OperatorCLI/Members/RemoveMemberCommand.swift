@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch remove-member`: removes a missing member from the cluster's roster.
-public struct RemoveMemberCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct RemoveMemberCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "remove-member",
         abstract: "Remove a missing member from the cluster, and drop its replication slots.",
         discussion: """
@@ -24,9 +24,9 @@ public struct RemoveMemberCommand: AsyncParsableCommand {
     @Argument(help: "The name of the missing member.")
     var member: String
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await ClusterAccess.with(connection) { access in
             guard let leader = try await access.report().leader else { throw CommandFailure.noLeader }
             let answer = try await access.first(

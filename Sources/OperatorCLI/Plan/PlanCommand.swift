@@ -1,12 +1,12 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 import Simulation
 
 /// `matriarch plan`: what a command would do, without doing it.
-public struct PlanCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct PlanCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "plan",
         abstract: "Show what a switchover, failover or restart would do. Nothing is changed.",
         discussion: """
@@ -17,7 +17,7 @@ public struct PlanCommand: AsyncParsableCommand {
             """,
         subcommands: [PlanSwitchoverCommand.self, PlanFailoverCommand.self, PlanRestartCommand.self])
 
-    public init() {}
+    package init() {}
 }
 
 struct PlanSwitchoverCommand: AsyncParsableCommand {

@@ -1,12 +1,12 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 import Simulation
 
 /// `matriarch what-if`: what the loss of hosts, or a disk that hangs, would mean now.
-public struct WhatIfCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct WhatIfCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "what-if",
         abstract: "Show what would happen if members were lost or stalled now. Nothing is changed.",
         discussion: """
@@ -49,9 +49,9 @@ public struct WhatIfCommand: AsyncParsableCommand {
     /// Used by the agent's web page, which runs the simulator in a separate process.
     @Option(help: .private) var picture: String?
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         let isLoss = !lose.isEmpty || !loseZone.isEmpty || loseStore || !stall.isEmpty || stallLeader
         if crash, isLoss { throw ValidationError("--crash cannot be combined with another failure") }
         if !crash, !isLoss {
@@ -61,7 +61,7 @@ public struct WhatIfCommand: AsyncParsableCommand {
         }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         if let picture {
             let text = try CommandEnvironment.current.readFile(picture)
             guard let live = LivePicture(question: try JSONValue.parse(text)) else {

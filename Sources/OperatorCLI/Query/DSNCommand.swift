@@ -1,10 +1,10 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterReports
 import HighAvailability
 
 /// `matriarch dsn`: where a member's PostgreSQL listens.
-public struct DSNCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct DSNCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "dsn",
         abstract: "Print the host and port of a member's PostgreSQL, for a connection string.",
         discussion: #"Example: psql "$(matriarch dsn -c /etc/matriarch.yml) user=postgres""#)
@@ -13,9 +13,9 @@ public struct DSNCommand: AsyncParsableCommand {
 
     @OptionGroup var choice: OneMemberOptions
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await cluster.withAccess { access in
             let report = try await access.report()
             let server = try choice.choose(report)

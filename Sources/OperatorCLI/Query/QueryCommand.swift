@@ -1,13 +1,13 @@
 import AgentConfiguration
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 import PostgresControl
 
 /// `matriarch query`: runs SQL on a member.
-public struct QueryCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct QueryCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "query",
         abstract: "Run SQL on a member: on the leader, or on one that you choose.",
         discussion: """
@@ -58,7 +58,7 @@ public struct QueryCommand: AsyncParsableCommand {
     /// For the statement.
     private static let longest = Duration.seconds(86_400)
 
-    public init() {}
+    package init() {}
 
     /// What the values of `-c` are: the SQL, and the file of an agent.
     var words: (sql: String?, configuration: String?) {
@@ -89,13 +89,13 @@ public struct QueryCommand: AsyncParsableCommand {
         return (others.last, found)
     }
 
-    public func validate() throws {
+    package func validate() throws {
         if (words.sql == nil) == (file == nil) {
             throw ValidationError("give the SQL with --command or with --file")
         }
     }
 
-    public mutating func run() async throws {
+    package mutating func run() async throws {
         let environment = CommandEnvironment.current
         let words = words
         // Before the options change, because they decide how the values are read.

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch demote-cluster`: makes this cluster a standby cluster of another one.
-public struct DemoteClusterCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct DemoteClusterCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "demote-cluster",
         abstract: "Make this cluster a standby cluster, which follows another cluster.",
         discussion: """
@@ -30,9 +30,9 @@ public struct DemoteClusterCommand: AsyncParsableCommand {
     @Flag(help: "Do not ask for confirmation.")
     var force = false
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await cluster.withAccess { access in
             let site = try await Site(access)
             guard let section = remote.section(or: site.partner.section, servers: site.partner.servers) else {
@@ -55,8 +55,8 @@ public struct DemoteClusterCommand: AsyncParsableCommand {
 }
 
 /// `matriarch promote-cluster`: makes a standby cluster accept writes.
-public struct PromoteClusterCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct PromoteClusterCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "promote-cluster",
         abstract: "Promote a standby cluster: its leader becomes a primary.",
         discussion: """
@@ -85,13 +85,13 @@ public struct PromoteClusterCommand: AsyncParsableCommand {
     @Flag(help: "Do not ask for confirmation.")
     var force = false
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         if independent, replacePartner { throw ValidationError("specify either --independent or --replace-partner") }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         let environment = CommandEnvironment.current
         try await cluster.withAccess { access in
             let site = try await Site(access)

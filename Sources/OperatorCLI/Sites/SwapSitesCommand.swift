@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch swap-sites`: demotes this site and promotes its standby site. The leaders make the checks.
-public struct SwapSitesCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct SwapSitesCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "swap-sites",
         abstract: "Switch over from this site to its standby site, without losing a commit.",
         discussion: """
@@ -36,7 +36,7 @@ public struct SwapSitesCommand: AsyncParsableCommand {
     @Flag(help: "Do not ask for confirmation.")
     var force = false
 
-    public init() {}
+    package init() {}
 
     private struct PartnerSelection: ClusterSelection {
         var config: String?
@@ -47,7 +47,7 @@ public struct SwapSitesCommand: AsyncParsableCommand {
         var reason: String?
     }
 
-    public func run() async throws {
+    package func run() async throws {
         try await ClusterAccess.with(connection) { access in
             let old = try await Site(access)
             if let partnerConfig {

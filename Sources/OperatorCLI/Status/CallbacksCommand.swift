@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch callbacks`: the members' finished, running and waiting callbacks.
-public struct CallbacksCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct CallbacksCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "callbacks",
         abstract: "Show the callbacks that are running, waiting or finished.",
         discussion: """
@@ -21,9 +21,9 @@ public struct CallbacksCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml or tsv.")
     var format = OutputFormat.table
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await ClusterAccess.with(connection, words: member.map { [$0] } ?? []) { access in
             let report = try await access.report()
             let chosen = try report.selected(member.map { [$0] } ?? [])

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch explain`: shows why the members acted as they did.
-public struct ExplainCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct ExplainCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "explain",
         abstract: "Show what the members decided, and why.",
         discussion: """
@@ -58,14 +58,14 @@ public struct ExplainCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format: table (lines of text), json, yaml or tsv.")
     var format = OutputFormat.table
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         if let last, last < 1 { throw ValidationError("--last must be greater than 0") }
         if follow, time != nil { throw ValidationError("--at and --follow cannot be combined") }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         if let text = member.flatMap(RuleTable.explanation) { return CommandEnvironment.current.write(text) }
         try await ClusterAccess.with(connection, words: member.map { [$0] } ?? []) { try await run($0) }
     }

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch history`: where each timeline ended, and which member led the next one.
-public struct HistoryCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct HistoryCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "history",
         abstract: "Show failovers and switchovers: timeline, LSN, reason, time, new leader.",
         discussion: """
@@ -19,9 +19,9 @@ public struct HistoryCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml or tsv.")
     var format = OutputFormat.table
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await cluster.withAccess { access in
             let report = try await access.report()
             let answer = try await access.first("GET", of: report.leaderFirst, path: "/history")

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch list`: the members, their roles and positions.
-public struct ListCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct ListCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "list",
         abstract: "Show the members of the cluster, their roles, states and lag.",
         discussion: """
@@ -62,16 +62,16 @@ public struct ListCommand: AsyncParsableCommand {
 
     @OptionGroup var watch: WatchOptions
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         if all, !clusters.isEmpty || extended || site != nil {
             throw ValidationError("--all cannot be combined with --extended, --site or the name of a cluster")
         }
         if !all, maximumLag != nil { throw ValidationError("--max-lag requires --all") }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         if all {
             let listing = NamespaceListing(
                 connection: connection, format: format, maximumLag: maximumLag ?? ClusterReport.defaultMaximumLag)

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch topology`: the members as a tree, each replica below the member that it copies from.
-public struct TopologyCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct TopologyCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "topology",
         abstract: "Show which member each replica streams from, as a tree.",
         discussion: "The columns are the same as in `matriarch list`.")
@@ -21,9 +21,9 @@ public struct TopologyCommand: AsyncParsableCommand {
 
     @OptionGroup var watch: WatchOptions
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         try await watch.show {
             // Programs that read the names do not want them indented.
             return try await MemberListing.text(connection, clusters, format) {

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch version`: the version of this program, and of the members if a cluster is given.
-public struct VersionCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct VersionCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "version",
         abstract: "Show the version of this program; with -c or --url also those of the members and their PostgreSQL.")
 
@@ -17,12 +17,12 @@ public struct VersionCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Output format of the members: table (lines of text), json, yaml or tsv.")
     var format = OutputFormat.table
 
-    public init() {}
+    package init() {}
 
     /// The first line that `matriarch version` prints.
-    public static var line: String { "matriarch \(matriarchVersion) (a peer of Patroni \(advertisedVersion))" }
+    package static var line: String { "matriarch \(matriarchVersion) (a peer of Patroni \(advertisedVersion))" }
 
-    public func run() async throws {
+    package func run() async throws {
         let environment = CommandEnvironment.current
         let isOfCluster = connection.isGiven || !members.isEmpty
         if format.isTable || !isOfCluster { environment.writeLine(Self.line) }

@@ -1,11 +1,11 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
 
 /// `matriarch wait`: lets a script wait until the cluster is healthy.
-public struct WaitCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct WaitCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "wait",
         abstract: "Wait until the cluster is healthy. Changes nothing.",
         discussion: """
@@ -28,13 +28,13 @@ public struct WaitCommand: AsyncParsableCommand {
 
     @Option(help: ArgumentHelp("How long to wait, in seconds; 0: check once.", valueName: "s")) var timeout = 300
 
-    public init() {}
+    package init() {}
 
-    public func validate() throws {
+    package func validate() throws {
         if timeout < 0 || timeout > 604_800 { throw ValidationError("--timeout: 0 to 604800 seconds") }
     }
 
-    public func run() async throws {
+    package func run() async throws {
         try await ClusterAccess.with(connection) { access in
             var found: [String] = []
             let isHealthy = try await Follower.wait(for: .seconds(timeout), every: .seconds(1)) {

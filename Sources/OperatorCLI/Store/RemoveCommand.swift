@@ -1,4 +1,4 @@
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import ClusterStore
@@ -6,8 +6,8 @@ import HighAvailability
 import PluginInterfaces
 
 /// `matriarch remove`: deletes a cluster's keys from the store.
-public struct RemoveCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct RemoveCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "remove",
         abstract: "Delete all keys of a cluster from the store. PostgreSQL's data stays.",
         discussion: """
@@ -25,9 +25,9 @@ public struct RemoveCommand: AsyncParsableCommand {
     @Option(name: .shortAndLong, help: "Format of the list of members: table, json, yaml or tsv.")
     var format = OutputFormat.table
 
-    public init() {}
+    package init() {}
 
-    public func run() async throws {
+    package func run() async throws {
         guard !cluster.isEmpty, !cluster.contains("/") else {
             throw CommandFailure("'\(cluster)' is not a cluster's name", status: 2)
         }

@@ -1,19 +1,19 @@
 import AgentConfiguration
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterStore
 import PluginInterfaces
 
 /// `matriarch store`: the cluster's keys, as one document.
-public struct StoreCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct StoreCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "store",
         abstract: "Back up, restore or migrate the cluster's keys in the coordination store.",
         subcommands: [
             StoreBackupCommand.self, StoreRestoreCommand.self, StoreMigrateCommand.self, StoreClearCommand.self,
         ])
 
-    public init() {}
+    package init() {}
 }
 
 /// The options that select the store: the one in the configuration of any agent of the cluster.

@@ -1,12 +1,12 @@
-public import ArgumentParser
+import ArgumentParser
 import ClusterModel
 import ClusterReports
 
 /// A command's output format. `table` and `pretty` are the same, and so are `yaml` and `yml`.
-public enum OutputFormat: String, CaseIterable, ExpressibleByArgument, Sendable {
+package enum OutputFormat: String, CaseIterable, ExpressibleByArgument, Sendable {
     case table, json, yaml, tsv, pretty, yml
 
-    public static var allValueStrings: [String] { ["table", "json", "yaml", "tsv"] }
+    package static var allValueStrings: [String] { ["table", "json", "yaml", "tsv"] }
 
     var isTable: Bool { self == .table || self == .pretty }
 }

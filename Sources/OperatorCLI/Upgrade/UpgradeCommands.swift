@@ -1,5 +1,5 @@
 import AgentConfiguration
-public import ArgumentParser
+package import ArgumentParser
 import ClusterModel
 import ClusterStore
 import HighAvailability
@@ -8,8 +8,8 @@ import PostgresControl
 import SystemServices
 
 /// `matriarch upgrade`: a new agent for one member, or a new major version of PostgreSQL for the whole cluster.
-public struct UpgradeCommand: AsyncParsableCommand {
-    public static let configuration = CommandConfiguration(
+package struct UpgradeCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "upgrade",
         abstract: "Upgrade this host's agent, or the cluster to a new major version of PostgreSQL.",
         discussion: """
@@ -27,7 +27,7 @@ public struct UpgradeCommand: AsyncParsableCommand {
             UpgradeAgentCommand.self, UpgradeCheckAgentCommand.self, UpgradeCheckStateCommand.self,
         ])
 
-    public init() {}
+    package init() {}
 }
 
 /// The options of the commands that run pg_upgrade.

@@ -1,12 +1,12 @@
 /// The rules of `pg_hba.conf`: who may connect, and how they prove who they are.
-public enum ClientAuthentication {
+package enum ClientAuthentication {
     /// A line of `pg_hba.conf` that lets clients connect as any role, or as the superuser, without authentication.
-    public struct TrustingLine: Hashable, Sendable, CustomStringConvertible {
+    package struct TrustingLine: Hashable, Sendable, CustomStringConvertible {
         /// Counted from 1.
-        public var number: Int
-        public var text: String
+        package var number: Int
+        package var text: String
 
-        public var description: String { "line \(number) (\(text))" }
+        package var description: String { "line \(number) (\(text))" }
     }
 
     /// Rules for members and clients on other hosts, which are missing in initdb's file.
@@ -32,7 +32,7 @@ public enum ClientAuthentication {
     /// The lines that let everyone, or the superuser, connect without authentication.
     ///
     /// - Parameter configured: lines from the configuration, which the operator wants.
-    public static func trustingLines(
+    package static func trustingLines(
         in text: String, superuser: String, configured: [String] = []
     ) -> [TrustingLine] {
         let wanted = Set(configured.map(fields))
@@ -53,7 +53,7 @@ public enum ClientAuthentication {
     }
 
     /// The problem with such lines, and how to fix it; nil if there are none.
-    public static func complaint(_ lines: [TrustingLine], in path: String) -> (text: String, remedy: String)? {
+    package static func complaint(_ lines: [TrustingLine], in path: String) -> (text: String, remedy: String)? {
         guard !lines.isEmpty else { return nil }
         let all = lines.map(\.description).joined(separator: ", ")
         return (

@@ -1,18 +1,18 @@
 import ClusterModel
 import Glibc
-public import PluginInterfaces
+package import PluginInterfaces
 import SystemServices
 
 /// What the installed PostgreSQL objects to in one of its parameters.
-public struct ParameterFault: Hashable, Sendable, CustomStringConvertible {
-    public var name: String
-    public var value: String
+package struct ParameterFault: Hashable, Sendable, CustomStringConvertible {
+    package var name: String
+    package var value: String
     /// What is wrong with it, and what is allowed.
-    public var reason: String
+    package var reason: String
     /// For a number out of range: the nearest one that is allowed.
-    public var nearest: String?
+    package var nearest: String?
 
-    public var description: String { "\(name): \(reason)" }
+    package var description: String { "\(name): \(reason)" }
 }
 
 /// Asks the installed server program whether it accepts parameters.
@@ -26,14 +26,14 @@ public struct ParameterFault: Hashable, Sendable, CustomStringConvertible {
 /// }
 /// for fault in try await check.faults(in: [ServerSetting("work_mem", "20XB")]) { print(fault) }
 /// ```
-public struct ParameterCheck: Sendable {
-    public typealias Run = @Sendable (PluginCommand, (@Sendable (String) -> Void)?) async -> CommandEnd
+package struct ParameterCheck: Sendable {
+    package typealias Run = @Sendable (PluginCommand, (@Sendable (String) -> Void)?) async -> CommandEnd
 
     private let program: String
     private let run: Run
 
     /// - Parameter program: the path or name of `postgres`.
-    public init(program: String, run: @escaping Run) {
+    package init(program: String, run: @escaping Run) {
         self.program = program
         self.run = run
     }
@@ -42,7 +42,7 @@ public struct ParameterCheck: Sendable {
     ///
     /// Those that the agent sets itself, such as `primary_conninfo`, are not judged.
     /// - Throws: if the program cannot be run, or does not answer in time. Then nothing is known.
-    public func faults(
+    package func faults(
         in settings: [ServerSetting], within time: Duration = .seconds(10)
     ) async throws(PostgresError) -> [ParameterFault] {
         var faults: [ParameterFault] = []

@@ -3,17 +3,17 @@ import PluginInterfaces
 import Synchronization
 
 /// What the installed PostgreSQL said about parameters.
-public struct JudgedParameters: Hashable, Sendable {
-    public internal(set) var accepted: Set<ServerSetting> = []
-    public internal(set) var faults: [ServerSetting: ParameterFault] = [:]
+package struct JudgedParameters: Hashable, Sendable {
+    package internal(set) var accepted: Set<ServerSetting> = []
+    package internal(set) var faults: [ServerSetting: ParameterFault] = [:]
 
-    public init() {}
+    package init() {}
 
     func knows(_ setting: ServerSetting) -> Bool { accepted.contains(setting) || faults[setting] != nil }
 }
 
 /// Remembers what the installed PostgreSQL says about parameters, so that its files can be written at once in a failover.
-public final class ParameterJudge: Sendable {
+package final class ParameterJudge: Sendable {
     private struct State {
         var judged = JudgedParameters()
         var nextTry: Instant = .distantPast
@@ -27,13 +27,13 @@ public final class ParameterJudge: Sendable {
     private let check: ParameterCheck
     private let state = Mutex(State())
 
-    public init(_ check: ParameterCheck) {
+    package init(_ check: ParameterCheck) {
         self.check = check
     }
 
     /// Judges those that are new. If the server cannot be asked, they are missing in the result, and the reason is returned
     /// once.
-    public func judge(_ settings: [ServerSetting]) async -> (judged: JudgedParameters, failure: PostgresError?) {
+    package func judge(_ settings: [ServerSetting]) async -> (judged: JudgedParameters, failure: PostgresError?) {
         let (known, mayAsk) = state.withLock { ($0.judged, SystemClock.now() >= $0.nextTry) }
         let new = Set(settings).filter { !known.knows($0) }
         guard mayAsk, !new.isEmpty else { return (known, nil) }

@@ -1,16 +1,16 @@
 /// libpq's password file, with lines of `host:port:database:user:password`.
-public enum Passfile {
-    public struct Entry: Hashable, Sendable {
-        public var host = "*"
-        public var port = "*"
-        public var database = "*"
-        public var user: String
-        public var password: Password
+package enum Passfile {
+    package struct Entry: Hashable, Sendable {
+        package var host = "*"
+        package var port = "*"
+        package var database = "*"
+        package var user: String
+        package var password: Password
     }
 
     /// Writes the file (mode 0600, atomically, durably) if its content differs; returns whether it did.
     @discardableResult
-    public static func write(_ path: String, _ entries: [Entry]) throws(PostgresError) -> Bool {
+    package static func write(_ path: String, _ entries: [Entry]) throws(PostgresError) -> Bool {
         try Files.replaceIfChanged(path, with: text(entries), mode: 0o600)
     }
 
@@ -18,7 +18,7 @@ public enum Passfile {
     ///
     /// Other agents may use a configured file too, so their lines stay. The file in `state_dir` is this agent's alone.
     @discardableResult
-    public static func write(_ layout: PostgresLayout) throws(PostgresError) -> Bool {
+    package static func write(_ layout: PostgresLayout) throws(PostgresError) -> Bool {
         let general = entries(layout)
         if layout.passfile == layout.ownPassfile { return try write(layout.passfile, general) }
         let own = layout.knownServers.flatMap { server in
@@ -35,12 +35,12 @@ public enum Passfile {
     }
 
     /// Throws if the configured file cannot be changed.
-    public static func prepare(_ path: String) throws(PostgresError) {
+    package static func prepare(_ path: String) throws(PostgresError) {
         try SharedPassfile(path: SharedPassfile.target(of: path), owner: "").prepare()
     }
 
     /// The entries for the cluster's roles on any host, for standbys, clones and rewinds.
-    public static func entries(_ layout: PostgresLayout) -> [Entry] {
+    package static func entries(_ layout: PostgresLayout) -> [Entry] {
         var seen: Set<String> = []
         var entries: [Entry] = []
         for login in [layout.replication, layout.rewindLogin, layout.superuser] where seen.insert(login.user).inserted {

@@ -4,7 +4,7 @@ import SystemServices
 /// Copies of the configuration files in the data directory, with which they reach a new replica.
 extension PostgresConfigurationFiles {
     /// Copies the configuration files into the data directory, after a successful start.
-    public func saveCopies() async throws(PostgresError) {
+    package func saveCopies() async throws(PostgresError) {
         try await blocking { () throws(PostgresError) in
             for (path, copy) in copies {
                 guard let bytes = try Files.read(path) else { continue }
@@ -16,7 +16,7 @@ extension PostgresConfigurationFiles {
 
     /// Restores missing configuration files from the copies, after a clone; returns their names.
     @discardableResult
-    public func restoreCopies() async throws(PostgresError) -> [String] {
+    package func restoreCopies() async throws(PostgresError) -> [String] {
         try await blocking { () throws(PostgresError) in
             try makeConfigDirectory()
             var restored: [String] = []

@@ -8,7 +8,7 @@ extension PostgresConfigurationFiles {
     /// new one they come first, because initdb's rules require passwords, and the first matching rule applies.
     ///
     /// - Parameter lines: `bootstrap.pg_hba`; if nil, members and clients on all hosts can connect with a password.
-    public func writeFirstHBA(_ lines: [String]?, isRestored: Bool) async throws(PostgresError) {
+    package func writeFirstHBA(_ lines: [String]?, isRestored: Bool) async throws(PostgresError) {
         guard layout.hbaLines == nil, managesFile("hba_file") else { return }
         try await blocking { () throws(PostgresError) in
             // In a separate configuration directory there is no file yet, or one from before the cluster.
@@ -58,7 +58,7 @@ extension PostgresConfigurationFiles {
     /// Prepares a directory for a server that only this user can connect to (`ListeningScope.privateSocket`).
     ///
     /// Its own `pg_hba.conf` lets this user connect as any role, because passwords may not be set yet.
-    public func preparePrivateStart(in directory: String) async throws(PostgresError) {
+    package func preparePrivateStart(in directory: String) async throws(PostgresError) {
         try await blocking { () throws(PostgresError) in
             try Files.makeDirectory(directory, mode: 0o700)
             try Files.replaceIfChanged(
@@ -69,7 +69,7 @@ extension PostgresConfigurationFiles {
     /// The lines of the managed `pg_hba.conf` that allow everyone in without a password, except for configured ones.
     ///
     /// - Parameter configured: `bootstrap.pg_hba`, whose lines the operator wants.
-    public func trustingLines(
+    package func trustingLines(
         configured: [String]?
     ) async throws(PostgresError) -> [ClientAuthentication.TrustingLine] {
         guard layout.hbaLines == nil, managesFile("hba_file") else { return [] }
@@ -83,7 +83,7 @@ extension PostgresConfigurationFiles {
     /// one, to be put back; nil if there is none.
     ///
     /// A running server ignores a file with a mistake, but does not start with it.
-    public func takeLastHBA() async throws(PostgresError) -> [UInt8]? {
+    package func takeLastHBA() async throws(PostgresError) -> [UInt8]? {
         guard managesFile("hba_file") else { return nil }
         return try await blocking { () throws(PostgresError) in
             guard let last = try Files.read(layout.dataDirectory + "/pg_hba.conf.backup"),
@@ -95,10 +95,10 @@ extension PostgresConfigurationFiles {
     }
 
     /// Puts back what ``takeLastHBA()`` returned.
-    public func putBackHBA(_ newer: [UInt8]) async throws(PostgresError) {
+    package func putBackHBA(_ newer: [UInt8]) async throws(PostgresError) {
         try await blocking { () throws(PostgresError) in try Files.replace(hbaFile, with: newer, mode: mode) }
     }
 
     /// The path of the `pg_hba.conf` that the agent manages.
-    public var hbaFile: String { layout.configDirectory + "/pg_hba.conf" }
+    package var hbaFile: String { layout.configDirectory + "/pg_hba.conf" }
 }

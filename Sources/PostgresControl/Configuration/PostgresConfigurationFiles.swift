@@ -4,25 +4,25 @@ import SystemServices
 /// Writes `postgresql.conf`, `pg_hba.conf`, `pg_ident.conf` and the signal files of a server.
 ///
 /// Files are replaced atomically and durably, and only if their content changes.
-public struct PostgresConfigurationFiles: Hashable, Sendable {
+package struct PostgresConfigurationFiles: Hashable, Sendable {
     /// The role of the server.
-    public enum Role: Hashable, Sendable {
+    package enum Role: Hashable, Sendable {
         case primary
         case standby(StandbySettings)
     }
 
     /// The result of writing.
-    public struct Outcome: Hashable, Sendable {
+    package struct Outcome: Hashable, Sendable {
         /// The names of the changed files.
-        public var changed: [String] = []
+        package var changed: [String] = []
         /// Warnings for the log, about settings that were omitted or adjusted.
-        public var warnings: [String] = []
+        package var warnings: [String] = []
     }
 
-    public var layout: PostgresLayout
-    public var catalog: SettingsCatalog?
+    package var layout: PostgresLayout
+    package var catalog: SettingsCatalog?
     /// nil: the agent does not maintain that parameter.
-    public var standbySlots: StandbySlotsValue?
+    package var standbySlots: StandbySlotsValue?
 
     /// A group that may read the data (`initdb --allow-group-access`) may read the configuration too.
     var mode: UInt32 {
@@ -30,13 +30,13 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
     }
 
     /// Without a catalog, settings are not checked.
-    public init(layout: PostgresLayout, catalog: SettingsCatalog?) {
+    package init(layout: PostgresLayout, catalog: SettingsCatalog?) {
         self.layout = layout
         self.catalog = catalog
     }
 
     /// Writes all configuration files for a role, for a running or stopped server. Does not change signal files.
-    public func write(_ role: Role, synchronousStandbyNames: String? = nil) async throws(PostgresError) -> Outcome {
+    package func write(_ role: Role, synchronousStandbyNames: String? = nil) async throws(PostgresError) -> Outcome {
         try await blocking { () throws(PostgresError) in
             try writeNow(role, synchronousStandbyNames: synchronousStandbyNames)
         }
@@ -44,7 +44,7 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
 
     /// Writes everything for a start in a role: configuration and signal files. Also removes recovery settings from
     /// `postgresql.auto.conf`. A standby's signal file is durable when this returns.
-    public func prepareStart(
+    package func prepareStart(
         as role: Role, synchronousStandbyNames: String? = nil
     ) async throws(PostgresError) -> Outcome {
         try await blocking { () throws(PostgresError) in
@@ -65,7 +65,7 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
     /// Writes everything for the first start of restored data, which recovers from an archive before it becomes a primary.
     ///
     /// - Parameter recovery: the recovery settings; nil if the restore has written them, and the signal file.
-    public func prepareRecovery(_ recovery: [ServerSetting]?) async throws(PostgresError) -> Outcome {
+    package func prepareRecovery(_ recovery: [ServerSetting]?) async throws(PostgresError) -> Outcome {
         try await blocking { () throws(PostgresError) in
             var outcome = try writeNow(.primary, synchronousStandbyNames: nil, isStarting: true)
             try Files.remove(layout.dataDirectory + "/promote")
@@ -81,12 +81,12 @@ public struct PostgresConfigurationFiles: Hashable, Sendable {
     }
 
     /// Ensures that the next start is in recovery; durable when this returns.
-    public func markStandby() async throws(PostgresError) {
+    package func markStandby() async throws(PostgresError) {
         try await blocking { () throws(PostgresError) in try signalStandby() }
     }
 
     /// Removes the signal files before single-user recovery, which cannot run as a standby.
-    public func unmarkStandby() async throws(PostgresError) {
+    package func unmarkStandby() async throws(PostgresError) {
         try await blocking { () throws(PostgresError) in
             StandbyStamp(layout).remove()
             try Files.remove(layout.dataDirectory + "/standby.signal")

@@ -1,8 +1,8 @@
-public import PluginInterfaces
+package import PluginInterfaces
 
 /// The settings of an installed PostgreSQL, as listed by `postgres --describe-config`.
-public struct SettingsCatalog: Hashable, Sendable {
-    public enum Kind: String, Hashable, Sendable {
+package struct SettingsCatalog: Hashable, Sendable {
+    package enum Kind: String, Hashable, Sendable {
         case bool = "BOOLEAN"
         case integer = "INTEGER"
         case real = "REAL"
@@ -11,20 +11,20 @@ public struct SettingsCatalog: Hashable, Sendable {
     }
 
     /// One setting.
-    public struct Entry: Hashable, Sendable {
-        public var kind: Kind
-        public var minimum: Double?
-        public var maximum: Double?
+    package struct Entry: Hashable, Sendable {
+        package var kind: Kind
+        package var minimum: Double?
+        package var maximum: Double?
     }
 
-    public var entries: [String: Entry]
-    public var majorVersion: Int
+    package var entries: [String: Entry]
+    package var majorVersion: Int
     /// What the server program itself said about parameters. For others, the list decides as far as it can.
-    public var judged = JudgedParameters()
+    package var judged = JudgedParameters()
 
     /// Runs the installed server program to get its version and settings. Takes some tens of milliseconds: cache the
     /// result.
-    public static func load(
+    package static func load(
         layout: PostgresLayout,
         run: @Sendable (PluginCommand, (@Sendable (String) -> Void)?) async -> CommandEnd
     ) async throws(PostgresError) -> SettingsCatalog {
@@ -62,7 +62,7 @@ public struct SettingsCatalog: Hashable, Sendable {
     ///
     /// An unknown setting or an invalid value would prevent the server's start, so it is omitted. A number out of
     /// range is replaced by the nearest limit.
-    public func admitted(_ settings: [ServerSetting]) -> (settings: [ServerSetting], warnings: [String]) {
+    package func admitted(_ settings: [ServerSetting]) -> (settings: [ServerSetting], warnings: [String]) {
         var admitted: [ServerSetting] = []
         var warnings: [String] = []
         for var setting in settings {

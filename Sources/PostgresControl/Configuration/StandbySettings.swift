@@ -1,34 +1,34 @@
-public import ClusterModel
+package import ClusterModel
 
 /// The replication settings of a standby.
-public struct StandbySettings: Hashable, Sendable {
+package struct StandbySettings: Hashable, Sendable {
     /// The upstream; nil if the standby does not stream (`nostream`, or detached).
-    public var upstream: ServerEndpoint?
+    package var upstream: ServerEndpoint?
     /// The standby's slot on the upstream.
-    public var slotName: String?
+    package var slotName: String?
     /// From `standby_cluster`; overrides the user's `recovery_conf`. Empty texts count as absent.
-    public var restoreCommand: String?
-    public var archiveCleanupCommand: String?
-    public var recoveryMinApplyDelay: String?
+    package var restoreCommand: String?
+    package var archiveCleanupCommand: String?
+    package var recoveryMinApplyDelay: String?
     /// If there are several hosts, stream from the one that accepts writes.
-    public var requiresWritableUpstream: Bool
+    package var requiresWritableUpstream: Bool
     /// Whether this member is the leader of a standby cluster.
-    public var isStandbyLeader = false
+    package var isStandbyLeader = false
     /// The commands that the standby does without, by the names of their settings.
-    public var leftOut: Set<String> = []
+    package var leftOut: Set<String> = []
     /// Whether it does without `restore_command` for a switchover.
-    public var bypassesArchive = false
+    package var bypassesArchive = false
     /// The setting that says so, to an operator and to an agent that restarts meanwhile.
     static let bypassSetting = "matriarch.restore_command_suspended"
     /// Whether it grants queries no delay while it catches up, and the setting that says so.
-    public var suspendsArchiveDelay = false
+    package var suspendsArchiveDelay = false
     static let delaySetting = "matriarch.archive_delay_suspended"
     /// A timeline in the archive that the cluster never had. `restore_command` does not find it, so `latest` is the cluster's.
-    public var strayTimeline: Timeline?
+    package var strayTimeline: Timeline?
     /// The name under which the standby logs in to its upstream; nil: the member's own.
-    public var applicationName: String?
+    package var applicationName: String?
 
-    public init(
+    package init(
         upstream: ServerEndpoint?, slotName: String? = nil, restoreCommand: String? = nil,
         archiveCleanupCommand: String? = nil, recoveryMinApplyDelay: String? = nil,
         requiresWritableUpstream: Bool = false
@@ -42,7 +42,7 @@ public struct StandbySettings: Hashable, Sendable {
     }
 
     /// Settings that control recovery; only these are removed from `postgresql.auto.conf`.
-    public static let recoverySettingNames: Set<String> = [
+    package static let recoverySettingNames: Set<String> = [
         "archive_cleanup_command", "primary_conninfo", "primary_slot_name", "promote_trigger_file", "trigger_file",
         "recovery_end_command", "recovery_min_apply_delay", "recovery_target", "recovery_target_action",
         "recovery_target_inclusive", "recovery_target_lsn", "recovery_target_name", "recovery_target_time",
@@ -56,7 +56,7 @@ public struct StandbySettings: Hashable, Sendable {
         ]
 
     /// The `primary_conninfo` for an upstream. The role's password is in the password file instead.
-    public func primaryConnInfo(_ layout: PostgresLayout) -> String? {
+    package func primaryConnInfo(_ layout: PostgresLayout) -> String? {
         guard let upstream else { return nil }
         var login = layout.replication
         if requiresWritableUpstream {
@@ -74,7 +74,7 @@ public struct StandbySettings: Hashable, Sendable {
     }
 
     /// The recovery settings for `postgresql.conf`.
-    public func settings(_ layout: PostgresLayout) -> [ServerSetting] {
+    package func settings(_ layout: PostgresLayout) -> [ServerSetting] {
         var settings: [String: ServerSetting] = [:]
         func put(_ name: String, _ value: String) { settings[name] = ServerSetting(name, value) }
         for setting in Self.noRecoveryTarget { put(setting.name, setting.value) }

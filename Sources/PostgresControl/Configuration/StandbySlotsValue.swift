@@ -1,12 +1,12 @@
 /// The agent's value for `synchronized_standby_slots`, which PostgreSQL has from version 17 on.
-public struct StandbySlotsValue: Hashable, Sendable {
-    public static let name = "synchronized_standby_slots"
+package struct StandbySlotsValue: Hashable, Sendable {
+    package static let name = "synchronized_standby_slots"
 
-    public var text: String
+    package var text: String
     /// Whether it replaces a value in the site's own configuration file, which the agent's file includes.
-    public var overridesSite: Bool
+    package var overridesSite: Bool
 
-    public init(_ text: String, overridesSite: Bool) {
+    package init(_ text: String, overridesSite: Bool) {
         self.text = text
         self.overridesSite = overridesSite
     }

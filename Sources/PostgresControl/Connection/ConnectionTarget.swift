@@ -3,15 +3,15 @@ import ClusterModel
 package import PluginInterfaces
 
 /// The server, role and options of a connection.
-public struct ConnectionTarget: Hashable, Sendable {
-    public var endpoint: ServerEndpoint
-    public var database: String
-    public var login: RoleLogin
-    public var applicationName: String
+package struct ConnectionTarget: Hashable, Sendable {
+    package var endpoint: ServerEndpoint
+    package var database: String
+    package var login: RoleLogin
+    package var applicationName: String
     /// Settings for the session, such as `statement_timeout`.
-    public var sessionSettings: [ServerSetting]
+    package var sessionSettings: [ServerSetting]
     /// Whether to use the replication protocol instead of SQL.
-    public var isReplication: Bool
+    package var isReplication: Bool
     /// Whether the session uses `SessionDefaults`. A session that runs a user's statements does not.
     var overridesSiteDefaults = false
     /// Whether messages have their SQLSTATE. libpq offers no other way to it if a login fails.
@@ -19,7 +19,7 @@ public struct ConnectionTarget: Hashable, Sendable {
     /// Whether the session accepts replication commands too. `pg_hba.conf` treats it like any other in its database.
     var isDatabaseReplication = false
 
-    public init(
+    package init(
         endpoint: ServerEndpoint, database: String = "postgres", login: RoleLogin, applicationName: String,
         sessionSettings: [ServerSetting] = [], isReplication: Bool = false
     ) {
@@ -32,7 +32,7 @@ public struct ConnectionTarget: Hashable, Sendable {
     }
 
     /// The local server, as the superuser.
-    public init(local layout: PostgresLayout, scope: ListeningScope = .configured, statementTimeout: Duration? = nil) {
+    package init(local layout: PostgresLayout, scope: ListeningScope = .configured, statementTimeout: Duration? = nil) {
         var settings: [ServerSetting] = []
         if let statementTimeout {
             // Zero means no timeout, for statements that only the caller's deadline limits.
@@ -116,7 +116,7 @@ public struct ConnectionTarget: Hashable, Sendable {
     }
 
     /// A connection string without passwords, for programs and for `primary_conninfo`.
-    public func connectionString(passfile: String?) -> String {
+    package func connectionString(passfile: String?) -> String {
         var pairs: [(String, String)] = []
         if let host = endpoint.host { pairs.append(("host", host)) }
         pairs.append(("port", endpoint.ports ?? String(endpoint.port)))

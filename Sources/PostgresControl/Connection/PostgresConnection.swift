@@ -9,11 +9,11 @@ import SystemServices
 ///
 /// Runs on an executor where blocking is allowed, by default its own queue. Every wait has a deadline and ends at once
 /// when the task is cancelled. After an error or timeout the connection is closed for good.
-public actor PostgresConnection {
+package actor PostgresConnection {
     private let executor: any SerialExecutor
     let target: ConnectionTarget
     /// Why the server's socket could not be used, if this connection uses TCP instead.
-    public nonisolated let socketFailure: PostgresError?
+    package nonisolated let socketFailure: PostgresError?
     /// Ends a wait when the task is cancelled. Without a free file descriptor it does not, and the deadlines still apply.
     private let bell = Bell()
     // Used only on this actor's queue, so libpq's own locks are not needed.
@@ -22,7 +22,7 @@ public actor PostgresConnection {
     private var prepared: [String: String] = [:]
     private var lastPrepared = 0
 
-    public nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
+    package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
 
     private init(_ target: ConnectionTarget, _ executor: (any SerialExecutor)?, _ socketFailure: PostgresError?) {
         self.target = target
@@ -35,14 +35,14 @@ public actor PostgresConnection {
     }
 
     /// The login that the server accepted: the configured one, or an older one.
-    public nonisolated var login: RoleLogin { target.login }
+    package nonisolated var login: RoleLogin { target.login }
 
     /// The socket, address or name by which the server was reached.
     package nonisolated var endpoint: ServerEndpoint { target.endpoint }
 
     /// Connects and authenticates within the time limit; over TCP if the local server's socket cannot be used, by its other
     /// name if it refuses the first, and with an older login if the server refuses the configured one.
-    public static func connect(
+    package static func connect(
         _ target: ConnectionTarget, on executor: (any SerialExecutor)? = nil, within time: Duration
     ) async throws(PostgresError) -> PostgresConnection {
         let until = SystemClock.now() + time
@@ -140,19 +140,19 @@ public actor PostgresConnection {
     }
 
     /// Whether the connection can still be used.
-    public var isOpen: Bool { handle.map { PQstatus($0) == CONNECTION_OK } ?? false }
+    package var isOpen: Bool { handle.map { PQstatus($0) == CONNECTION_OK } ?? false }
 
     /// The server's version number: 150020.
-    public var serverVersion: Int { handle.map { Int(PQserverVersion($0)) } ?? 0 }
+    package var serverVersion: Int { handle.map { Int(PQserverVersion($0)) } ?? 0 }
 
     /// A parameter that the server reports automatically (`in_hot_standby` since version 14).
-    public func reported(_ name: String) -> String? {
+    package func reported(_ name: String) -> String? {
         guard let handle, let text = PQparameterStatus(handle, name) else { return nil }
         return String(cString: text)
     }
 
     /// Runs one statement with separate parameters, as texts.
-    public func query(
+    package func query(
         _ statement: String, _ parameters: [String?] = [], within time: Duration
     ) async throws(PostgresError) -> QueryResult {
         let until = SystemClock.now() + time
@@ -167,7 +167,7 @@ public actor PostgresConnection {
 
     /// Like `query`, but prepares the statement once for this connection. Use it for frequent queries, because
     /// planning may take ten times as long as the execution.
-    public func preparedQuery(
+    package func preparedQuery(
         _ statement: String, _ parameters: [String?] = [], within time: Duration
     ) async throws(PostgresError) -> QueryResult {
         let until = SystemClock.now() + time
@@ -182,7 +182,7 @@ public actor PostgresConnection {
     }
 
     /// Runs statements with the simple protocol, which replication commands need. Returns the last result.
-    public func simpleQuery(_ statement: String, within time: Duration) async throws(PostgresError) -> QueryResult {
+    package func simpleQuery(_ statement: String, within time: Duration) async throws(PostgresError) -> QueryResult {
         let until = SystemClock.now() + time
         return try await cancellable { connection throws(PostgresError) in
             try connection.exchange(statement, until: until) { PQsendQuery($0, statement) }
@@ -207,7 +207,7 @@ public actor PostgresConnection {
         return String(cString: text)
     }
 
-    public func close() {
+    package func close() {
         if let handle { PQfinish(handle) }
         handle = nil
     }

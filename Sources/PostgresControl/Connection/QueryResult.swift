@@ -1,15 +1,15 @@
 /// The rows that a statement returned, as texts.
-public struct QueryResult: Hashable, Sendable {
-    public var columns: [String] = []
-    public var rows: [[String?]] = []
+package struct QueryResult: Hashable, Sendable {
+    package var columns: [String] = []
+    package var rows: [[String?]] = []
     /// PostgreSQL's number (OID) of each column's type; empty if unknown.
-    public var types: [UInt32] = []
+    package var types: [UInt32] = []
 
     /// The first column of the first row.
-    public var value: String? { rows.first?.first ?? nil }
+    package var value: String? { rows.first?.first ?? nil }
 
     /// A value of the first row, by the name of its column.
-    public internal(set) subscript(column: String) -> String? {
+    package internal(set) subscript(column: String) -> String? {
         get {
             guard let index = columns.firstIndex(of: column), let row = rows.first, index < row.count else {
                 return nil

@@ -3,7 +3,7 @@ import Glibc
 import SystemServices
 
 /// Whether a server accepts connections, checked without logging in.
-public enum Readiness: String, Hashable, Sendable {
+package enum Readiness: String, Hashable, Sendable {
     /// It accepts connections, even if it only rejected the login.
     case accepting
     /// It is starting up, shutting down or not consistent yet.
@@ -13,9 +13,9 @@ public enum Readiness: String, Hashable, Sendable {
 }
 
 /// Sends the first message of a connection and evaluates the first answer, as `pg_isready` does.
-public enum ReadinessProbe {
+package enum ReadinessProbe {
     /// Checks once, within the time limit.
-    public static func ask(_ endpoint: ServerEndpoint, user: String = "postgres", within time: Duration) async
+    package static func ask(_ endpoint: ServerEndpoint, user: String = "postgres", within time: Duration) async
         -> Readiness
     {
         let until = SystemClock.now() + time
@@ -36,7 +36,7 @@ public enum ReadinessProbe {
     /// message, so the server logs no failed login, and needs no free connection. Blocks.
     ///
     /// - Parameter endpoint: with numeric addresses or a socket directory, as ``PostgresMonitor/endpoints()`` returns it.
-    public static func knock(_ endpoint: ServerEndpoint, within time: Duration) -> Bool? {
+    package static func knock(_ endpoint: ServerEndpoint, within time: Duration) -> Bool? {
         let until = SystemClock.now() + time
         return firstAnswer(of: endpoint.host, failure: false) { host -> Bool? in
             do throws(SystemCallError) {

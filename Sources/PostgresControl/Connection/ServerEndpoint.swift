@@ -1,14 +1,14 @@
 import Synchronization
 
 /// How to connect to a server.
-public struct ServerEndpoint: Hashable, Sendable {
+package struct ServerEndpoint: Hashable, Sendable {
     /// A name, an address or a socket directory; nil means libpq's default socket directory.
-    public var host: String?
-    public var port: Int
+    package var host: String?
+    package var port: Int
     /// If `host` is a list, separated by commas: the port of each host.
-    public var ports: String?
+    package var ports: String?
     /// For a configured socket: where the server listens for TCP, in case the socket cannot be used.
-    public var fallbackHost: String?
+    package var fallbackHost: String?
     /// Another name of the local server for TCP. `pg_hba.conf`, a certificate or Kerberos may accept only one of the two.
     var alias: String?
 
@@ -16,16 +16,16 @@ public struct ServerEndpoint: Hashable, Sendable {
     /// not try the other name first again.
     private static let reachedByAlias = Mutex<Set<ServerEndpoint>>([])
 
-    public init(host: String?, port: Int, fallbackHost: String? = nil) {
+    package init(host: String?, port: Int, fallbackHost: String? = nil) {
         self.host = host
         self.port = port
         self.fallbackHost = fallbackHost
     }
 
     /// The same server over TCP, in case its socket cannot be used.
-    public var fallback: ServerEndpoint? { fallbackHost.map { ServerEndpoint(host: $0, port: port) } }
+    package var fallback: ServerEndpoint? { fallbackHost.map { ServerEndpoint(host: $0, port: port) } }
 
-    public var isSocket: Bool { host?.hasPrefix("/") ?? true }
+    package var isSocket: Bool { host?.hasPrefix("/") ?? true }
 
     /// The same endpoint, with the TCP name that worked last in the first place.
     var preferred: ServerEndpoint {

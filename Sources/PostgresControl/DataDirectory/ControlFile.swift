@@ -1,20 +1,20 @@
-public import ClusterModel
+package import ClusterModel
 import Synchronization
 import SystemServices
 
 /// Reads `pg_control`, the state of a data directory, without a running server.
-public enum ControlFile {
+package enum ControlFile {
     /// Fields that only this module needs.
-    public struct Geometry: Hashable, Sendable {
-        public var controlVersion: UInt32
-        public var catalogVersion: UInt32
-        public var walBlockSize: UInt32
-        public var walSegmentSize: UInt32
+    package struct Geometry: Hashable, Sendable {
+        package var controlVersion: UInt32
+        package var catalogVersion: UInt32
+        package var walBlockSize: UInt32
+        package var walSegmentSize: UInt32
         /// Where the recovery from the last checkpoint begins.
         var redo: LSN
     }
 
-    public typealias Content = (data: ControlData, geometry: Geometry)
+    package typealias Content = (data: ControlData, geometry: Geometry)
 
     /// The formats of PostgreSQL 13 to 19.
     private static let formats: Set<UInt32> = [1300, 1700, 1800, 1905]
@@ -23,7 +23,7 @@ public enum ControlFile {
     /// Has this `pg_controldata` read files of a format that this release does not know, such as those of a newer PostgreSQL.
     ///
     /// Nil, as long as nothing else is said: the one that packages install for the data's version.
-    public static func use(program: String?) {
+    package static func use(program: String?) {
         ControlReport.configured.withLock { $0 = program }
     }
 
@@ -31,7 +31,7 @@ public enum ControlFile {
     /// never call it on the cooperative pool.
     ///
     /// The server writes the file while it may be read, so a wrong checksum is checked again a few times.
-    public static func read(
+    package static func read(
         dataDirectory: String, name: String = "pg_control"
     ) throws(PostgresError) -> Content? {
         let path = dataDirectory + "/global/" + name
@@ -61,7 +61,7 @@ public enum ControlFile {
 
     /// The control data as a start has to judge it. A copy whose recovery has not begun is no crashed primary, although its
     /// control file is the source's.
-    public static func readAsData(dataDirectory: String) throws(PostgresError) -> ControlData? {
+    package static func readAsData(dataDirectory: String) throws(PostgresError) -> ControlData? {
         guard let (control, geometry) = try read(dataDirectory: dataDirectory) else { return nil }
         var data = control
         if data.state == .shutDown {
@@ -75,7 +75,7 @@ public enum ControlFile {
     }
 
     /// Like `read`, on a thread that may block on a stuck disk.
-    public static func load(
+    package static func load(
         dataDirectory: String
     ) async throws(PostgresError) -> Content? {
         try await blocking { () throws(PostgresError) in try read(dataDirectory: dataDirectory) }

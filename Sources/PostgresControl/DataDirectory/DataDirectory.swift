@@ -3,8 +3,8 @@ import Glibc
 import PluginInterfaces
 
 /// Examines a data directory and moves it aside. Never deletes data.
-public struct DataDirectory: Hashable, Sendable {
-    public enum State: Hashable, Sendable {
+package struct DataDirectory: Hashable, Sendable {
+    package enum State: Hashable, Sendable {
         case absent
         /// Empty except for dot files and `lost+found`.
         case empty
@@ -14,26 +14,26 @@ public struct DataDirectory: Hashable, Sendable {
         case foreign(String)
     }
 
-    public var path: String
+    package var path: String
 
-    public init(_ path: String) {
+    package init(_ path: String) {
         self.path = path.count > 1 && path.hasSuffix("/") ? String(path.dropLast()) : path
     }
 
     /// Tells this data from other data that was put in the same place. pg_rewind does not change it.
-    public var identity: String {
+    package var identity: String {
         ["", "/base", "/global", "/PG_VERSION"].map { place in
             Files.facts(path + place).map { "\($0.device)/\($0.inode)" } ?? "-"
         }.joined(separator: " ")
     }
 
     /// Tells one copy from another, in whatever directory it lies.
-    public var baseIdentity: String? { Files.facts(path + "/base").map { "\($0.device)/\($0.inode)" } }
+    package var baseIdentity: String? { Files.facts(path + "/base").map { "\($0.device)/\($0.inode)" } }
 
     /// The content of the directory.
     ///
     /// - Parameter ignoringControlFile: pg_upgrade may have renamed it.
-    public func state(ignoringControlFile: Bool = false) throws(PostgresError) -> State {
+    package func state(ignoringControlFile: Bool = false) throws(PostgresError) -> State {
         guard let facts = Files.facts(path) else { return .absent }
         guard facts.isDirectory else { return .foreign("it is not a directory") }
         guard let names = try Files.list(path) else { return .absent }
@@ -53,22 +53,22 @@ public struct DataDirectory: Hashable, Sendable {
     }
 
     /// Sets the directory's mode to 0700 unless it is 0700 or 0750, the two that PostgreSQL accepts.
-    public func repairMode() throws(PostgresError) {
+    package func repairMode() throws(PostgresError) {
         guard let facts = Files.facts(path), facts.mode != 0o700, facts.mode != 0o750 else { return }
         guard chmod(path, 0o700) == 0 else { throw Files.failure("set the mode of", path) }
     }
 
     /// The directory itself, if the path is a link to it. A copy has to be on the same disk.
-    public var resolved: DataDirectory { DataDirectory(Files.resolved(path)) }
+    package var resolved: DataDirectory { DataDirectory(Files.resolved(path)) }
 
     /// Where a new clone is created: next to the data, on the same file system. Inside if the directory cannot be renamed:
     /// it is a mount point, or the directory above belongs to someone else.
-    public var clonePath: String { path + (canBeRenamed ? ".clone" : "/.clone") }
+    package var clonePath: String { path + (canBeRenamed ? ".clone" : "/.clone") }
 
     var canBeRenamed: Bool { !Files.isMountPoint(path) && Files.isWritable(Files.parent(path)) }
 
     /// The new name of an old directory that is moved aside.
-    public func asidePath(_ label: String, seconds: Int64) -> String { "\(path).\(label)-\(seconds)" }
+    package func asidePath(_ label: String, seconds: Int64) -> String { "\(path).\(label)-\(seconds)" }
 
     /// Moves the whole directory aside to `<path>.<label>-<seconds>`. Blocks on the disk: do not call it on the
     /// cooperative pool.
@@ -77,12 +77,12 @@ public struct DataDirectory: Hashable, Sendable {
     /// If `pg_wal` or tablespaces are links, their targets are moved too, so that a new cluster can use the old
     /// paths.
     @discardableResult
-    public func moveAside(_ label: String) throws(PostgresError) -> OldData {
+    package func moveAside(_ label: String) throws(PostgresError) -> OldData {
         try moveAside(to: freeAsidePath(label))
     }
 
     /// A path for `moveAside(to:)`.
-    public func freeAsidePath(_ label: String) -> String {
+    package func freeAsidePath(_ label: String) -> String {
         let seconds = SystemClock.wallTime().seconds
         var target = asidePath(label, seconds: seconds)
         var attempt = 0
@@ -95,12 +95,12 @@ public struct DataDirectory: Hashable, Sendable {
 
     /// Where data lies that was to be moved to a path of `freeAsidePath`: there, or inside the directory if that is a mount
     /// point. Nil if it lies at neither place.
-    public func aside(_ planned: String) -> String? {
+    package func aside(_ planned: String) -> String? {
         [planned, path + "/" + planned.dropFirst(path.count)].first(where: Files.exists)
     }
 
     /// Does the same with a path that `freeAsidePath` has given, so that the caller can note it first.
-    public func moveAside(to planned: String) throws(PostgresError) -> OldData {
+    package func moveAside(to planned: String) throws(PostgresError) -> OldData {
         let ending = String(planned.dropFirst(path.count))
         let links = try outsideLinks()
         let target = try Self.moveAside(path, ending: ending)
@@ -118,7 +118,7 @@ public struct DataDirectory: Hashable, Sendable {
 
     /// Moves what an unfinished copy has left in a directory to places where it can be removed. Returns these, also those of
     /// an earlier call.
-    public static func discard(_ path: String) throws(PostgresError) -> [String] {
+    package static func discard(_ path: String) throws(PostgresError) -> [String] {
         var ending = ".clone.old"
         var places: [String] = []
         while let old = [path + ending, path + "/" + ending].first(where: Files.exists) {
@@ -188,7 +188,7 @@ public struct DataDirectory: Hashable, Sendable {
     /// Moves data back that `moveAside` has moved away, with its external directories. Blocks on the disk.
     ///
     /// Its old places must be free. If this was interrupted, or moving the data away was, it can be repeated.
-    public func putBack(_ old: String) throws(PostgresError) {
+    package func putBack(_ old: String) throws(PostgresError) {
         let ending = String(old.dropFirst(path.count).drop { $0 == "/" })
         for link in try DataDirectory(old).links() {
             let isMoved = link.target.hasSuffix(ending)
@@ -204,7 +204,7 @@ public struct DataDirectory: Hashable, Sendable {
     }
 
     /// The places of WAL and tablespaces from which `moveAside` has moved them, with the old data's path as it gave it.
-    public func formerPlaces(of old: String) throws(PostgresError) -> [String] {
+    package func formerPlaces(of old: String) throws(PostgresError) -> [String] {
         let ending = String(old.dropFirst(path.count).drop { $0 == "/" })
         return try DataDirectory(old).outsideLinks().filter { $0.target.hasSuffix(ending) }.map { link in
             DataDirectory(String(link.target.dropLast(ending.count))).path
@@ -213,7 +213,7 @@ public struct DataDirectory: Hashable, Sendable {
 
     /// Moves aside external WAL and tablespace directories whose data directory is gone, because a new copy needs
     /// their paths. Leaves other directories alone.
-    public static func moveAside(leftIn places: [String], _ label: String) throws(PostgresError) -> [OldData] {
+    package static func moveAside(leftIn places: [String], _ label: String) throws(PostgresError) -> [OldData] {
         var moved: [OldData] = []
         for place in places { if let old = try moveAside(leftIn: place, label) { moved.append(old) } }
         return moved
@@ -233,15 +233,15 @@ public struct DataDirectory: Hashable, Sendable {
     }
 
     /// A finished directory of a clone that lies outside of its data directory.
-    public struct OutsideDirectory: Hashable, Sendable {
+    package struct OutsideDirectory: Hashable, Sendable {
         /// Where it was built.
-        public var draft: String
+        package var draft: String
         /// Where it belongs. This may be a link.
-        public var place: String
+        package var place: String
         /// The directory itself. While the old one is moved aside, a link to it leads nowhere.
-        public var directory: String
+        package var directory: String
 
-        public init(place: String) {
+        package init(place: String) {
             self.place = place
             directory = Files.resolved(place)
             draft = DataDirectory(directory).clonePath
@@ -257,7 +257,7 @@ public struct DataDirectory: Hashable, Sendable {
     ///   - willMove: called when the old data is out of the way, with its new place. If the data directory is a mount point,
     ///     it is incomplete from then on until the call returns.
     @discardableResult
-    public func swapIn(
+    package func swapIn(
         clone: String, outside: [OutsideDirectory] = [], label: String,
         willMoveAside: (String) throws(PostgresError) -> Void = { _ in },
         willMove: (OldData?) throws(PostgresError) -> Void = { _ in }
@@ -291,17 +291,17 @@ public struct DataDirectory: Hashable, Sendable {
     }
 
     /// A link to a directory outside of the data directory.
-    public struct OutsideLink: Hashable, Sendable {
+    package struct OutsideLink: Hashable, Sendable {
         /// `pg_wal` or `pg_tblspc/<number>`.
-        public var relative: String
-        public var target: String
+        package var relative: String
+        package var target: String
     }
 
     /// Links to directories outside: `pg_wal` and tablespaces.
     ///
     /// If there are any, a clone cannot be created next to the old data, because its tablespaces would need the same
     /// paths. Move the old data aside first.
-    public func outsideLinks() throws(PostgresError) -> [OutsideLink] {
+    package func outsideLinks() throws(PostgresError) -> [OutsideLink] {
         try links().filter { Files.facts($0.target)?.isDirectory == true }
     }
 
@@ -326,7 +326,7 @@ public struct DataDirectory: Hashable, Sendable {
     }
 
     /// Why a server of the given version cannot run on this directory; nil if it can.
-    public func obstacle(toServerOf majorVersion: Int) throws(PostgresError) -> String? {
+    package func obstacle(toServerOf majorVersion: Int) throws(PostgresError) -> String? {
         switch try state() {
         case .initialized(let version) where version == majorVersion: nil
         case .initialized(let version):
@@ -338,7 +338,7 @@ public struct DataDirectory: Hashable, Sendable {
     }
 
     /// The major version in a version text: `postgres (PostgreSQL) 15.20 (Debian ...)`.
-    public static func majorVersion(fromVersionText text: String) -> Int? {
+    package static func majorVersion(fromVersionText text: String) -> Int? {
         for word in text.split(whereSeparator: { $0 == " " || $0 == "\n" }) {
             let digits = word.prefix { $0.isASCII && $0.isNumber }
             if !digits.isEmpty, let version = Int(digits), version >= 9, version < 100 { return version }

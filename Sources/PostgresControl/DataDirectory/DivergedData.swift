@@ -1,27 +1,27 @@
-public import ClusterModel
-public import PluginInterfaces
+package import ClusterModel
+package import PluginInterfaces
 
 /// Data that an agent keeps although its cluster went on without it: a data directory that was moved aside, or the WAL that
 /// pg_rewind would have removed.
-public struct DivergedData: Hashable, Sendable {
+package struct DivergedData: Hashable, Sendable {
     /// By which an operator names it.
-    public var name: String
+    package var name: String
     /// When it was set aside.
-    public var time: WallTime
-    public var member: String
+    package var time: WallTime
+    package var member: String
     /// The timeline of the data.
-    public var timeline: Timeline
+    package var timeline: Timeline
     /// Where the leader's history left it, and its end; nil if that is not known.
-    public var fork: LSN?
-    public var end: LSN?
+    package var fork: LSN?
+    package var end: LSN?
     /// How many transactions committed after the fork; nil if that is not known.
-    public var transactions: Int?
+    package var transactions: Int?
     /// In bytes.
-    public var size: UInt64
+    package var size: UInt64
     /// The data directory; nil if only WAL was kept.
-    public var directory: OldData?
+    package var directory: OldData?
 
-    public init(
+    package init(
         name: String = "", time: WallTime, member: String, timeline: Timeline, fork: LSN?, end: LSN?,
         transactions: Int?, size: UInt64, directory: OldData? = nil
     ) {
@@ -68,20 +68,20 @@ public struct DivergedData: Hashable, Sendable {
 
 /// `<state_dir>/diverged`: for each piece of diverged data a directory with its description, and with its WAL if that is all
 /// that was kept. All calls block.
-public struct DivergedDirectory: Hashable, Sendable {
-    public var path: String
+package struct DivergedDirectory: Hashable, Sendable {
+    package var path: String
 
-    public init(stateDirectory: String) {
+    package init(stateDirectory: String) {
         path = stateDirectory + "/diverged"
     }
 
     /// Where the next one is prepared.
-    public var draft: String { path + "/.new" }
+    package var draft: String { path + "/.new" }
 
     private static let description = "description.json"
 
     /// What is kept, oldest first.
-    public func list() throws(PostgresError) -> [DivergedData] {
+    package func list() throws(PostgresError) -> [DivergedData] {
         var found: [DivergedData] = []
         for name in try Files.list(path) ?? [] where !name.hasPrefix(".") {
             guard let text = try Files.readText("\(path)/\(name)/\(Self.description)"),
@@ -95,13 +95,13 @@ public struct DivergedDirectory: Hashable, Sendable {
     }
 
     /// Creates an empty draft.
-    public func prepare() throws(PostgresError) {
+    package func prepare() throws(PostgresError) {
         try Files.makeDirectory(path, mode: 0o700)
         try Files.makeDirectory(draft, mode: 0o700)
     }
 
     /// Adds a description to the draft, and gives it its name.
-    public func add(_ data: DivergedData) throws(PostgresError) -> DivergedData {
+    package func add(_ data: DivergedData) throws(PostgresError) -> DivergedData {
         var data = data
         // 2026-12-17-183511
         let time = data.time.iso8601(fractionDigits: 0, separator: "-", zone: "").replacing(":", with: "")
@@ -117,18 +117,18 @@ public struct DivergedDirectory: Hashable, Sendable {
     }
 
     /// The data directory, or the directory that has only `pg_wal`.
-    public func place(of data: DivergedData) -> String { data.directory?.path ?? "\(path)/\(data.name)" }
+    package func place(of data: DivergedData) -> String { data.directory?.path ?? "\(path)/\(data.name)" }
 
-    public func wal(of data: DivergedData) -> String { place(of: data) + "/pg_wal" }
+    package func wal(of data: DivergedData) -> String { place(of: data) + "/pg_wal" }
 
     /// The command that removes it, the description last.
-    public func removal(of data: DivergedData) -> PluginCommand {
+    package func removal(of data: DivergedData) -> PluginCommand {
         PluginCommand(
             "rm", ["-rf", "--"] + (data.directory?.places ?? []) + ["\(path)/\(data.name)"], deadline: .seconds(3600))
     }
 
     /// The timeline of the data, with its ancestors.
-    public func history(of data: DivergedData) throws(PostgresError) -> TimelineAncestry {
+    package func history(of data: DivergedData) throws(PostgresError) -> TimelineAncestry {
         try TimelineAncestry.read(dataDirectory: place(of: data), timeline: data.timeline)?.ancestry
             ?? TimelineAncestry(timeline: data.timeline)
     }

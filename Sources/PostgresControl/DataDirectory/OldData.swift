@@ -1,23 +1,23 @@
 import Glibc
 
 /// Old data that was moved aside: a renamed data directory, with its external WAL and tablespaces.
-public struct OldData: Hashable, Sendable {
-    public var path: String
+package struct OldData: Hashable, Sendable {
+    package var path: String
     /// The external directories that it uses.
-    public var outside: [String]
+    package var outside: [String]
 
-    public init(path: String, outside: [String] = []) {
+    package init(path: String, outside: [String] = []) {
         self.path = path
         self.outside = outside
     }
 
-    public var places: [String] { [path] + outside }
+    package var places: [String] { [path] + outside }
 
     /// Its size on disk, in bytes. Blocks: examines every file.
-    public func size() -> UInt64 { places.reduce(0) { $0 + Files.diskUsage($1) } }
+    package func size() -> UInt64 { places.reduce(0) { $0 + Files.diskUsage($1) } }
 
     /// A shell command that removes it.
-    public var removal: String {
+    package var removal: String {
         "rm -rf " + places.map { "'" + $0.replacing("'", with: "'\\''") + "'" }.joined(separator: " ")
     }
 }

@@ -2,11 +2,11 @@ import Glibc
 
 /// A file beside `standby.signal` that a promotion by hand leaves behind. It has the member's name, because a copy of the
 /// data takes it to another member.
-public struct StandbyStamp: Sendable {
+package struct StandbyStamp: Sendable {
     private let directory: String
     private let text: String
 
-    public init(_ layout: PostgresLayout) {
+    package init(_ layout: PostgresLayout) {
         directory = layout.dataDirectory
         text = layout.memberName + "\n"
     }
@@ -14,7 +14,7 @@ public struct StandbyStamp: Sendable {
     private var path: String { directory + "/matriarch.standby" }
 
     /// Whether this member's standby has become a primary, and no agent has removed the file. Blocks.
-    public var showsPromotion: Bool {
+    package var showsPromotion: Bool {
         let isRecovering = ["standby.signal", "recovery.signal", "backup_label"].contains {
             Files.exists(directory + "/" + $0)
         }
@@ -31,7 +31,7 @@ public struct StandbyStamp: Sendable {
     }
 
     /// The agent itself ends the standby's recovery. It does not wait for the disk, because the marker explains a promotion.
-    public func remove() {
+    package func remove() {
         unlink(path)
     }
 }

@@ -1,27 +1,27 @@
-public import ClusterModel
+package import ClusterModel
 
 /// The disks that a new copy of the data needs, each once.
-public struct CopyDisks: Sendable {
+package struct CopyDisks: Sendable {
     /// What lies, or is to lie, in a directory.
-    public struct Usage: Hashable, Sendable {
-        public var path: String
-        public var bytes: UInt64
+    package struct Usage: Hashable, Sendable {
+        package var path: String
+        package var bytes: UInt64
 
-        public init(path: String, bytes: UInt64) {
+        package init(path: String, bytes: UInt64) {
             self.path = path
             self.bytes = bytes
         }
     }
 
     /// For the WAL that is written during the copy.
-    public static let walReserve: UInt64 = 64 << 20
+    package static let walReserve: UInt64 = 64 << 20
 
-    public private(set) var all: [CopyDisk] = []
+    package private(set) var all: [CopyDisk] = []
     /// The device numbers of `all`.
     private var devices: [UInt64] = []
 
     /// Looks how much is free. Blocks.
-    public init(_ needs: [Usage]) {
+    package init(_ needs: [Usage]) {
         for need in needs {
             // The directory may not exist yet.
             var place = need.path
@@ -38,7 +38,7 @@ public struct CopyDisks: Sendable {
     }
 
     /// Notes what old data occupies on these disks. Blocks.
-    public mutating func count(old: [Usage]) {
+    package mutating func count(old: [Usage]) {
         for usage in old {
             guard let device = Files.facts(usage.path)?.device, let index = devices.firstIndex(of: device) else {
                 continue
@@ -51,7 +51,7 @@ public struct CopyDisks: Sendable {
 extension DataDirectory {
     /// What this data occupies, with its external WAL and tablespaces, but without old data that a mount point has. Blocks:
     /// examines every file.
-    public func usage() -> [CopyDisks.Usage] { Self.usage(of: parts) }
+    package func usage() -> [CopyDisks.Usage] { Self.usage(of: parts) }
 
     /// The number of files in the same places. Blocks.
     package func countFiles() -> Int {
@@ -66,7 +66,7 @@ extension DataDirectory {
         ((try? Self.content(of: path)) ?? []).map { path + "/" + $0 } + ((try? outsideLinks()) ?? []).map(\.target)
     }
 
-    public static func usage(of places: [String]) -> [CopyDisks.Usage] {
+    package static func usage(of places: [String]) -> [CopyDisks.Usage] {
         places.map { CopyDisks.Usage(path: $0, bytes: Files.diskUsage($0)) }
     }
 }

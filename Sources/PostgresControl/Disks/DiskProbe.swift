@@ -7,8 +7,8 @@ import SystemServices
 /// The file has a name, because ZFS does not wait for the disk when a file without one is synchronized. PostgreSQL's programs
 /// skip it by its prefix. It stays open and is overwritten in place, because creating one each time would make the file system
 /// commit its journal. It also stays when the probe ends, because `pg_rewind` fails if a file vanishes from its target.
-public final class DiskProbe: Sendable {
-    public enum Outcome: Hashable, Sendable {
+package final class DiskProbe: Sendable {
+    package enum Outcome: Hashable, Sendable {
         case written
         /// The file system does not work, with the error's text.
         case failed(String)
@@ -49,7 +49,7 @@ public final class DiskProbe: Sendable {
     }
 
     /// Writes with this probe, or with a new one. Returns the probe for the next write. Blocks, for ever if the disk hangs.
-    public static func write(in directory: String, with probe: DiskProbe?) -> (Outcome, DiskProbe?) {
+    package static func write(in directory: String, with probe: DiskProbe?) -> (Outcome, DiskProbe?) {
         let usable = probe?.isDueForRenewal() == false ? probe : DiskProbe(in: directory) ?? probe
         guard let probe = usable else { return (outcome(of: errno), nil) }
         defer { withExtendedLifetime(probe) {} }

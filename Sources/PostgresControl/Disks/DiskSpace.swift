@@ -1,10 +1,10 @@
-public import ClusterModel
+package import ClusterModel
 import Glibc
 
 /// The file system of a directory.
-public enum DiskSpace {
+package enum DiskSpace {
     /// The bytes that an ordinary account can still write; nil if that is not known. Blocks.
-    public static func free(_ path: String) -> UInt64? {
+    package static func free(_ path: String) -> UInt64? {
         var facts = statvfs()
         guard statvfs(path, &facts) == 0 else { return nil }
         let (bytes, isTooLarge) = UInt64(facts.f_bavail).multipliedReportingOverflow(by: UInt64(facts.f_frsize))
@@ -12,7 +12,7 @@ public enum DiskSpace {
     }
 
     /// The disks of a data directory, of its WAL and of its tablespaces, each once. Blocks.
-    public static func spaces(of dataDirectory: String) -> [FreeSpace] {
+    package static func spaces(of dataDirectory: String) -> [FreeSpace] {
         let tablespaces = (try? Files.list(dataDirectory + "/pg_tblspc")) ?? []
         let places = ["/pg_wal", ""] + tablespaces.prefix(100).map { "/pg_tblspc/" + $0 }
         var seen: Set<UInt64> = []

@@ -67,7 +67,7 @@ extension PostgresMonitor {
     /// The numeric addresses at which new connections reach the running server; none if its name cannot be resolved.
     ///
     /// The server has resolved its name when it started, so a later failure of the DNS says nothing about it.
-    public func endpoints() async -> [ServerEndpoint] {
+    package func endpoints() async -> [ServerEndpoint] {
         let named = localEndpoint
         let postmaster = PostmasterFile.read(dataDirectory: dataDirectory)?.processID
         if let known = resolved, known.postmaster == postmaster, known.named == named { return known.all }

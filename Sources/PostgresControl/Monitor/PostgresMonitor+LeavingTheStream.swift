@@ -8,7 +8,7 @@ extension PostgresMonitor {
     /// Ends the WAL receiver after its upstream was removed from the configuration, and waits until no other can start.
     ///
     /// Uses the permanent session, because clients may have taken all other connections.
-    public func endReceiver(within time: Duration) async throws(PostgresError) {
+    package func endReceiver(within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
         while try await query("SHOW primary_conninfo", until: until).value?.isEmpty == false {
             try await Postmaster.pause(.milliseconds(2))

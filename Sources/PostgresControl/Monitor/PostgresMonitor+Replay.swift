@@ -39,13 +39,13 @@ extension PostgresMonitor {
         """
 
     /// Ends a pause that `pg_wal_replay_pause` has begun.
-    public func resumeReplay(within time: Duration) async throws(PostgresError) {
+    package func resumeReplay(within time: Duration) async throws(PostgresError) {
         _ = try await query("SELECT pg_wal_replay_resume()", within: time)
     }
 
     /// The slot synchronization worker, if it has outlived a change of `primary_conninfo`. It exits when it reads the
     /// configuration, but does not while it waits for a host that is unreachable.
-    public func staleSlotWorker(olderThan age: Duration, within time: Duration) async throws(PostgresError) -> Int32? {
+    package func staleSlotWorker(olderThan age: Duration, within time: Duration) async throws(PostgresError) -> Int32? {
         try await query(
             """
             SELECT pid FROM pg_stat_activity WHERE backend_type = 'slotsync worker'

@@ -1,4 +1,4 @@
-public import ClusterModel
+package import ClusterModel
 import PluginInterfaces
 
 extension PostgresMonitor {
@@ -6,7 +6,7 @@ extension PostgresMonitor {
     ///
     /// If the server rejects a change, the others are still attempted.
     /// - Throws: the first failure.
-    public func change(slots changes: [SlotChange], within time: Duration) async throws(PostgresError) {
+    package func change(slots changes: [SlotChange], within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
         let (connection, _) = try await connected(until: until)
         var failure: PostgresError?

@@ -5,7 +5,7 @@ extension PostgresMonitor {
     /// The settings of the running server that only a start can change, and those of TLS, which may also prevent one.
     ///
     /// They come from the server itself, so it does not matter where they were set, or who started it.
-    public func startSettings(within time: Duration) async throws(PostgresError) -> [ServerSetting] {
+    package func startSettings(within time: Duration) async throws(PostgresError) -> [ServerSetting] {
         let until = SystemClock.now() + time
         let (connection, _) = try await connected(until: until)
         let result = try await connection.query(

@@ -1,14 +1,14 @@
-public import ClusterModel
-public import Logging
+package import ClusterModel
+package import Logging
 import PluginInterfaces
 import SystemServices
 
 /// Samples the running server with one query on a permanent connection.
 ///
 /// It shares its executor with the connection, so that a sample is one piece of work on one thread.
-public actor PostgresMonitor {
+package actor PostgresMonitor {
     private nonisolated let executor: any SerialExecutor
-    public nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
+    package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
 
     private var layout: PostgresLayout
     private(set) var scope: ListeningScope
@@ -25,16 +25,16 @@ public actor PostgresMonitor {
     /// returns the last two only after a reload.
     private var pending: (loaded: String?, settings: String?, synchronousCommit: String?)
     /// The lines of `pg_hba.conf` that the server cannot read, with its reasons. It then goes on with the rules before.
-    public private(set) var faultyRules: [String] = []
+    package private(set) var faultyRules: [String] = []
     /// Where the server listens for TCP, as it said in the last sample, whatever is configured by now.
-    public private(set) var listening: (addresses: String, port: Int)?
+    package private(set) var listening: (addresses: String, port: Int)?
     /// Until when the server is not asked again to accept the configured login; nil if it does.
     private var olderLoginUntil: Instant?
     /// The highest timeline seen since the server started.
     private var furthest: (start: String, timeline: Timeline)?
 
     /// - Parameter executor: where to wait for the server; if nil, its own Dispatch queue.
-    public init(
+    package init(
         layout: PostgresLayout, scope: ListeningScope = .configured, executor: (any SerialExecutor)? = nil,
         logger: Logger
     ) {
@@ -45,7 +45,7 @@ public actor PostgresMonitor {
     }
 
     /// Applies a new configuration; reconnects if the way to reach the server has changed.
-    public func use(_ layout: PostgresLayout, scope: ListeningScope) {
+    package func use(_ layout: PostgresLayout, scope: ListeningScope) {
         self.layout = layout
         self.scope = scope
         // The layout determines which settings need a restart.
@@ -53,7 +53,7 @@ public actor PostgresMonitor {
     }
 
     /// Closes the connection, before a start or after the server's end.
-    public func disconnect() async {
+    package func disconnect() async {
         let old = connection
         connection = nil
         await old?.close()
@@ -71,13 +71,13 @@ public actor PostgresMonitor {
     package var configurationTime: String? { pending.loaded }
 
     /// Whether the server refuses the configured login, and an older one is used.
-    public var usesOlderLogin: Bool { olderLoginUntil != nil }
+    package var usesOlderLogin: Bool { olderLoginUntil != nil }
 
     /// Takes a sample of the server; connects first if necessary.
     ///
     /// Reconnects once if the connection was lost since the last sample. Repeats the query if the server rejects it
     /// because its role is changing.
-    public func sample(within time: Duration) async -> Result<PostgresSample, PostgresError> {
+    package func sample(within time: Duration) async -> Result<PostgresSample, PostgresError> {
         let until = SystemClock.now() + time
         var failure = PostgresError(.timedOut, "no time was left to query PostgreSQL")
         for _ in 0..<3 {

@@ -2,20 +2,20 @@ import ClusterModel
 import PluginInterfaces
 
 /// The size of a server's data, which a copy of it will have.
-public struct ClusterSize: Hashable, Sendable {
+package struct ClusterSize: Hashable, Sendable {
     /// What lies in the data directory, in bytes, without the WAL.
-    public var data: UInt64
+    package var data: UInt64
     /// The size of each tablespace, by its directory on the server.
-    public var tablespaces: [String: UInt64]
+    package var tablespaces: [String: UInt64]
     /// The OID of each tablespace, by its directory on the server.
-    public var tablespaceIDs: [String: UInt32] = [:]
+    package var tablespaceIDs: [String: UInt32] = [:]
 
-    public init(data: UInt64, tablespaces: [String: UInt64] = [:]) {
+    package init(data: UInt64, tablespaces: [String: UInt64] = [:]) {
         self.data = data
         self.tablespaces = tablespaces
     }
 
-    public var total: UInt64 { tablespaces.values.reduce(data) { $0.addingSaturated($1) } }
+    package var total: UInt64 { tablespaces.values.reduce(data) { $0.addingSaturated($1) } }
 
     /// Rows that begin with an OID, a directory, which is null for the data directory, and a number of units.
     init?(_ rows: [[String?]], unit: UInt64) {
@@ -44,7 +44,7 @@ extension UInt64 {
 
 extension RemoteServer {
     /// The size of the server's data; nil if the login for pg_rewind may not ask for it.
-    public func size(within time: Duration) async -> ClusterSize? {
+    package func size(within time: Duration) async -> ClusterSize? {
         let until = SystemClock.now() + time
         guard var rows = await rows(Self.sizes, [], until)?.rows, let first = rows.first else { return nil }
         if first.last == "t" { rows += await self.rows(Self.logSize, [], until)?.rows ?? [] }
@@ -69,7 +69,7 @@ extension RemoteServer {
 
     /// Begins a backup as pg_basebackup does, and ends it when the server is about to send the data. That proves that it can
     /// serve one, and reports the size.
-    public func beginBackup(isFast: Bool, within time: Duration) async throws(PostgresError) -> ClusterSize {
+    package func beginBackup(isFast: Bool, within time: Duration) async throws(PostgresError) -> ClusterSize {
         let until = SystemClock.now() + time
         let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
         let answer = try await PostgresConnection.with(target, within: min(time, .seconds(10))) {

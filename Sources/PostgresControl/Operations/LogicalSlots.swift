@@ -1,4 +1,4 @@
-public import ClusterModel
+package import ClusterModel
 import Logging
 import PluginInterfaces
 
@@ -7,7 +7,7 @@ extension PostgresOperations {
     private static let longestCreation: Duration = .seconds(3600)
 
     /// Changes logical slots, each in its own database. Tries all changes, and throws the first error.
-    public func change(logicalSlots changes: [LogicalSlotChange]) async throws(PostgresError) {
+    package func change(logicalSlots changes: [LogicalSlotChange]) async throws(PostgresError) {
         var failure: PostgresError?
         for change in changes {
             do throws(PostgresError) {
@@ -99,7 +99,7 @@ extension PostgresOperations {
 
 extension RemoteServer {
     /// The server's slots with these names.
-    public func slots(_ names: [String], within time: Duration) async throws(PostgresError) -> [ReplicationSlot] {
+    package func slots(_ names: [String], within time: Duration) async throws(PostgresError) -> [ReplicationSlot] {
         let rows = try await rows(Self.slotRows, names, within: time)
         return rows.compactMap { row in
             (row.first ?? nil).flatMap { try? JSONValue.parse($0) }.flatMap(PostgresMonitor.slot)
@@ -113,7 +113,7 @@ extension RemoteServer {
         """
 
     /// The state of the logical slots with these names, as the server has it on disk.
-    public func logicalSlotFiles(_ names: [String], within time: Duration) async throws(PostgresError)
+    package func logicalSlotFiles(_ names: [String], within time: Duration) async throws(PostgresError)
         -> [LogicalSlotFile]
     {
         try await rows(Self.slotFiles, names, within: time).compactMap { row in
@@ -132,7 +132,7 @@ extension RemoteServer {
 
     /// The snapshots with which the server's logical slots go on decoding. Without them, a copy of a slot would begin later,
     /// and skip what was committed in between.
-    public func logicalSnapshots(within time: Duration) async throws(PostgresError) -> [LogicalSnapshot] {
+    package func logicalSnapshots(within time: Duration) async throws(PostgresError) -> [LogicalSnapshot] {
         try await rows(Self.snapshotFiles, [], within: time).compactMap { row in
             guard row.count == 2, let name = row[0], let digits = row[1] else { return nil }
             return LogicalSnapshot(name: name, hexadecimal: digits)
@@ -155,7 +155,7 @@ extension RemoteServer {
 }
 
 /// A file in `pg_logical/snapshots`: which transactions were running at a position.
-public struct LogicalSnapshot: Hashable, Sendable {
+package struct LogicalSnapshot: Hashable, Sendable {
     var name: String
     var content: [UInt8]
 
@@ -168,15 +168,15 @@ public struct LogicalSnapshot: Hashable, Sendable {
     }
 
     /// Writes it into a data directory whose server is down, unless it is there.
-    public func write(dataDirectory: String) throws(PostgresError) {
+    package func write(dataDirectory: String) throws(PostgresError) {
         let path = dataDirectory + "/pg_logical/snapshots/" + name
         if !Files.exists(path) { try Files.replace(path, with: content, mode: 0o600) }
     }
 }
 
 /// The state of a logical slot on disk. Servers of the same major version have the same format.
-public struct LogicalSlotFile: Hashable, Sendable {
-    public var name: String
+package struct LogicalSlotFile: Hashable, Sendable {
+    package var name: String
     package var restartLSN: LSN?
     var content: [UInt8]
 
@@ -212,7 +212,7 @@ public struct LogicalSlotFile: Hashable, Sendable {
 
     /// Writes the slot into a data directory whose server is down. Returns false if the WAL that the slot needs is not
     /// there.
-    public func write(dataDirectory: String) throws(PostgresError) -> Bool {
+    package func write(dataDirectory: String) throws(PostgresError) -> Bool {
         guard try Self.hasWAL(from: restartLSN, dataDirectory: dataDirectory) else { return false }
         let directory = "\(dataDirectory)/pg_replslot/\(name)"
         if Files.exists(directory) {
@@ -227,7 +227,7 @@ public struct LogicalSlotFile: Hashable, Sendable {
     }
 
     /// Whether a data directory has the WAL segment with this position, on whatever timeline.
-    public static func hasWAL(from position: LSN?, dataDirectory: String) throws(PostgresError) -> Bool {
+    package static func hasWAL(from position: LSN?, dataDirectory: String) throws(PostgresError) -> Bool {
         guard let position, let read = try ControlFile.read(dataDirectory: dataDirectory),
             read.geometry.walSegmentSize >= 1 << 20
         else { return false }

@@ -2,17 +2,17 @@ import ClusterModel
 import PluginInterfaces
 
 /// The table, or other relation, to which a file belongs.
-public struct RelationName: Hashable, Sendable {
-    public var database: String
+package struct RelationName: Hashable, Sendable {
+    package var database: String
     /// With its schema.
-    public var table: String
+    package var table: String
     /// Whether it is an index or a TOAST table, which belongs to another table.
-    public var isPart = false
+    package var isPart = false
 }
 
 extension PostgresOperations {
     /// The names of relations by their files. Files that the running server does not have are left out.
-    public func names(
+    package func names(
         of files: some Collection<RelationFile> & Sendable, within time: Duration
     ) async throws(PostgresError) -> [RelationFile: RelationName] {
         let until = SystemClock.now() + time

@@ -1,15 +1,15 @@
-public import ClusterModel
+package import ClusterModel
 import Glibc
-public import Logging
+package import Logging
 import PluginInterfaces
 
 /// Statements that the agent runs on its own server, each on a new connection and with a deadline.
-public struct PostgresOperations: Sendable {
-    public var layout: PostgresLayout
-    public var scope: ListeningScope
-    public var logger: Logger
+package struct PostgresOperations: Sendable {
+    package var layout: PostgresLayout
+    package var scope: ListeningScope
+    package var logger: Logger
 
-    public init(layout: PostgresLayout, scope: ListeningScope = .configured, logger: Logger) {
+    package init(layout: PostgresLayout, scope: ListeningScope = .configured, logger: Logger) {
         self.layout = layout
         self.scope = scope
         self.logger = logger
@@ -19,7 +19,7 @@ public struct PostgresOperations: Sendable {
     ///
     /// Sends passwords only in encrypted form, keeps the statements out of the server's log, and does not wait for
     /// synchronous standbys.
-    public func createRoles(onlySuperuser: Bool = false, within time: Duration) async throws(PostgresError) {
+    package func createRoles(onlySuperuser: Bool = false, within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
         try await onConnection(until: until, timeout: nil) { connection throws(PostgresError) in
             for setting in Self.quietly { try await run(connection, setting, until) }
@@ -63,12 +63,12 @@ public struct PostgresOperations: Sendable {
     }
 
     /// Logs in and out.
-    public func logIn(within time: Duration) async throws(PostgresError) {
+    package func logIn(within time: Duration) async throws(PostgresError) {
         try await onConnection(until: SystemClock.now() + time) { _ throws(PostgresError) in }
     }
 
     /// Writes a checkpoint, within the time limit.
-    public func checkpoint(within time: Duration) async throws(PostgresError) {
+    package func checkpoint(within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
         try await onConnection(until: until, timeout: nil) { connection throws(PostgresError) in
             try await run(connection, "CHECKPOINT", until)
@@ -81,7 +81,7 @@ public struct PostgresOperations: Sendable {
     /// - Parameter isFirst: until now commits waited for no standby. They begin to wait only after the checkpointer has
     ///   read the new value, which it does not do during a checkpoint. Either a session is seen that waits, or a whole
     ///   checkpoint shows that it has.
-    public func proveSynchronous(
+    package func proveSynchronous(
         _ names: String, isFirst: Bool, within time: Duration = .seconds(3600)
     ) async throws(PostgresError) -> LSN {
         let until = SystemClock.now() + time
@@ -126,7 +126,7 @@ public struct PostgresOperations: Sendable {
 
     /// The roles and databases whose sessions do not wait until a synchronous standby has a commit on its disk, each
     /// with its setting.
-    public func weakerCommits(within time: Duration) async throws(PostgresError) -> [String] {
+    package func weakerCommits(within time: Duration) async throws(PostgresError) -> [String] {
         try await query(Self.weakerCommits, within: time).rows.compactMap { $0.first ?? nil }
     }
 
@@ -138,7 +138,7 @@ public struct PostgresOperations: Sendable {
         """
 
     /// The lines of its configuration files that the server refuses, each with the reason.
-    public func refusedSettings(within time: Duration) async throws(PostgresError) -> [String] {
+    package func refusedSettings(within time: Duration) async throws(PostgresError) -> [String] {
         try await query(Self.refusedSettings, within: time).rows.compactMap { $0.first ?? nil }
     }
 
@@ -150,14 +150,14 @@ public struct PostgresOperations: Sendable {
         """
 
     /// A replication slot, and the bytes of WAL that it keeps.
-    public struct KeptWAL: Hashable, Sendable {
-        public var slot: String
-        public var isActive: Bool
-        public var bytes: UInt64
+    package struct KeptWAL: Hashable, Sendable {
+        package var slot: String
+        package var isActive: Bool
+        package var bytes: UInt64
     }
 
     /// What the replication slots keep, the most first. See `PostgresSample.extraWALKept(by:)`.
-    public func walKeptBySlots(within time: Duration) async throws(PostgresError) -> [KeptWAL] {
+    package func walKeptBySlots(within time: Duration) async throws(PostgresError) -> [KeptWAL] {
         try await query(Self.keptWAL, within: time).rows.compactMap { row in
             guard row.count == 3, let name = row[0], let bytes = row[2].flatMap({ UInt64($0) }) else { return nil }
             return KeptWAL(slot: name, isActive: row[1] == "t", bytes: bytes)
@@ -172,7 +172,7 @@ public struct PostgresOperations: Sendable {
         """
 
     /// How a server archives its WAL.
-    public enum Archiving: Hashable, Sendable {
+    package enum Archiving: Hashable, Sendable {
         case off
         /// No command is set, and WAL is kept until there is one.
         case paused
@@ -182,7 +182,7 @@ public struct PostgresOperations: Sendable {
         case library(String)
 
         /// `archive_command`, if there is one.
-        public var command: String? {
+        package var command: String? {
             switch self {
             case .always(let line), .command(let line): line
             case .off, .paused, .library: nil
@@ -200,13 +200,13 @@ public struct PostgresOperations: Sendable {
     }
 
     /// The command with which the running server would get WAL from the archive; nil if there is none.
-    public func restoreCommand(within time: Duration) async throws(PostgresError) -> String? {
+    package func restoreCommand(within time: Duration) async throws(PostgresError) -> String? {
         let row = try await query("SELECT current_setting('restore_command') AS command", within: time)
         return row["command"].flatMap { $0.isEmpty ? nil : $0 }
     }
 
     /// How the running server archives its WAL.
-    public func archiving(within time: Duration) async throws(PostgresError) -> Archiving {
+    package func archiving(within time: Duration) async throws(PostgresError) -> Archiving {
         let row = try await query(
             "SELECT current_setting('archive_mode') AS mode, current_setting('archive_command') AS command, "
                 + "current_setting('archive_library', true) AS library", within: time)

@@ -4,7 +4,7 @@ import PluginInterfaces
 extension RemoteServer {
     /// Makes a checkpoint on this primary, and waits until a standby has replayed it: an incremental backup of the standby
     /// begins there.
-    public func checkpoint(replayedBy standby: RemoteServer, within time: Duration) async throws(PostgresError) {
+    package func checkpoint(replayedBy standby: RemoteServer, within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
         let refused = PostgresError(
             .refused, "cannot run a checkpoint on \(endpoint.host ?? ""): the pg_rewind user lacks the privilege")

@@ -1,34 +1,34 @@
-public import ClusterModel
+package import ClusterModel
 import PluginInterfaces
 
 /// The server of another member, or a remote primary, queried with the replication protocol.
-public struct RemoteServer: Hashable, Sendable {
-    public var endpoint: ServerEndpoint
-    public var layout: PostgresLayout
+package struct RemoteServer: Hashable, Sendable {
+    package var endpoint: ServerEndpoint
+    package var layout: PostgresLayout
 
     /// Provides the cluster's credentials.
-    public init(endpoint: ServerEndpoint, layout: PostgresLayout) {
+    package init(endpoint: ServerEndpoint, layout: PostgresLayout) {
         self.endpoint = endpoint
         self.layout = layout
     }
 
     /// The server's identity and state.
-    public struct Facts: Hashable, Sendable {
-        public var systemIdentifier: String
-        public var timeline: Timeline
-        public var position: LSN
+    package struct Facts: Hashable, Sendable {
+        package var systemIdentifier: String
+        package var timeline: Timeline
+        package var position: LSN
         /// Nil if it is unknown.
-        public var isInRecovery: Bool?
+        package var isInRecovery: Bool?
         /// The ancestors of its timeline.
-        public var ancestry: TimelineAncestry
+        package var ancestry: TimelineAncestry
         /// PostgreSQL's major version.
-        public var majorVersion: Int?
+        package var majorVersion: Int?
         /// As in `server_version_num`.
-        public var serverVersion: Int?
+        package var serverVersion: Int?
     }
 
     /// Runs `IDENTIFY_SYSTEM` and `TIMELINE_HISTORY`, and checks whether the server is really not in recovery.
-    public func inspect(within time: Duration) async throws(PostgresError) -> Facts {
+    package func inspect(within time: Duration) async throws(PostgresError) -> Facts {
         let until = SystemClock.now() + time
         let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
         return try await PostgresConnection.with(target, within: time) { connection throws(PostgresError) in
@@ -102,7 +102,7 @@ public struct RemoteServer: Hashable, Sendable {
     }
 
     /// The REST API of the server's agent; nil if it has none that reports it.
-    public func apiURL(within time: Duration) async throws(PostgresError) -> String? {
+    package func apiURL(within time: Duration) async throws(PostgresError) -> String? {
         let until = SystemClock.now() + time
         let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
         return try await PostgresConnection.with(target, within: time) { connection throws(PostgresError) in
@@ -117,12 +117,12 @@ public struct RemoteServer: Hashable, Sendable {
     }
 
     /// When the server was started; nil if it does not say.
-    public func startTime(within time: Duration) async -> String? {
+    package func startTime(within time: Duration) async -> String? {
         await ask("SELECT \(PostgresMonitor.startTime)", [], SystemClock.now() + time)
     }
 
     /// Whether the server still has the WAL segment with this position, on whatever timeline; nil if it does not say.
-    public func hasWAL(from position: LSN, within time: Duration) async -> Bool? {
+    package func hasWAL(from position: LSN, within time: Duration) async -> Bool? {
         await ask(Self.segmentExists, [position.description], SystemClock.now() + time).map { $0 == "t" }
     }
 

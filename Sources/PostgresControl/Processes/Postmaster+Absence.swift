@@ -6,7 +6,7 @@ extension Postmaster {
     ///
     /// Whatever writes into a data directory without a server, or moves one, asks this first: another program may have
     /// started PostgreSQL there at any time. Blocks briefly: reads `postmaster.pid`.
-    public static func requireNone(on dataDirectory: String) throws(PostgresError) {
+    package static func requireNone(on dataDirectory: String) throws(PostgresError) {
         guard let server = running(dataDirectory: dataDirectory, includesSingleUser: true) else { return }
         throw PostgresError(
             .refused,

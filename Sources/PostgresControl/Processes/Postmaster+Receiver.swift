@@ -10,7 +10,7 @@ extension Postmaster {
     ///
     /// The reload also wakes a postmaster that has missed the request for a new receiver: before PostgreSQL 16 that
     /// may take 15 s.
-    public func wakeReceiver(_ monitor: PostgresMonitor, within time: Duration) async throws(PostgresError) {
+    package func wakeReceiver(_ monitor: PostgresMonitor, within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
         // Commits may be waiting for this standby.
         if let process = running() { try await reload(process) }
@@ -28,7 +28,7 @@ extension Postmaster {
     ///
     /// If the signal arrives while a WAL receiver is being started, the startup process notices it only after its
     /// pause.
-    public func waitForPromotion(
+    package func waitForPromotion(
         _ process: RunningPostmaster, within time: Duration
     ) async throws(PostgresError) -> Bool {
         let until = SystemClock.now() + time

@@ -1,11 +1,11 @@
-public import ClusterModel
+package import ClusterModel
 import Glibc
-public import Logging
+package import Logging
 import PluginInterfaces
 import SystemServices
 
 /// Starts the postmaster and sends signals to it; in production the guard does this.
-public protocol PostmasterControl: Sendable {
+package protocol PostmasterControl: Sendable {
     /// Starts the server and returns its process ID.
     func start(_ command: ServerCommand) async throws(PostgresError) -> Int32
     /// Sends a signal to the running postmaster: SIGHUP, SIGTERM, SIGINT, SIGQUIT.
@@ -13,24 +13,24 @@ public protocol PostmasterControl: Sendable {
 }
 
 /// A running postmaster, identified by process ID and start time, because process IDs are reused.
-public struct RunningPostmaster: Hashable, Sendable {
-    public var processID: Int32
+package struct RunningPostmaster: Hashable, Sendable {
+    package var processID: Int32
     /// In clock ticks since boot.
-    public var startTicks: UInt64
+    package var startTicks: UInt64
 
-    public init(processID: Int32, startTicks: UInt64) {
+    package init(processID: Int32, startTicks: UInt64) {
         self.processID = processID
         self.startTicks = startTicks
     }
 
     /// The process that has this ID now; nil if there is none.
-    public init?(processID: Int32) {
+    package init?(processID: Int32) {
         guard let facts = ProcessFacts.read(processID), !facts.isDead else { return nil }
         self.init(processID: processID, startTicks: facts.startTicks)
     }
 
     /// Whether it is still running; a zombie is not.
-    public var isRunning: Bool {
+    package var isRunning: Bool {
         guard let facts = ProcessFacts.read(processID) else { return false }
         return !facts.isDead && facts.startTicks == startTicks
     }
@@ -48,7 +48,7 @@ public struct RunningPostmaster: Hashable, Sendable {
 }
 
 /// The result of a start.
-public enum StartOutcome: Hashable, Sendable {
+package enum StartOutcome: Hashable, Sendable {
     /// The server accepts connections.
     case accepting
     /// The server is in recovery and does not accept connections because of its configuration.
@@ -60,7 +60,7 @@ public enum StartOutcome: Hashable, Sendable {
 }
 
 /// PostgreSQL's shutdown modes.
-public enum ShutdownMode: String, Hashable, Sendable, CaseIterable {
+package enum ShutdownMode: String, Hashable, Sendable, CaseIterable {
     /// SIGTERM: waits until the clients disconnect.
     case smart
     /// SIGINT: ends all sessions and writes a checkpoint.
@@ -68,7 +68,7 @@ public enum ShutdownMode: String, Hashable, Sendable, CaseIterable {
     /// SIGQUIT: ends at once; the next start needs crash recovery.
     case immediate
 
-    public var signal: Int32 {
+    package var signal: Int32 {
         switch self {
         case .smart: SIGTERM
         case .fast: SIGINT
@@ -78,7 +78,7 @@ public enum ShutdownMode: String, Hashable, Sendable, CaseIterable {
 }
 
 /// The result of a stop.
-public enum StopOutcome: Hashable, Sendable {
+package enum StopOutcome: Hashable, Sendable {
     /// The server was not running.
     case wasStopped
     case stopped(by: ShutdownMode)
@@ -87,15 +87,15 @@ public enum StopOutcome: Hashable, Sendable {
 }
 
 /// The postmaster of a data directory: finds, starts and stops it.
-public struct Postmaster: Sendable {
+package struct Postmaster: Sendable {
     /// How long an immediate shutdown may take. After five seconds PostgreSQL kills those of its processes that do not end.
-    public static let immediateLimit: Duration = .seconds(7)
+    package static let immediateLimit: Duration = .seconds(7)
 
-    public var layout: PostgresLayout
-    public var control: any PostmasterControl
-    public var logger: Logger
+    package var layout: PostgresLayout
+    package var control: any PostmasterControl
+    package var logger: Logger
 
-    public init(layout: PostgresLayout, control: any PostmasterControl, logger: Logger) {
+    package init(layout: PostgresLayout, control: any PostmasterControl, logger: Logger) {
         self.layout = layout
         self.control = control
         self.logger = logger
@@ -105,7 +105,7 @@ public struct Postmaster: Sendable {
     ///
     /// Also checks the process, because the file remains after a crash, and its process ID may belong to another
     /// process by now.
-    public static func running(dataDirectory: String) -> RunningPostmaster? {
+    package static func running(dataDirectory: String) -> RunningPostmaster? {
         running(dataDirectory: dataDirectory, includesSingleUser: false)
     }
 
@@ -122,10 +122,10 @@ public struct Postmaster: Sendable {
     }
 
     /// The postmaster of this layout's data directory.
-    public func running() -> RunningPostmaster? { Self.running(dataDirectory: layout.dataDirectory) }
+    package func running() -> RunningPostmaster? { Self.running(dataDirectory: layout.dataDirectory) }
 
     /// Starts the server. Throws if another one is running on the data directory.
-    public func start(
+    package func start(
         scope: ListeningScope = .configured, asStandby: Bool, logFile: String? = nil
     ) async throws(PostgresError) -> RunningPostmaster {
         if let other = running() {
@@ -157,7 +157,7 @@ public struct Postmaster: Sendable {
     }
 
     /// Waits until `postmaster.pid` says that the server accepts connections; notices it within milliseconds.
-    public func waitUntilAccepting(
+    package func waitUntilAccepting(
         _ process: RunningPostmaster, within time: Duration
     ) async throws(PostgresError) -> StartOutcome {
         let begun = SystemClock.now()
@@ -179,7 +179,7 @@ public struct Postmaster: Sendable {
 
     /// Stops the server: tries each mode in order, with its time limit.
     ///
-    public func stop(
+    package func stop(
         _ process: RunningPostmaster, plan: [(mode: ShutdownMode, time: Duration)]
     ) async throws(PostgresError) -> StopOutcome {
         guard process.isRunning else { return .wasStopped }
@@ -202,7 +202,7 @@ public struct Postmaster: Sendable {
     /// standby that is disconnected. `lingering` limits this part only. `checkpointed` is called when that part begins,
     /// and it goes on beyond `lingering` for as long as `isAwaited` says so. A running `archive_command` then has the time
     /// `archiving` to finish, because one that is killed may leave a torn file in the archive.
-    public func stopFast(
+    package func stopFast(
         _ process: RunningPostmaster, within time: Duration, lingering: Duration? = nil, archiving: Duration = .zero,
         thenImmediate last: Duration = Postmaster.immediateLimit, isAwaited: () async -> Bool = { false },
         checkpointed: () async -> Void = {}
@@ -245,12 +245,12 @@ public struct Postmaster: Sendable {
     }
 
     /// Makes the server reload its configuration.
-    public func reload(_ process: RunningPostmaster) async throws(PostgresError) {
+    package func reload(_ process: RunningPostmaster) async throws(PostgresError) {
         try await control.signal(SIGHUP, to: process)
     }
 
     /// Waits until the process has exited; false if it is still running after the timeout.
-    public static func waitForExit(
+    package static func waitForExit(
         of process: RunningPostmaster, within time: Duration
     ) async throws(PostgresError) -> Bool {
         let begun = SystemClock.now()
@@ -264,7 +264,7 @@ public struct Postmaster: Sendable {
 
     /// Waits until the control file has the given state, such as "shut down" while a primary still waits for its
     /// archiver and standbys. Returns the data; nil if the time is up or the process ended in another state.
-    public func waitForControlState(
+    package func waitForControlState(
         _ states: Set<ControlData.State>, process: RunningPostmaster?, within time: Duration
     ) async throws(PostgresError) -> ControlData? {
         let begun = SystemClock.now()

@@ -1,6 +1,6 @@
 /// `postmaster.pid`, in which a running server describes itself.
-public struct PostmasterFile: Hashable, Sendable {
-    public enum Status: String, Hashable, Sendable {
+package struct PostmasterFile: Hashable, Sendable {
+    package enum Status: String, Hashable, Sendable {
         case starting
         case stopping
         /// The server accepts connections.
@@ -9,20 +9,20 @@ public struct PostmasterFile: Hashable, Sendable {
         case standby
     }
 
-    public var processID: Int32
-    public var dataDirectory: String
+    package var processID: Int32
+    package var dataDirectory: String
     /// Seconds since 1970.
-    public var startTime: Int64
-    public var port: Int?
-    public var socketDirectory: String?
-    public var listenAddress: String?
+    package var startTime: Int64
+    package var port: Int?
+    package var socketDirectory: String?
+    package var listenAddress: String?
     /// Nil if the line is missing, early in the start or with a single-user server.
-    public var status: Status?
+    package var status: Status?
     /// A single-user server writes a negative process ID.
-    public var isSingleUser: Bool
+    package var isSingleUser: Bool
 
     /// Parses the file's text; nil if it is empty, incomplete or invalid.
-    public init?(text: String) {
+    package init?(text: String) {
         let lines = text.split(separator: "\n", omittingEmptySubsequences: false).map { $0.trimmed }
         guard lines.count >= 3, let number = Int32(lines[0]), number != 0, number != .min, let start = Int64(lines[2]),
             start > 0, !lines[1].isEmpty
@@ -41,7 +41,7 @@ public struct PostmasterFile: Hashable, Sendable {
     }
 
     /// Reads the file of a data directory; nil if it is missing or invalid.
-    public static func read(dataDirectory: String) -> PostmasterFile? {
+    package static func read(dataDirectory: String) -> PostmasterFile? {
         guard let text = try? Files.readText(dataDirectory + "/postmaster.pid") else { return nil }
         return PostmasterFile(text: text)
     }

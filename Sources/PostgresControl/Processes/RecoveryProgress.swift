@@ -3,20 +3,20 @@ import SystemServices
 /// What a starting server's processes have done so far.
 ///
 /// PostgreSQL reports nothing while it recovers, but its processes do not work without processor time or I/O.
-public struct RecoveryProgress: Hashable, Sendable {
+package struct RecoveryProgress: Hashable, Sendable {
     /// The WAL file that is being replayed, by the startup process's title; nil before that, and during the last checkpoint.
-    public private(set) var file: String?
+    package private(set) var file: String?
     /// Grows as long as a process of the server does anything.
-    public private(set) var work: UInt64 = 0
+    package private(set) var work: UInt64 = 0
     /// The same for the startup process and the checkpointer alone. Sessions of a standby work regardless.
-    public private(set) var replayWork: UInt64 = 0
+    package private(set) var replayWork: UInt64 = 0
     /// The process of `restore_command` or, at the end of the recovery, `recovery_end_command`, if one runs.
-    public private(set) var restoreCommand: Int32?
+    package private(set) var restoreCommand: Int32?
     /// How many bytes that process and its descendants have written.
-    public private(set) var restored: UInt64 = 0
+    package private(set) var restored: UInt64 = 0
 
     /// Looks at the postmaster's children. Blocks.
-    public static func read(postmaster: Int32) -> RecoveryProgress {
+    package static func read(postmaster: Int32) -> RecoveryProgress {
         var result = RecoveryProgress()
         var isCheckpointing = false
         var startup: Int32?

@@ -2,7 +2,7 @@ import Glibc
 import SystemServices
 
 /// The processes that a postmaster has started, as /proc shows them. Nothing here touches the data directory.
-public struct ServerChildren: Sendable {
+package struct ServerChildren: Sendable {
     /// What a process does, by its title.
     enum Role: Hashable {
         case sender
@@ -39,14 +39,14 @@ public struct ServerChildren: Sendable {
     private let known: Set<Int32>
 
     /// Blocks.
-    public init(of postmaster: Int32) {
+    package init(of postmaster: Int32) {
         self.postmaster = postmaster
         known = Set(ProcessFacts.children(of: postmaster))
     }
 
     /// The WAL senders, if a shutdown has ended all sessions and workers and is not writing its checkpoint; otherwise nil.
     /// Blocks.
-    public func lastSenders() -> [Int32]? {
+    package func lastSenders() -> [Int32]? {
         var senders: [Int32] = []
         for pid in ProcessFacts.children(of: postmaster).reversed() where known.contains(pid) {
             // A process that is exiting has no title.
@@ -90,7 +90,7 @@ public struct ServerChildren: Sendable {
     }
 
     /// Sends a signal, unless the process has exited and its ID has been reused.
-    public static func signal(_ number: Int32, to pid: Int32, childOf postmaster: Int32) {
+    package static func signal(_ number: Int32, to pid: Int32, childOf postmaster: Int32) {
         if pid > 1, ProcessFacts.read(pid)?.parent == postmaster { kill(pid, number) }
     }
 }

@@ -1,20 +1,20 @@
-public import ClusterModel
+package import ClusterModel
 
 /// The arguments and environment for starting `postgres`.
-public struct ServerCommand: Hashable, Sendable {
-    public var executable: String
-    public var arguments: [String]
+package struct ServerCommand: Hashable, Sendable {
+    package var executable: String
+    package var arguments: [String]
     /// Additional environment variables; nil removes one.
-    public var environment: [String: String] = [:]
-    public var workingDirectory: String
+    package var environment: [String: String] = [:]
+    package var workingDirectory: String
     /// The file for the server's standard output and error; if nil, the agent's own.
-    public var logFile: String?
+    package var logFile: String?
 
     /// The command that starts the server of a layout.
     ///
     /// Controlled parameters are on the command line, so that `ALTER SYSTEM` cannot override them. For a start in
     /// recovery, `control` raises those that must not be lower than on the primary.
-    public static func start(
+    package static func start(
         _ layout: PostgresLayout, scope: ListeningScope = .configured, asStandby: Bool, control: ControlData?
     ) -> ServerCommand {
         var settings: [ServerSetting] = []
@@ -62,7 +62,7 @@ public struct ServerCommand: Hashable, Sendable {
     /// Recovers a crashed data directory in single-user mode and stops, because pg_rewind needs a clean shutdown.
     ///
     /// Keeps all WAL. The recovery that pg_rewind would run itself ends with a checkpoint that recycles what pg_rewind reads next.
-    public static func crashRecovery(_ layout: PostgresLayout) -> ServerCommand {
+    package static func crashRecovery(_ layout: PostgresLayout) -> ServerCommand {
         ServerCommand(
             executable: layout.programPath("postgres") ?? layout.program("postgres"),
             arguments: [

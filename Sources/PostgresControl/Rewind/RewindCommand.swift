@@ -1,15 +1,15 @@
-public import ClusterModel
-public import PluginInterfaces
+package import ClusterModel
+package import PluginInterfaces
 import Synchronization
 
 /// The progress that pg_rewind reports.
-public final class RewindOutput: Sendable {
+package final class RewindOutput: Sendable {
     private let isCopying = Mutex(false)
 
-    public init() {}
+    package init() {}
 
     /// Whether pg_rewind may have changed the data. Before that it only reads.
-    public var hasBegunToCopy: Bool { isCopying.withLock { $0 } }
+    package var hasBegunToCopy: Bool { isCopying.withLock { $0 } }
 
     /// Whether a line says that there is no connection to the source, or no longer.
     package static func showsLostSource(_ line: String) -> Bool {
@@ -22,7 +22,7 @@ public final class RewindOutput: Sendable {
     }
 
     /// Takes a line. Returns how many bytes are copied, if that is all it says: `  512/1024 kB (50%) copied`.
-    public func take(_ line: String) -> (done: Int64, total: Int64)? {
+    package func take(_ line: String) -> (done: Int64, total: Int64)? {
         if line.contains("need to copy") { isCopying.withLock { $0 = true } }
         guard line.hasSuffix("%) copied"), let end = line.firstRange(of: " kB (") else { return nil }
         let sizes = line[..<end.lowerBound].split(separator: "/").map { $0.filter { $0 != " " } }
@@ -34,9 +34,9 @@ public final class RewindOutput: Sendable {
 }
 
 /// Creates the `pg_rewind` command, after checking its requirements.
-public enum RewindCommand {
+package enum RewindCommand {
     /// Why pg_rewind cannot work here; nil if it can.
-    public static func obstacle(_ layout: PostgresLayout, control: ControlData) -> String? {
+    package static func obstacle(_ layout: PostgresLayout, control: ControlData) -> String? {
         if !layout.usePgRewind { return "postgresql.use_pg_rewind is off" }
         if !control.hasChecksums, !control.walLogHints {
             return "neither data checksums nor wal_log_hints are enabled"
@@ -63,18 +63,18 @@ public enum RewindCommand {
     }
 
     /// Whether the agent must first recover a crashed data directory itself (`ServerCommand.crashRecovery`).
-    public static func needsOwnRecovery(control: ControlData) -> Bool {
+    package static func needsOwnRecovery(control: ControlData) -> Bool {
         control.state != .shutDown && control.state != .shutDownInRecovery
     }
 
     @available(*, deprecated, renamed: "needsOwnRecovery(control:)")
-    public static func needsOwnRecovery(_ layout: PostgresLayout, majorVersion: Int, control: ControlData) -> Bool {
+    package static func needsOwnRecovery(_ layout: PostgresLayout, majorVersion: Int, control: ControlData) -> Bool {
         needsOwnRecovery(control: control)
     }
 
     /// Whether pg_rewind can fetch missing WAL with `restore_command`, which must be in the configuration that it
     /// finds. Before version 15 this is only the one in the data directory.
-    public static func canRestoreWAL(_ layout: PostgresLayout, majorVersion: Int, restoreCommand: String?) -> Bool {
+    package static func canRestoreWAL(_ layout: PostgresLayout, majorVersion: Int, restoreCommand: String?) -> Bool {
         guard let restoreCommand, !restoreCommand.isEmpty else { return false }
         if majorVersion >= 15 { return true }
         return layout.configDirectory == layout.dataDirectory && layout.configBaseName == "postgresql"
@@ -84,7 +84,7 @@ public enum RewindCommand {
     /// rewind leaves unusable data; the caller may set one.
     ///
     /// - Parameter requiresWritableSource: pg_rewind fails if the source has meanwhile become a standby.
-    public static func build(
+    package static func build(
         _ layout: PostgresLayout, source: ServerEndpoint, requiresWritableSource: Bool = false, majorVersion: Int,
         restoreCommand: String?, extraOptions: [String] = []
     ) -> PluginCommand {

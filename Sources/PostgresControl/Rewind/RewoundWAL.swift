@@ -1,11 +1,11 @@
-public import ClusterModel
+package import ClusterModel
 
 /// Checks whether a data directory has all the WAL that it needs to become consistent after pg_rewind.
 ///
 /// pg_rewind copies the source's WAL without checking that it starts early enough. If the source itself was cloned
 /// after the two servers diverged, the WAL in between is missing, and a standby would wait for it forever without
 /// accepting connections.
-public enum RewoundWAL {
+package enum RewoundWAL {
     /// The files in `pg_wal` that pg_rewind may read, and their size. The data has been shut down. Blocks.
     ///
     /// - Parameter checkpoint: the data's last checkpoint before any crash recovery.
@@ -42,7 +42,7 @@ public enum RewoundWAL {
     /// went on writing after pg_rewind had listed its files, and a standby streams that WAL.
     ///
     /// Throws if the control file or the backup label cannot be read.
-    public static func firstMissingSegment(
+    package static func firstMissingSegment(
         dataDirectory: String, leader: TimelineAncestry, written: LSN = .last
     ) throws(PostgresError) -> String? {
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory),

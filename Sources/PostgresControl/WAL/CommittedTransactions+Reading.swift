@@ -1,5 +1,5 @@
-public import ClusterModel
-public import PluginInterfaces
+package import ClusterModel
+package import PluginInterfaces
 import Synchronization
 import SystemServices
 
@@ -13,7 +13,7 @@ extension CommittedTransactions {
     ///   - program: the path of `pg_waldump`.
     ///   - limit: how many transactions are described; all are counted.
     ///   - run: runs a command and passes on its lines.
-    public static func read(
+    package static func read(
         wal: String, history: TimelineAncestry, fork: LSN, last: LSN?, program: String, limit: Int,
         within time: Duration,
         run: @Sendable (PluginCommand, @escaping @Sendable (String) -> Void) async -> CommandEnd

@@ -1,28 +1,28 @@
-public import ClusterModel
+package import ClusterModel
 
 /// The transactions that changed data and committed in a piece of WAL, from the lines of `pg_waldump`.
-public struct CommittedTransactions: Hashable, Sendable {
+package struct CommittedTransactions: Hashable, Sendable {
     /// What a transaction did to one table.
-    public struct Change: Hashable, Sendable {
-        public var inserted = 0
-        public var updated = 0
-        public var deleted = 0
+    package struct Change: Hashable, Sendable {
+        package var inserted = 0
+        package var updated = 0
+        package var deleted = 0
         /// The whole file was removed: the table was truncated, dropped or rewritten.
-        public var isFileRemoved = false
+        package var isFileRemoved = false
     }
 
-    public struct Transaction: Hashable, Sendable {
-        public var id: UInt32
-        public var time: WallTime?
+    package struct Transaction: Hashable, Sendable {
+        package var id: UInt32
+        package var time: WallTime?
         /// Empty if they were made long before the commit.
-        public var changes: [RelationFile: Change]
+        package var changes: [RelationFile: Change]
     }
 
     /// The first ones, in the order of their commits.
-    public private(set) var first: [Transaction] = []
-    public private(set) var count = 0
+    package private(set) var first: [Transaction] = []
+    package private(set) var count = 0
     /// Files that were made in this WAL. On another server, a file with the same number belongs to another table.
-    public private(set) var newFiles: Set<RelationFile> = []
+    package private(set) var newFiles: Set<RelationFile> = []
 
     private let limit: Int
     private let fork: LSN
@@ -44,7 +44,7 @@ public struct CommittedTransactions: Hashable, Sendable {
     }
 
     /// All changes of system catalogs count as those of one table with the number 0.
-    public static func isCatalog(_ file: RelationFile) -> Bool { file.number == 0 }
+    package static func isCatalog(_ file: RelationFile) -> Bool { file.number == 0 }
 
     /// Takes a line of pg_waldump.
     mutating func take(_ line: String) {

@@ -1,23 +1,23 @@
-public import ClusterModel
+package import ClusterModel
 
 /// The WAL of a data directory from the place on where another server's history left it.
-public struct DivergedWAL: Hashable, Sendable {
+package struct DivergedWAL: Hashable, Sendable {
     /// The timelines of the data, its own last.
-    public var history: TimelineAncestry
-    public var fork: LSN
+    package var history: TimelineAncestry
+    package var fork: LSN
     /// Where the WAL ends, rounded up to a page.
-    public var end: LSN
+    package var end: LSN
     /// The names of its files in `pg_wal`, oldest first, and of the timeline's history.
-    public var files: [String]
+    package var files: [String]
     /// The size of the files, in bytes.
-    public var size: UInt64
+    package var size: UInt64
 
     /// Looks for it in the data of a server that is down; nil if there is none.
     ///
     /// - Parameters:
     ///   - leader: the history of the server that the others follow.
     ///   - twin: a timeline whose number another promotion has used too. Their histories may be equal, so all of it counts.
-    public static func find(
+    package static func find(
         dataDirectory: String, leader: TimelineAncestry, twin: Timeline? = nil
     ) throws(PostgresError) -> DivergedWAL? {
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory) else { return nil }

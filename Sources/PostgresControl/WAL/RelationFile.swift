@@ -1,13 +1,13 @@
 import ClusterModel
 
 /// The file of a table or another relation, as WAL names it: tablespace, database and number (`relfilenode`).
-public struct RelationFile: Hashable, Sendable, Comparable, CustomStringConvertible {
-    public var tablespace: UInt32
+package struct RelationFile: Hashable, Sendable, Comparable, CustomStringConvertible {
+    package var tablespace: UInt32
     /// 0 for the tables that all databases share.
-    public var database: UInt32
-    public var number: UInt32
+    package var database: UInt32
+    package var number: UInt32
 
-    public init(tablespace: UInt32, database: UInt32, number: UInt32) {
+    package init(tablespace: UInt32, database: UInt32, number: UInt32) {
         self.tablespace = tablespace
         self.database = database
         self.number = number
@@ -35,9 +35,9 @@ public struct RelationFile: Hashable, Sendable, Comparable, CustomStringConverti
         }
     }
 
-    public static func < (left: RelationFile, right: RelationFile) -> Bool {
+    package static func < (left: RelationFile, right: RelationFile) -> Bool {
         (left.database, left.tablespace, left.number) < (right.database, right.tablespace, right.number)
     }
 
-    public var description: String { "\(tablespace)/\(database)/\(number)" }
+    package var description: String { "\(tablespace)/\(database)/\(number)" }
 }

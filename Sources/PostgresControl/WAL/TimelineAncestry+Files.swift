@@ -1,4 +1,4 @@
-public import ClusterModel
+package import ClusterModel
 import Glibc
 
 extension TimelineAncestry {
@@ -96,7 +96,7 @@ extension TimelineAncestry {
     }
 
     /// Writes the history file into a data directory that does not have it, so that recovery follows this timeline.
-    public func write(dataDirectory: String) throws(PostgresError) {
+    package func write(dataDirectory: String) throws(PostgresError) {
         let file = Self.fileName(timeline)
         let path = "\(dataDirectory)/pg_wal/\(file)"
         if steps.isEmpty || Files.exists(path) && !TimelineNumbers.isPlaceholder(at: path) { return }
@@ -118,7 +118,7 @@ extension TimelineAncestry {
 
     /// Reads a timeline's history from a data directory's own WAL, with the file's time (seconds since 1970). The
     /// first timeline has no file and no ancestors; for others, nil means that the file does not exist.
-    public static func read(
+    package static func read(
         dataDirectory: String, timeline: Timeline
     ) throws(PostgresError) -> (ancestry: TimelineAncestry, written: Int64?)? {
         if timeline.number <= 1 { return (TimelineAncestry(timeline: timeline), nil) }

@@ -1,4 +1,4 @@
-public import ClusterModel
+package import ClusterModel
 import Glibc
 import SystemServices
 
@@ -12,14 +12,14 @@ import SystemServices
 /// The placeholder says that its timeline branched off at the very beginning of the WAL. No server will follow it
 /// (`rescanLatestTimeLine` rejects a timeline that branched off before the replayed position), and standbys that fetch
 /// all history files up to the primary's timeline find one.
-public enum TimelineNumbers {
+package enum TimelineNumbers {
     /// Distinguishes a placeholder from a real file.
     static let reason = "this number was left out, for another promotion may have used it"
 
     /// Makes the next promotion from one timeline create the given one. Keeps the files of real timelines.
     ///
     /// Throws if a file cannot be written or if too many would be needed: then the server must not be promoted.
-    public static func leaveOut(
+    package static func leaveOut(
         dataDirectory: String, from: Timeline, to target: Timeline
     ) async throws(PostgresError) {
         guard target.isPossible(after: from) else {
@@ -60,7 +60,7 @@ public enum TimelineNumbers {
     /// Removes the placeholders of a promotion that did not happen: a server that starts as a standby would search for
     /// the WAL of such a timeline and refuse to start. Placeholders below an existing timeline stay, because the
     /// server finds that timeline only through them, and other servers may request them.
-    public static func takeBack(dataDirectory: String) async throws(PostgresError) {
+    package static func takeBack(dataDirectory: String) async throws(PostgresError) {
         try await blocking { () throws(PostgresError) in try removeUnused(dataDirectory) }
     }
 

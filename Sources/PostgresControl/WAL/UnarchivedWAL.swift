@@ -1,12 +1,12 @@
 package import ClusterModel
 
 /// The files in `pg_wal`, and their status for PostgreSQL's archiver.
-public enum UnarchivedWAL {
+package enum UnarchivedWAL {
     /// The files that wait for the archiver, oldest first.
     ///
     /// - Parameter includesLast: also the segment with the shutdown checkpoint, which PostgreSQL would archive only once it
     ///   is full. After a failover the new primary archives it under another name.
-    public static func files(dataDirectory: String, includesLast: Bool) throws(PostgresError) -> [String] {
+    package static func files(dataDirectory: String, includesLast: Bool) throws(PostgresError) -> [String] {
         let wal = dataDirectory + "/pg_wal"
         var files = (try Files.list(wal + "/archive_status") ?? []).compactMap { name -> String? in
             name.hasSuffix(".ready") ? String(name.dropLast(6)) : nil
@@ -29,7 +29,7 @@ public enum UnarchivedWAL {
 
     /// How many files wait for the archiver, and since when the first does, in seconds since 1970. It cannot wait for longer
     /// than the server has run.
-    public static func queue(dataDirectory: String) throws(PostgresError) -> (count: Int, since: Int64)? {
+    package static func queue(dataDirectory: String) throws(PostgresError) -> (count: Int, since: Int64)? {
         let status = dataDirectory + "/pg_wal/archive_status/"
         let times = try files(dataDirectory: dataDirectory, includesLast: false).compactMap {
             Files.facts("\(status)\($0).ready")?.modified
@@ -153,7 +153,7 @@ public enum UnarchivedWAL {
         }
     }
 
-    public static func markArchived(_ file: String, dataDirectory: String) throws(PostgresError) {
+    package static func markArchived(_ file: String, dataDirectory: String) throws(PostgresError) {
         try mark(file, as: .done, dataDirectory: dataDirectory)
     }
 

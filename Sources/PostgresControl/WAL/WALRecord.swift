@@ -1,10 +1,10 @@
-public import ClusterModel
+package import ClusterModel
 
 /// Finds the end of a WAL record, which shows whether a former primary wrote its last record before or after a
 /// switchpoint.
-public enum WALRecord {
+package enum WALRecord {
     /// The end of the record at a position, from the data directory's own WAL; nil if that segment cannot be read.
-    public static func end(
+    package static func end(
         of position: LSN, timeline: Timeline, dataDirectory: String, geometry: ControlFile.Geometry
     ) -> LSN? {
         let segment = UInt64(geometry.walSegmentSize)

@@ -45,7 +45,7 @@ extension RequestHandler {
 }
 
 /// What the page wants to know about the whole cluster.
-public enum PageQuestion: Hashable, Sendable {
+package enum PageQuestion: Hashable, Sendable {
     case now
     case story
     case loss(of: String)
