@@ -1,4 +1,5 @@
-"""Follows the procedures for members, passwords, TLS and access to the store while a client writes. Started by extras.sh.
+"""Follows the procedures for members, passwords, TLS and access to the store while a client writes.
+Started by extras.sh.
 
 ZooKeeper is an ensemble of three. etcd and Consul are one server each, with a new cluster.
 """

@@ -1,4 +1,4 @@
-"""What the tests of the manual add to the hosts of Tests/Campaigns/Reference: an operator's shell and a count of checks."""
+"""What the tests of the manual add to the reference hosts: an operator's shell and a count of checks."""
 
 import json
 import os

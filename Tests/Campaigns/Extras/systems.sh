@@ -61,7 +61,8 @@ check_floor() {
 # fail_over ROOT BIN_DIR GLIBC_VERSION
 fail_over() {
     MATRIARCH_SYSTEM=$1 MATRIARCH_SYSTEM_PG_BIN=$2 MATRIARCH_SYSTEM_GLIBC=$3 MATRIARCH_PACKAGE=$(echo "$packages"/*.deb) \
-        bash "$ROOT/Tests/Campaigns/Reference/reference.sh" --script "$ROOT/Tests/Campaigns/Extras/failover.py" || fail "the cluster on glibc $3 failed"
+        bash "$ROOT/Tests/Campaigns/Reference/reference.sh" --script "$ROOT/Tests/Campaigns/Extras/failover.py" ||
+        fail "the cluster on glibc $3 failed"
 }
 
 # A system with nothing of this machine. SQLite and PostgreSQL have the versions of RHEL 9, the latter in PGDG's directory.

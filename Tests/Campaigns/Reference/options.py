@@ -31,7 +31,8 @@ def parse():
     mode.add_argument("--stalls", action="store_true", help="the same for a primary that cannot commit")
     mode.add_argument("--costs", action="store_true", help="measure an idle cluster, and `list --all`, on each store")
     mode.add_argument("--script", type=existing_file, metavar="FILE",
-                      help="call this Python file's run(options) when the hosts are ready; Tests/Campaigns/Extras has such files")
+                      help="call this Python file's run(options) when the hosts are ready; "
+                           "Tests/Campaigns/Extras has such files")
     mode.add_argument("--diagnose", action="store_true", help="twelve ordinary faults, and what `list` says about each")
     mode.add_argument("--restore", action="store_true", help="restore a dropped table in place, and undo that")
     mode.add_argument("--upgrade-agent", type=existing_file, metavar="PACKAGE",
@@ -45,7 +46,8 @@ def parse():
     soak = parser.add_argument_group("with --soak")
     soak.add_argument("--seed", type=int, metavar="N", help="repeats the order of an earlier run")
     soak.add_argument("--profile", choices=("production", "plain"),
-                      help="production (the default): see Tests/Support/Profile; plain: the manual's cluster and a subscriber")
+                      help="production (the default): see Tests/Support/Profile; "
+                           "plain: the manual's cluster and a subscriber")
     benchmark = parser.add_argument_group("with --benchmark, --stalls or --costs")
     benchmark.add_argument("--rounds", type=positive, default=3, metavar="N", help="rounds of each cell (3)")
     benchmark.add_argument("--patroni-rounds", type=positive, default=1, metavar="N", help="those of Patroni (1)")

@@ -75,7 +75,8 @@ def audit(leader, has_profile=False):
                "--timeout", "900", *archive,
                *(f"{host.name}=host={host.address} user=postgres" for host in MEMBERS)]
     try:
-        output = leader.as_postgres(shlex.join(command), text=(ROOT / "Tests/Campaigns/Audit/audit.py").read_text(), seconds=3600)
+        script = (ROOT / "Tests/Campaigns/Audit/audit.py").read_text()
+        output = leader.as_postgres(shlex.join(command), text=script, seconds=3600)
     except Failure as failure:
         print(f"FAILED: the audit: {failure}")
         return False
