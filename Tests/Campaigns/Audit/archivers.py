@@ -6,7 +6,7 @@ import pathlib
 import re
 import stat
 
-from cluster import EXAMPLES, PASSWORD, Cluster, Host, merge
+from local_cluster import EXAMPLES, PASSWORD, Cluster, Host, merge
 from machine import wait
 
 SEGMENT = 2 ** 20

@@ -22,7 +22,7 @@ import machine
 import workload
 from archivers import ARCHIVERS, SEGMENT, Copy
 from campaign import parse_with_common_options
-from cluster import Plan
+from local_cluster import Plan
 from machine import Failure, wait
 
 EVENTS = ("switchover", "restart", "agent restart", "lost host", "failback")

@@ -23,7 +23,7 @@ import urllib.request
 import machine
 import workload
 from campaign import parse_with_common_options, path
-from cluster import EXAMPLES, Cluster, Plan, merge
+from local_cluster import EXAMPLES, Cluster, Plan, merge
 from machine import Failure, wait
 
 PGBACKREST = ("pgbackrest", "--stanza=demo")

@@ -16,7 +16,7 @@ import textwrap
 import time
 
 import machine
-from cluster import Cluster, Plan
+from local_cluster import Cluster, Plan
 from machine import Failure
 from production_cluster import ProductionCluster
 from restores import Restores

@@ -18,7 +18,7 @@ import time
 import machine
 import workload
 from campaign import parse_with_common_options
-from cluster import Cluster, Plan
+from local_cluster import Cluster, Plan
 from machine import Failure, wait
 
 EVENTS = ("crashed backend", "crashed backend, three times", "killed postmaster", "lost host", "lost host")

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 import production
-from cluster import PASSWORD, Cluster, merge
+from local_cluster import PASSWORD, Cluster, merge
 from machine import wait
 
 

@@ -8,7 +8,7 @@ import os
 import subprocess
 
 import machine
-from cluster import Cluster, Host, Plan
+from local_cluster import Cluster, Host, Plan
 from machine import Failure, wait
 
 

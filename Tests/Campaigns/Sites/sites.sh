@@ -11,7 +11,7 @@ source "$ROOT/Tests/setup.sh"
 ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_AUDIT[@]}" "${NEEDS_TO_CUT[@]}" \
     'iproute2|command -v ip' 'vde2|command -v dpipe' 'vde-wirefilter|command -v wirefilter'
 export PYTHONPATH=$ROOT/Tests/Campaigns/Audit PATH=$PATH:/usr/sbin
-if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec /usr/bin/python3 -B "$HERE/main.py" --help; fi
+if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec /usr/bin/python3 -B "$HERE/sites.py" --help; fi
 ensure_account
 programs=${MATRIARCH_BIN:-}
 if [[ -z $programs ]]; then
@@ -25,5 +25,5 @@ trap 'rm -rf "$stage"' EXIT
 stage_programs "$programs" "$stage"
 # The shell stays process 1, so that no process outlives the campaign.
 unshare --net --ipc --pid --mount-proc --kill-child bash -c 'mount -t tmpfs none /run && "$@"; exit' - \
-    /usr/bin/python3 -B "$HERE/main.py" --bin "$stage" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" \
+    /usr/bin/python3 -B "$HERE/sites.py" --bin "$stage" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" \
     --logs "$ROOT/.build/sites-logs" "$@"
