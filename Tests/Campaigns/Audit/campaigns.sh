@@ -4,9 +4,8 @@
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 ROOT=$(cd "$HERE/../../.." && pwd)
-# shellcheck source=../../setup.sh
-source "$ROOT/Tests/setup.sh"
-export PYTHONPATH=$ROOT/Tests/Support/Profile
+# shellcheck source=prepare.sh
+source "$HERE/prepare.sh"
 
 script=$HERE/campaign.py
 if [[ ${1:-} == archive ]]; then script=$HERE/archiving.py; fi
@@ -28,9 +27,7 @@ while (($#)); do
 done
 set -- ${options[@]+"${options[@]}"}
 
-if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec python3 -B "$script" --help; fi
-((EUID == 0)) || fail_setup 'the campaign needs root' 'Each member runs in namespaces of its own.'
-ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_TO_AUDIT[@]}"
+begin_campaign "$script" "$@"
 if [[ " $* " == *' --profile'[\ =]'production '* ]]; then ensure_installed "${NEEDS_PROFILE[@]}"; fi
 python=python3
 if [[ $script == */archiving.py ]]; then
@@ -38,16 +35,7 @@ if [[ $script == */archiving.py ]]; then
         'python3-yaml|/usr/bin/python3 -c "import yaml"'
     python=/usr/bin/python3
 fi
-ensure_account
-if [[ -z $programs ]]; then
-    ensure_swift
-    ensure_installed "${NEEDS_TO_BUILD[@]}"
-    heartbeat 'building' build_debug || fail_setup 'the build failed (see above)'
-    programs=$("${SWIFT_BUILD[@]}" --package-path "$ROOT" --show-bin-path)
-fi
-stage=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-programs.XXXXXX")
-trap 'rm -rf "$stage"' EXIT
-stage_programs "$programs" "$stage"
+prepare_programs "$programs"
 if [[ $script == */backups.py ]]; then
     ensure_installed 'python3-yaml|/usr/bin/python3 -c "import yaml"' 'openssl|command -v openssl'
     command -v micromamba >/dev/null || fail_setup 'micromamba is missing' 'It fetches PostgreSQL 18 and MinIO from conda-forge.'
