@@ -8,6 +8,8 @@ import os
 import pathlib
 import sys
 
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Support/Python"))
+
 import machine
 from machine import Failure
 

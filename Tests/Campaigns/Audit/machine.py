@@ -8,30 +8,18 @@ import shutil
 import socket
 import subprocess
 import tempfile
-import time
+
+import waiting
+from waiting import Failure
 
 AUDIT = pathlib.Path(__file__).resolve().with_name("audit.py")
 # A Python in somebody's home directory is of no use to the account.
 PYTHON = "/usr/bin/python3"
 
 
-class Failure(Exception):
-    """A command has failed, or a condition has not come true in time."""
-
-
 def wait(what, condition, seconds=90, every=0.2):
-    """Returns the condition's first true value. A `Failure` counts as false."""
-    deadline = time.monotonic() + seconds
-    while True:
-        reason = ""
-        try:
-            if value := condition():
-                return value
-        except Failure as failure:
-            reason = f": {failure}"
-        if time.monotonic() > deadline:
-            raise Failure(f"not within {seconds:g} s: {what}{reason}")
-        time.sleep(every)
+    """A member may be down meanwhile, so a `Failure` counts as false."""
+    return waiting.wait(what, condition, seconds, every, tolerates=Failure)
 
 
 class Account:

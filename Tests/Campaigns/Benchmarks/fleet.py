@@ -13,6 +13,7 @@ import tempfile
 import time
 
 from kazoo.client import KazooClient
+from waiting import Failure, wait
 
 HERE = pathlib.Path(__file__).parent
 KINDS = ("default", "takeovers", "patroni")
@@ -24,14 +25,6 @@ MEMBER_KEY = json.dumps({"conn_url": "postgres://pg:5432/postgres", "api_url": "
                          "state": "running", "role": "replica", "version": "4.1.0", "xlog_location": 50331648})
 KEYS = {"config": '{"ttl":30,"loop_wait":10,"retry_timeout":10}', "initialize": "7000000000000000000",
         "status": '{"optime":50331648}', "history": "[]", "sync": "{}", "members": ""}
-
-
-def wait(what, condition, seconds):
-    end = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > end:
-            raise TimeoutError(f"not within {seconds} s: {what}")
-        time.sleep(0.2)
 
 
 def start(stack, command, log):
@@ -167,7 +160,7 @@ def main():
     for kind in options.only or KINDS:
         try:
             has_lasted = run(kind, options)
-        except TimeoutError as error:
+        except (Failure, TimeoutError) as error:
             print(f"{kind}: stopped at a load average of {os.getloadavg()[0]:.1f}: {error}")
             has_lasted = False
         if not has_lasted and kind != "patroni":

@@ -13,4 +13,5 @@ chmod 755 "$stage"
 ensure_patroni "$stage" || fail_setup 'Patroni could not be installed (see above)'
 heartbeat 'building' build_release --product fleet-members >&2 || fail_setup 'the build failed (see above)'
 ulimit -n "$(ulimit -Hn)"
+export PYTHONPATH=$ROOT/Tests/Support/Python
 "$venv/bin/python3" -uB "$ROOT/Tests/Campaigns/Benchmarks/fleet.py" --program "$ROOT/.build/release/fleet-members" "$@"

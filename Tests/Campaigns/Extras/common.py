@@ -4,10 +4,10 @@ import json
 import os
 import re
 import shlex
-import time
 import urllib.request
 
 import manual
+import waiting
 import yaml
 from cluster import FILE, Cluster, Variant, merge
 from hosts import ALL, APPLICATION, MEMBERS, SHARE, Failure, on_each
@@ -36,16 +36,8 @@ def end():
 
 
 def wait(what, condition, seconds=120):
-    """Returns the first true result. The condition may fail until then."""
-    deadline, trouble = time.monotonic() + seconds, ""
-    while time.monotonic() < deadline:
-        try:
-            if result := condition():
-                return result
-        except (OSError, AssertionError, Failure) as error:
-            trouble = f" ({error})"
-        time.sleep(0.5)
-    raise Failure(f"not within {seconds} s: {what}{trouble}")
+    """Like an operator, it repeats a command, a request or a check that fails."""
+    return waiting.wait(what, condition, seconds, every=0.5, tolerates=(OSError, AssertionError, Failure))
 
 
 def get(url):

@@ -25,7 +25,7 @@ if [[ ${1:-} == @(packages|systems) ]]; then exec bash "$ROOT/Tests/Campaigns/Ex
 NEEDS_BROWSER=('chromium|command -v chromium' 'fonts-dejavu-core|[[ -d /usr/share/fonts/truetype/dejavu ]]')
 if [[ $* == site ]]; then
     ensure_installed "${NEEDS_BROWSER[@]}" 'python3|command -v python3'
-    exec python3 -B "$ROOT/Tests/Campaigns/Extras/manual_site.py"
+    PYTHONPATH=$ROOT/Tests/Support/Python exec python3 -B "$ROOT/Tests/Campaigns/Extras/manual_site.py"
 fi
 if [[ ${1:-} == -* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"

@@ -13,6 +13,7 @@ import time
 import unittest
 
 from chromium import Chromium
+from waiting import wait
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 WORK = ROOT / ".build/site-test"
@@ -51,10 +52,7 @@ class Reading(unittest.TestCase):
         self.addCleanup(self.browser.process.terminate)
 
     def wait(self, expression):
-        end = time.monotonic() + 60
-        while not self.browser.value(f"Boolean({expression})"):
-            self.assertLess(time.monotonic(), end, expression)
-            time.sleep(0.1)
+        wait(expression, lambda: self.browser.value(f"Boolean({expression})"), 60, every=0.1)
 
     def open(self, url, width):
         self.browser.call("Emulation.setDeviceMetricsOverride", width=width, height=850, deviceScaleFactor=1,

@@ -7,7 +7,9 @@ import os
 import pathlib
 import shlex
 import subprocess
-import time
+
+import waiting
+from waiting import Failure
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
@@ -16,18 +18,9 @@ SHARE = WORK / "share"
 LOGS = WORK / "logs"
 
 
-class Failure(Exception):
-    """A command has failed, or a condition has not come true in time."""
-
-
 def wait(what, condition, seconds=60, every=0.1):
-    """Returns the condition's first true value."""
-    deadline = time.monotonic() + seconds
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise Failure(f"not within {seconds:.0f} s: {what}")
-        time.sleep(every)
-    return value
+    """A command that fails meanwhile fails the test."""
+    return waiting.wait(what, condition, seconds, every)
 
 
 def on_each(items, work):
