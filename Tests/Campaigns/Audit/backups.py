@@ -8,7 +8,6 @@ Exit status: 0 if it passes, 1 if it fails, 2 if the arguments are wrong.
 
 import argparse
 import configparser
-import contextlib
 import itertools
 import json
 import re
@@ -16,13 +15,14 @@ import secrets
 import signal
 import subprocess
 import sys
-import threading
 import time
 import urllib.request
 
+import judge
 import machine
 import workload
 from campaign import parse_with_common_options, path
+from clients import ledger_numbers, writer_on_leader
 from local_cluster import EXAMPLES, Cluster, Plan, merge
 from machine import Failure, wait
 
@@ -153,24 +153,6 @@ class BackedUp(Cluster):
         return host.call(self.plan.programs / "matriarch", *words, "-c", host.file)[1]
 
 
-class Writer(threading.Thread):
-    """Remembers the commits that were acknowledged."""
-
-    def __init__(self, cluster):
-        super().__init__(daemon=True)
-        self.cluster, self.stopping, self.acknowledged = cluster, threading.Event(), set()
-        self.start()
-
-    def run(self):
-        for number in itertools.count():
-            if self.stopping.wait(0.3):
-                return
-            with contextlib.suppress(Failure):
-                if leader := self.cluster.leader():
-                    leader.sql(f"insert into ledger values ({number})")
-                    self.acknowledged.add(str(number))
-
-
 def expect(condition, text):
     if not condition:
         raise Failure(text)
@@ -261,21 +243,18 @@ def new_standby(cluster):
 
 
 def restore(cluster, writer):
-    writer.stopping.set()
-    writer.join()
+    writer.stop()
     leader = cluster.settle()
-    rows, target = leader.sql("select number from ledger order by 1").split(), leader.sql("select now()")
-    expect(writer.acknowledged <= set(rows), f"acknowledged commits are lost: {writer.acknowledged - set(rows)}")
+    rows = ledger_numbers(leader)
+    target = leader.sql("select now()")
+    judge.require_intact(writer.writes, rows)
     leader.sql("drop table ledger")
     next_backup(cluster)
     leader.operate("restore", "--to", target, "--force")
     label = next_backup(cluster)
     cluster.settle().operate("edit-config", "--force", "-s", "backup.jobs.incremental.schedule=0 3 * * 1-6")
     cluster.audit()
-    expect(
-        cluster.settle().sql("select number from ledger order by 1").split() == rows,
-        "the rows differ from those of the target",
-    )
+    expect(ledger_numbers(cluster.settle()) == rows, "the rows differ from those of the target")
     return f"{len(rows)} rows, {label}, and the audit passes"
 
 
@@ -312,7 +291,7 @@ def main():
 
     try:
         step("the first backups", first_backups)
-        writer = Writer(cluster)
+        writer = writer_on_leader(cluster, pause=0.3)
         step("a failover", failover, False)
         step("a failover during a backup on the leader", failover, True)
         step("an outage of S3", outage)

@@ -1,14 +1,15 @@
-"""Sessions that stay open, and a client that commits all the time."""
+"""Sessions that stay open, and what connects a `Writer` to the table `ledger`."""
 
-import itertools
 import os
+import re
 import select
 import subprocess
-import threading
 
 from machine import Failure
+from writer import TIMELINE, Habits, Receipt, Writer
 
 END = b"END OF ANSWER\n"
+INSERT = "insert into ledger values ({number})"
 
 
 class Session:
@@ -37,33 +38,38 @@ class Session:
         self.process.communicate()
 
 
-class Writer(threading.Thread):
-    """Inserts numbers into the table `ledger`, until it is stopped or disconnected."""
+class LedgerSession(Session):
+    """A writer's session. `statement` is an INSERT that puts {number} into the table `ledger`."""
 
-    numbers = itertools.count(1)
-    PACE = 0.04
+    def __init__(self, host, statement=INSERT, seconds=90, heeds_warnings=False):
+        super().__init__(host, seconds)
+        self.host = host
+        self.statement = f"{statement} returning {TIMELINE}, txid_current()"
+        self.heeds_warnings = heeds_warnings
 
-    def __init__(self, host):
-        super().__init__(daemon=True)
-        self.session, self.stopping = Session(host), threading.Event()
-        self.sent, self.acknowledged, self.xids = [], [], []
-        # Held during each transaction.
-        self.lock = threading.Lock()
-        self.start()
+    def is_standby(self):
+        return self("select pg_is_in_recovery()") != "f"
 
-    def run(self):
-        while not self.stopping.wait(self.PACE):
-            with self.lock:
-                self.sent.append(number := next(self.numbers))
-                try:
-                    self.xids.append(int(self.session(f"insert into ledger values ({number}) returning txid_current()")
-                                         .splitlines()[-1]))
-                except (Failure, ValueError):
-                    # The message that ends the session can arrive together with an answer.
-                    return
-                self.acknowledged.append(number)
+    def insert(self, number):
+        answer = self(self.statement.format(number=number))
+        # The message that ends the session can arrive together with an answer.
+        if not (row := re.search(r"^([0-9A-F]{8})\|(\d+)$", answer, re.M)):
+            raise Failure(f"{self.name}: {answer}")
+        # PostgreSQL adds a warning if it has stopped waiting for a synchronous standby.
+        if self.heeds_warnings and row[0] != answer:
+            return None
+        return Receipt(self.host, timeline=int(row[1], 16), xid=int(row[2]))
 
-    def stop(self):
-        self.stopping.set()
-        self.join()
-        self.session.close()
+
+def writer_on_leader(cluster, pause, statement=INSERT):
+    """Commits on whichever member leads."""
+    def connect():
+        if not (leader := cluster.leader()):
+            raise Failure("there is no leader")
+        return LedgerSession(leader, statement, seconds=120)
+
+    return Writer(connect, Habits(reconnects_after=pause, connects_for_each_write=True))
+
+
+def ledger_numbers(host):
+    return frozenset(map(int, host.sql("select number from ledger").split()))

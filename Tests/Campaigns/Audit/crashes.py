@@ -8,16 +8,16 @@ Exit status: 0 if it passes, 1 if it fails, 2 if the arguments are wrong.
 
 import argparse
 import contextlib
-import itertools
 import random
 import signal
 import sys
-import threading
 import time
 
+import judge
 import machine
 import workload
 from campaign import parse_with_common_options
+from clients import ledger_numbers, writer_on_leader
 from local_cluster import Cluster, Plan
 from machine import Failure, wait
 
@@ -25,9 +25,10 @@ EVENTS = ("crashed backend", "crashed backend, three times", "killed postmaster"
 # More than the default wal_keep_size, which would otherwise retain what pg_rewind needs.
 WAL_BEFORE_EVENT = 160 << 20
 # Rows that pg_rewind has to repair, and a commit that the standbys must have.
-WRITE = ("insert into events select n, 1 from generate_series({0} % 50 * 200, {0} % 50 * 200 + 199) n "
-         "on conflict (id) do update set amount = {0}; "
-         "select pg_logical_emit_message(true, 'load', repeat('x', 4000000)); insert into ledger values ({0})")
+WRITE = """with changed as (
+        insert into events select n, 1 from generate_series({number} % 50 * 200, {number} % 50 * 200 + 199) n
+        on conflict (id) do update set amount = {number})
+    insert into ledger select {number} from pg_logical_emit_message(true, 'load', repeat('x', 4000000))"""
 
 
 class Unarchived(Cluster):
@@ -46,48 +47,31 @@ class Unarchived(Cluster):
             raise Failure(output.strip())
 
 
-class Load(threading.Thread):
-    """Commits on whichever member leads."""
-
-    def __init__(self, cluster):
-        super().__init__(daemon=True)
-        self.cluster, self.stopping, self.acknowledged = cluster, threading.Event(), []
-        self.start()
-
-    def run(self):
-        for number in itertools.count():
-            if self.stopping.wait(0.05):
-                return
-            with contextlib.suppress(Failure):
-                if leader := self.cluster.leader():
-                    leader.sql(WRITE.format(number))
-                    self.acknowledged.append((number, time.monotonic()))
-
-    def wait_for_commit(self):
-        """Returns the seconds until a transaction that began after now was acknowledged."""
-        began, count = time.monotonic(), len(self.acknowledged)
-        wait("a commit is acknowledged", lambda: len(self.acknowledged) > count + 1, 120)
-        return self.acknowledged[count + 1][1] - began
-
-
 class Campaign:
     def __init__(self, cluster):
-        self.cluster, self.load = cluster, None
+        self.cluster, self.writer = cluster, None
         self.seen, self.copies, self.rewinds = set(), 0, 0
 
     def run(self, options):
         workload.create_tables(self.cluster.create())
-        self.load = Load(self.cluster)
+        self.writer = writer_on_leader(self.cluster, pause=0.05, statement=WRITE)
         try:
             for number in range(1, options.events + 1):
                 self.event(number, random.Random(f"{options.seed}/{number}"))
         finally:
-            self.load.stopping.set()
-        self.load.join()
-        kept = set(map(int, self.cluster.settle().sql("select number from ledger").split()))
-        if lost := [number for number, _ in self.load.acknowledged if number not in kept]:
-            raise Failure(f"acknowledged commits are lost: {lost}")
+            self.writer.stopping.set()
+        self.writer.join()
+        judge.require_intact(self.writer.writes, ledger_numbers(self.cluster.settle()))
         self.cluster.audit()
+
+    def wait_for_commit(self):
+        """Returns the seconds until a transaction that began after now was acknowledged."""
+        began = time.monotonic()
+        writes = self.writer.writes
+        # The next write may have begun already.
+        index = len(writes) + 1
+        wait("a commit is acknowledged", lambda: len(writes) > index, 120)
+        return writes[index].acknowledged - began
 
     def event(self, number, chance):
         kind, leader = chance.choice(EVENTS), self.cluster.settle()
@@ -98,11 +82,11 @@ class Campaign:
         self.cluster.note(f"Event {number}: {kind} on {leader.name}")
         if kind == "lost host":
             leader.cut_power()
-            gap = self.load.wait_for_commit()
+            gap = self.wait_for_commit()
             # The new leader's checkpoints must not remove what the former one needs.
             if chance.random() < 0.5:
                 for _ in range(40):
-                    self.load.wait_for_commit()
+                    self.wait_for_commit()
                 self.cluster.leader().sql("checkpoint", "checkpoint")
             leader.boot()
             leader.start()
@@ -121,7 +105,7 @@ class Campaign:
                 leader.sql("do $$ begin execute format('copy (select) to program %L', "
                            "'kill -KILL ' || pg_backend_pid()); end $$")
                 raise AssertionError("the backend has survived")
-        return self.load.wait_for_commit()
+        return self.wait_for_commit()
 
     def count_costs(self):
         for host in self.cluster.hosts:
@@ -152,7 +136,7 @@ def main():
     try:
         campaign.run(options)
         print(f"ok: {options.events} events, {campaign.rewinds} rewinds, {campaign.copies} full copies, "
-              f"{len(campaign.load.acknowledged)} commits acknowledged and kept, and the audit passes")
+              f"{len(campaign.writer.writes)} commits acknowledged and kept, and the audit passes")
     except Failure as failure:
         has_failed, logs = True, options.logs / f"seed{options.seed}-crashes-{cluster.work.suffix[1:]}"
         cluster.keep_logs(logs)

@@ -2,6 +2,7 @@
 
 import dataclasses
 
+from clients import ledger_numbers
 from machine import Failure
 
 
@@ -67,7 +68,7 @@ def read(host):
         has_table = host.sql("select to_regclass('filler')", database=name)
         count = host.sql("select count(*) from filler", database=name) if has_table else 0
         facts.add(f"database {name} with {count} rows")
-    return facts, frozenset(map(int, host.sql("select number from ledger").split()))
+    return facts, ledger_numbers(host)
 
 
 def commit_prepared(host):

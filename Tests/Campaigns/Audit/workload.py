@@ -5,9 +5,10 @@ import dataclasses
 import itertools
 
 from audit import position
-from clients import Session, Writer
+from clients import LedgerSession, Session
 from machine import Failure, wait
 from model import State, Step
+from writer import Habits, Writer
 
 ROWS = 2000
 names = itertools.count(1)
@@ -40,7 +41,8 @@ class Workload:
     def __init__(self, cluster, leader, state, chance):
         self.cluster, self.leader, self.chance = cluster, leader, chance
         self.state, self.steps = state.copy(), []
-        self.sql, self.long, self.writer = Session(leader), Session(leader), Writer(leader)
+        self.sql, self.long = Session(leader), Session(leader)
+        self.writer = Writer(lambda: LedgerSession(leader), Habits(pause=0.04))
 
     def run(self):
         """Returns the steps."""
@@ -62,13 +64,16 @@ class Workload:
         self.writer.stop()
         self.sql.close()
         self.long.close()
-        return dataclasses.replace(self.state, required=self.state.required.union(self.writer.acknowledged),
+        return dataclasses.replace(self.state, required=self.required_numbers(),
                                    allowed=self.state.allowed.union(self.writer.sent))
+
+    def required_numbers(self):
+        return self.state.required.union(write.number for write in self.writer.writes)
 
     @contextlib.contextmanager
     def step(self, kind, xid=None):
         """Records what the body commits. Without `xid`, it is the only ID in that time that is not the writer's."""
-        before, required = self.state.copy(), self.state.required.union(self.writer.acknowledged)
+        before, required = self.state.copy(), self.required_numbers()
         first, start = self.sql("select txid_current(), pg_current_wal_insert_lsn()").split("|")
         yield
         name = f"point{next(names)}"
@@ -76,7 +81,7 @@ class Workload:
             pg_create_restore_point('{name}')""").split("|")
         with self.writer.lock:
             allowed = self.state.allowed.union(self.writer.sent)
-            others = set(range(int(first) + 1, int(last))).difference(self.writer.xids)
+            others = set(range(int(first) + 1, int(last))).difference(write.xid for write in self.writer.writes)
         if xid is None and len(others) == 1 and kind not in ("PREPARE", "ROLLBACK PREPARED", "CHECKPOINT", "VACUUM"):
             xid = others.pop()
         states = [dataclasses.replace(state, required=required, allowed=allowed)

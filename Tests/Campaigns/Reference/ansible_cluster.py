@@ -10,6 +10,7 @@ import time
 import types
 
 import ansible_site as site
+import judge
 from ansible_site import EVERY_HOST, require
 from hosts import APPLICATION, MEMBERS, wait
 from ledger import Ledger
@@ -110,9 +111,7 @@ def writing(switchovers, target=None, allows_errors=True):
         APPLICATION.stop_job("writer")
     writes = ledger.writes("near")
     present = set(map(int, psql(leader(), "select number from writes", database="app").split()))
-    lost = sum(write.number not in present for write in writes)
-    require(lost == 0, f"{lost} acknowledged commits are lost")
-    require(ledger.doubles() == 0, "two servers acknowledged commits at the same time")
+    judge.require_intact(writes, present)
     errors = ledger.errors("near")
     require(allows_errors or not errors, f"the client got {len(errors)} errors: {errors[:3]}")
     changes = len({write.timeline for write in writes}) - 1

@@ -14,7 +14,7 @@ import threading
 import time
 
 import manual
-from hosts import ALL, APPLICATION, HERE, LOGS, ROOT, SHARE, WORK, Failure, Host, on_each
+from hosts import ALL, APPLICATION, LOGS, ROOT, SHARE, WORK, Failure, Host, on_each
 
 SPARE = Host(5)
 PROXIES = [Host(6), Host(7)]
@@ -86,7 +86,7 @@ def boot():
         ssh-keyscan -t ed25519 {addresses} >.ssh/known_hosts 2>/dev/null
         cat .ssh/id_ed25519.pub""")
     on_each(EVERY_HOST, lambda host: host.write("/home/admin/.ssh/authorized_keys", key, "admin"))
-    APPLICATION.write("/usr/local/bin/client.py", (HERE / "client.py").read_text(), mode="755")
+    APPLICATION.install_client()
     APPLICATION.write("/etc/apt/apt.conf.d/yes", 'APT::Get::Assume-Yes "true";\n')
     APPLICATION.run("""useradd --system --create-home postgres
         chown postgres: /mnt/share/ledger

@@ -125,7 +125,7 @@ def frozen_subscriber():
 
 def missing(host, ledger, **login):
     """The number of acknowledged rows that a server lacks."""
-    return len(ledger.acknowledged() - set(sql(host, "select writer, number from writes", **login)))
+    return ledger.lost(lambda: sql(host, "select writer, number from writes", **login))
 
 
 def missing_at_subscriber(ledger, seconds=60):

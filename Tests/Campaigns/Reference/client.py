@@ -15,6 +15,7 @@ import threading
 import time
 
 import psycopg2
+from writer import TIMELINE, Habits, Receipt, Writer
 
 MEMBERS = {f"pg{number}": f"host=10.0.0.{number} dbname=app connect_timeout=2 keepalives_idle=1 keepalives_interval=1 "
            "tcp_user_timeout=4000" for number in (1, 2, 3)}
@@ -23,8 +24,7 @@ PATHS = {
     "pgbouncer": "host=127.0.0.1 port=6432 dbname=app",
     "libpq": "service=app",
 }
-INSERT = """insert into writes values (%s, %s)
-    returning host(inet_server_addr()), substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)"""
+INSERT = f"insert into writes values (%s, %s) returning host(inet_server_addr()), {TIMELINE}"
 # The report holds a lock on its table until its server is promoted.
 REPORT = """do $$ begin
     perform from sales;
@@ -32,56 +32,67 @@ REPORT = """do $$ begin
 end $$"""
 
 
-def keep_connected(target, name, pause, work, errors=None):
-    """Calls `work` with a cursor, and again with a new connection after it has returned or failed."""
-    while True:
-        try:
-            with contextlib.closing(psycopg2.connect(target, application_name=name)) as connection:
-                connection.autocommit = True
-                work(connection.cursor())
-        except psycopg2.Error as error:
-            if errors:
-                print(time.monotonic(), *str(error).split(), file=errors)
-        time.sleep(pause)
+class Session:
+    def __init__(self, target, application, writer=None):
+        self.writer = writer
+        self.connection = psycopg2.connect(target, application_name=application)
+        self.connection.autocommit = True
+        self.cursor = self.connection.cursor()
+
+    def is_standby(self):
+        self.cursor.execute("select pg_is_in_recovery()")
+        return self.cursor.fetchone()[0]
+
+    def insert(self, number):
+        self.cursor.execute(INSERT, (self.writer, number))
+        server, timeline = self.cursor.fetchone()
+        return Receipt(server, int(timeline, 16))
+
+    def close(self):
+        self.connection.close()
 
 
-def is_standby(cursor):
-    cursor.execute("select pg_is_in_recovery()")
-    return cursor.fetchone()[0]
+class WriterWithFiles(Writer):
+    """Keeps its notes where ledger.py reads them."""
+
+    ERRORS = (psycopg2.Error,)
+
+    def __init__(self, name, target, notes, errors):
+        self.notes = notes
+        self.errors = errors
+        # Its own numbers, so that each failed insert leaves a gap. They lie above those of an earlier process.
+        self.numbers = itertools.count(time.monotonic_ns())
+        super().__init__(lambda: Session(target, "writer", name), habits(name))
+
+    def note_write(self, write):
+        print(write.number, write.sent, write.acknowledged, write.server, write.timeline, file=self.notes)
+
+    def note_error(self, error):
+        print(time.monotonic(), *str(error).split(), file=self.errors)
+
+
+def habits(name):
+    if name.startswith("new"):
+        return Habits(reconnects_after=0.1, connects_for_each_write=True)
+    return Habits(interval=0.01 if name in MEMBERS else 0.02, reconnects_after=0.02,
+                  waits_for_promotion=name in (*MEMBERS, "near"))
 
 
 def write(directory, name, target):
-    """No number is sent twice. The times are those of a clock that all hosts share."""
-    numbers = itertools.count(time.monotonic_ns())
-    interval = 0.01 if name in MEMBERS else 0.02
-    reconnects = name.startswith("new")
-
-    def work(cursor):
-        while name in (*MEMBERS, "near") and is_standby(cursor):
-            time.sleep(interval)
-        for number in numbers:
-            sent = time.monotonic()
-            cursor.execute(INSERT, (name, number))
-            acknowledged = time.monotonic()
-            print(number, sent, acknowledged, *cursor.fetchone(), file=notes)
-            if reconnects:
-                return
-            time.sleep(max(0, sent + interval - time.monotonic()))
-
     path = f"{directory}/{name}"
     with open(path, "a", buffering=1) as notes, open(f"{path}.errors", "a", buffering=1) as errors:
-        keep_connected(target, "writer", 0.1 if reconnects else 0.02, work, errors)
+        WriterWithFiles(name, target, notes, errors).join()
 
 
 def report(target):
-    def work(cursor):
-        cursor.execute("set client_connection_check_interval = 200; set lock_timeout = 200")
-        while True:
-            # A standby replays this lock only when its report has ended, as it would an ALTER TABLE.
-            cursor.execute(REPORT if is_standby(cursor) else "do $$ begin lock table sales; end $$")
-            time.sleep(0.5)
-
-    keep_connected(target, "report", 0.5, work)
+    while True:
+        with contextlib.suppress(psycopg2.Error), contextlib.closing(Session(target, "report")) as session:
+            session.cursor.execute("set client_connection_check_interval = 200; set lock_timeout = 200")
+            while True:
+                # A standby replays this lock only when its report has ended, as it would an ALTER TABLE.
+                session.cursor.execute(REPORT if session.is_standby() else "do $$ begin lock table sales; end $$")
+                time.sleep(0.5)
+        time.sleep(0.5)
 
 
 def main():
@@ -91,8 +102,11 @@ def main():
         jobs = [(write, sys.argv[2:])]
     else:
         jobs = [(report, (target,)) for target in MEMBERS.values()]
-    for job, arguments in jobs:
-        threading.Thread(target=job, args=arguments).start()
+    threads = [threading.Thread(target=job, args=arguments) for job, arguments in jobs]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
 
 
 main()

@@ -71,6 +71,12 @@ class Host:
     def write(self, path, text, owner="root", mode="644"):
         self.run(f"install -D -o {owner} -m {mode} /dev/stdin {path}", text=text)
 
+    def install_client(self):
+        """Copies client.py and the modules that it imports."""
+        self.write("/usr/local/bin/client.py", (HERE / "client.py").read_text(), mode="755")
+        for name in ("writer.py", "waiting.py"):
+            self.write(f"/usr/local/bin/{name}", (ROOT / "Tests/Support/Python" / name).read_text())
+
     def start_job(self, name, *command):
         """Runs a program of the user postgres in the background, until `stop_job`."""
         self.run(f"systemd-run --quiet --collect --unit={name} --uid=postgres -p KillSignal=SIGKILL "

@@ -1,20 +1,18 @@
-"""What the writers were told, and what follows from it: gaps, lost commits and double acknowledgements."""
+"""Reads the notes of the writers of client.py, and puts them before the judge."""
 
 import bisect
 import collections
-import itertools
-import math
 import time
 
+import judge
 from hosts import SHARE
+from writer import Write
 
 DIRECTORY = SHARE / "ledger"
 # The path "direct" has a writer for each member, so it shows when any member takes writes.
 PATHS = {"direct": ("pg1", "pg2", "pg3"), "haproxy": ("haproxy",), "pgbouncer": ("pgbouncer",), "libpq": ("libpq",)}
 # The path "new" is the same with a new session for each write. Its writers run only where a test starts them.
 NEW_SESSIONS = ("new-pg1", "new-pg2", "new-pg3")
-
-Write = collections.namedtuple("Write", "number sent acknowledged server timeline")
 
 
 class Ledger:
@@ -41,7 +39,7 @@ class Ledger:
             self._offsets[writer] += len(text)
             for number, sent, acknowledged, server, timeline in map(str.split, text.splitlines()):
                 self._writes[writer].append(
-                    Write(int(number), float(sent), float(acknowledged), server, int(timeline, 16)))
+                    Write(int(number), float(sent), float(acknowledged), server, int(timeline)))
         return self._writes[writer]
 
     def _since(self, path, start):
@@ -51,9 +49,7 @@ class Ledger:
 
     def gap(self, path, start):
         """The longest time without an acknowledgement from `start` until now."""
-        now = time.monotonic()
-        times = sorted([start, now, *(write.acknowledged for write in self._since(path, start))])
-        return max(later - earlier for earlier, later in itertools.pairwise(times))
+        return judge.longest_gap(self._since(path, start), start, time.monotonic())
 
     def gaps(self, start):
         return {path: self.gap(path, start) for path in PATHS}
@@ -68,22 +64,20 @@ class Ledger:
         return start > after and all(self.gap(path, start) < 0.5 for path in paths)
 
     def acknowledged(self):
-        return {(writer, write.number) for writer in self.writers() for write in self.writes(writer)}
+        return [write for writer in self.writers() for write in self.writes(writer)]
+
+    def lost(self, read_rows):
+        """The number of writes acknowledged so far that are not among the (writer, number) of `read_rows()`."""
+        # The notes come first, because the writers may still be at work.
+        required = {writer: list(self.writes(writer)) for writer in self.writers()}
+        numbers = collections.defaultdict(list)
+        for writer, number in read_rows():
+            numbers[writer].append(number)
+        return sum(len(judge.lost(writes, numbers[writer])) for writer, writes in required.items())
 
     def doubles(self):
-        """The number of writes that a server acknowledged although its successor had done so before they were sent.
-
-        Two servers on the same timeline are each other's successors.
-        """
-        writes = [write for writer in self.writers() for write in self.writes(writer)]
-        first = {}
-        for write in writes:
-            term = (write.timeline, write.server)
-            first[term] = min(first.get(term, math.inf), write.acknowledged)
-        replaced = {
-            term: min((at for other, at in first.items() if other != term and other[0] >= term[0]), default=math.inf)
-            for term in first}
-        return sum(write.sent > replaced[write.timeline, write.server] for write in writes)
+        """The number of double acknowledgements."""
+        return len(judge.doubles(self.acknowledged()))
 
 
 def describe(gaps):

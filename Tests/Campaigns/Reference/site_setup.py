@@ -6,7 +6,7 @@ import shutil
 
 import ensemble
 import manual
-from hosts import ALL, APPLICATION, HERE, LOGS, SHARE, on_each, wait
+from hosts import ALL, APPLICATION, LOGS, SHARE, on_each, wait
 
 
 def install(package=None, keeps_logs=False):
@@ -18,7 +18,7 @@ def install(package=None, keeps_logs=False):
     SHARE.chmod(0o755)
     shutil.copyfile(package or os.environ["MATRIARCH_PACKAGE"], SHARE / "matriarch.deb")
     on_each(ALL, lambda host: host.switch_on())
-    on_each(ALL, lambda host: host.write("/usr/local/bin/client.py", (HERE / "client.py").read_text(), mode="755"))
+    on_each(ALL, lambda host: host.install_client())
     on_each(ALL, lambda host: application() if host is APPLICATION else member(host))
     wait("the ensemble serves", ensemble.is_whole)
     print("ok: three hosts have the package and ZooKeeper, a fourth has HAProxy and pgbouncer")

@@ -18,7 +18,7 @@ import time
 
 from machine import Failure, wait
 from places import Member, World
-from writers import Writers
+from traffic import Writers
 
 POSTGRES_PORTS = "5431,5432"
 
