@@ -18,6 +18,7 @@ from waiting import wait
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 WORK = ROOT / ".build/site-test"
 SITE = WORK / "html"
+MOVED = "examples/packages/manual/moved.yml"
 # What an operator types, and the pages of which one must be among the first three results.
 SEARCHES = {
     "primary_stall_timeout": "reference/settings.html",
@@ -96,6 +97,18 @@ class Reading(unittest.TestCase):
         self.picture("desktop-result")
         self.assert_stayed_in(base)
 
+    def test_old_names_are_redirected(self):
+        for old, new in (
+            ("security.html", "tasks/security.html"),
+            ("safety.html#not-covered", "concepts/safety.html#not-covered"),
+            ("tls.html#renewal", "tasks/tls.html#renewing-certificates"),
+            ("planned-work.html#using-pg_ctl", "tasks/pause.html#using-pg_ctl"),
+        ):
+            self.browser.call("Page.navigate", url=f"{SITE.as_uri()}/{old}")
+            self.wait(f"location.href == '{SITE.as_uri()}/{new}' && document.readyState == 'complete'")
+            if "#" in new:
+                self.wait("document.querySelector(':target')")
+
     def test_from_a_server(self):
         with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(QuietHandler, directory=WORK)) as web:
             threading.Thread(target=web.serve_forever, daemon=True).start()
@@ -110,8 +123,10 @@ class Building(unittest.TestCase):
     def setUp(self):
         """A repository with a manual of one page."""
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in (".build", ".mkdocs.yml", "Tests", "examples"):
+        for name in (".build", ".mkdocs.yml", "Tests"):
             (self.root / name).symlink_to(ROOT / name)
+        shutil.copytree(ROOT / "examples/packages", self.root / "examples/packages")
+        (self.root / MOVED).write_text("pages: {old.md: tasks/a.md}\nsections:\n  tasks/a.md:\n    old: tasks/a.md\n")
         (self.root / "docs/tasks").mkdir(parents=True)
         self.write("CHANGELOG.md", "## 0.3.0\n\n[a](docs/tasks/a.md#1-install)")
         self.write("docs/README.md", "## Tasks\n\n- [A](tasks/a.md): a page")
@@ -136,6 +151,8 @@ class Building(unittest.TestCase):
             ("docs/tasks/a.md", "[x](../../dead.sh)", "dead.sh"),
             ("docs/tasks/a.md", "[x](../old.md)", "old.md"),
             ("CHANGELOG.md", "[x](docs/tasks/a.md#dead)", "#dead"),
+            (MOVED, "    older: tasks/a.md#dead", "#dead"),
+            (MOVED, "    1-install: tasks/a.md", "still exists"),
             ("docs/tasks/unlisted.md", "# Unlisted", "unlisted.md"),
         ):
             with self.subTest(text):
