@@ -272,7 +272,7 @@ def run_archiver(name, options):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(prog="Tests/run.sh archive", description=__doc__)
     add = parser.add_argument
     add("--archiver", choices=(*ARCHIVERS, "all"), default="all", help="default: all, one after another")
     add("--events", type=int, default=30, metavar="N", help="for each archiver (30)")

@@ -269,7 +269,7 @@ def only_one_at_a_time(cluster):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(prog="Tests/run.sh backups", description=__doc__)
     parser.add_argument("--pgbackrest", type=path, required=True, metavar="PROGRAM")
     parser.add_argument("--minio", type=path, required=True, metavar="PROGRAM")
     options = parse_with_common_options(parser)

@@ -44,7 +44,7 @@ def parse_with_common_options(parser):
 
 
 def parse():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(prog="Tests/run.sh audit", description=__doc__)
     add = parser.add_argument
     add("--upgrade-to", type=path, metavar="DIR", help="upgrade to these programs in each round, instead of restoring")
     add("--rounds", type=int, help="default: 10, or one upgrade")

@@ -122,7 +122,7 @@ class Campaign:
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(prog="Tests/run.sh crashes", description=__doc__)
     add = parser.add_argument
     add("--events", type=int, default=20, metavar="N", help="default: 20")
     add("--primary-start-timeout", type=int, default=0, metavar="SECONDS", help="default: 0, for the most failovers")
