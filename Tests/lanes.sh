@@ -42,8 +42,9 @@ run_part() {
         "$programs/fault-campaign" --report "$report"
         ;;
     few-faults) "$programs/fault-campaign" --report "$stage/report" --fault takeover-lost-host --fault stall-server --fault isolate-primary-3.0 ;;
-    audit) python3 -B "$ROOT/Tests/Campaigns/Audit/self_test.py" ;;
-    evidence) python3 -B "$ROOT/Tests/Tools/Evidence/self_test.py" ;;
+    audit) python3 -B "$ROOT/Tests/Campaigns/Audit/audit_test.py" ;;
+    evidence) python3 -B "$ROOT/Tests/Tools/Evidence/evidence_test.py" ;;
+    judge) python3 -B "$ROOT/Tests/Support/Python/judge_test.py" ;;
     ansible-filters) python3 -B "$ROOT/Tests/Campaigns/Reference/ansible_filters_test.py" ;;
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;
     demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
@@ -125,7 +126,7 @@ run_in_lanes() {
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
-        names+=(audit evidence ansible-filters demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
+        names+=(audit judge evidence ansible-filters demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
     fi
     for name in "${names[@]}"; do
         kind=short
