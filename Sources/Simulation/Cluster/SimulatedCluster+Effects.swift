@@ -102,7 +102,8 @@ extension SimulatedCluster {
         case .persistSlotNames(let names): keep(node, fault, isRemoval: names.isEmpty) { $0.slotNames = names }
         // Permanent logical slots are not modelled, but the write holds up those behind it.
         case .persistCompleteSlots: keep(node, fault) { _ in }
-        case .removeOldData, .removeKeptData, .makeBackup, .runBackupJob, .stopBackupJob: break
+        case .removeOldData, .removeKeptData, .makeBackup: break
+        case .runBackupJob, .stopBackupJob: onBackupEffect?(node, effect)
         case .archive(let id, let work): perform(node, id, work)
         case .requestGrants(let id, let peers, let request, let within):
             requestGrants(node, id, peers, request, within)

@@ -58,6 +58,8 @@ package final class SimulatedCluster {
     package var silenceTakes: Duration = .milliseconds(1200)
     /// Decides whether an effect of a member goes wrong. Called when the effect begins.
     package var fault: ((SimulatedMember, Effect) -> Mishap?)?
+    /// Carries out `runBackupJob` and `stopBackupJob`.
+    package var onBackupEffect: ((SimulatedMember, Effect) -> Void)?
     /// Members that do not run Matriarch, with their answers. Nil if such a member does not answer.
     package var aliens: [String: () -> PeerStatus?] = [:]
     /// The active store answers no member, but its clock runs.
@@ -221,6 +223,7 @@ package final class SimulatedCluster {
         queue = SimulatedEvents()
         fault = nil
         onLine = nil
+        onBackupEffect = nil
         aliens = [:]
     }
 

@@ -49,6 +49,7 @@ struct Seeds: ParsableCommand {
     var majorities = false
     @Flag(help: "Runs of another kind: something breaks in the middle of a switchover.") var handovers = false
     @Flag(help: "Runs of another kind: something breaks during an in-place restore or its undo.") var restores = false
+    @Flag(help: "Runs of another kind: scheduled backup commands run during long faults.") var backups = false
     @Flag(help: "Runs of another kind: one fault of one member lasts for ever, and writes must return in time.")
     var lasting = false
     @Option(parsing: .upToNextOption, help: "With --lasting: only seeds with one of these lasting faults.")
@@ -82,7 +83,7 @@ struct Seeds: ParsableCommand {
         else { return nil }
         let kinds: [(isChosen: Bool, kind: ExcuseReport.Kind)] = [
             (lasting, .lasting), (handovers, .handovers), (restores, .restores), (majorities, .majorities),
-            (takeovers, .takeovers),
+            (takeovers, .takeovers), (backups, .backups),
         ]
         return kinds.first(where: \.isChosen)?.kind ?? .ordinary
     }
@@ -126,6 +127,7 @@ struct Seeds: ParsableCommand {
         if lasting { return .lasting(seed: seed, store: store) }
         if handovers { return .handovers(seed: seed, store: store) }
         if restores { return .restores(seed: seed, store: store) }
+        if backups { return .backups(seed: seed, store: store) }
         if majorities { return .majorities(seed: seed, store: store) }
         if takeovers { return .takeovers(seed: seed, store: store) }
         var limits = Scenario.Limits()

@@ -5,7 +5,7 @@ import Simulation
 struct ExcuseReport: Sendable {
     /// A campaign whose options select no runs, so that its counts can be compared with those of another.
     enum Kind: String, Sendable {
-        case ordinary, lasting, takeovers, majorities, handovers, restores, schedules
+        case ordinary, lasting, takeovers, majorities, handovers, restores, backups, schedules
     }
 
     private let kind: Kind?
@@ -103,6 +103,7 @@ extension ExcuseReport.Kind {
                     .leaderChangedLate: 1,
                 ])
         case .restores: ExcuseCounts(runs: 100, [:])
+        case .backups: ExcuseCounts()
         case .schedules:
             ExcuseCounts(
                 runs: 646,

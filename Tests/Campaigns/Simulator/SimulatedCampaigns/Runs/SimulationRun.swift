@@ -56,6 +56,7 @@ package struct SimulationRun {
         if let onLine {
             cluster.onLine = { [unowned cluster] line in onLine("\(cluster.elapsed.milliseconds) ms  \(line)") }
         }
+        let backups = scenario.hasBackupJobs ? BackupCommands(cluster, seed: scenario.seed) : nil
         cluster.startAll()
         if cluster.run(until: { $0.isHealthy($0.all) || !$0.violations.isEmpty }, within: .seconds(60)) == nil {
             cluster.complain("no healthy cluster within a minute of the first start")
@@ -65,6 +66,7 @@ package struct SimulationRun {
         } else {
             if cluster.violations.isEmpty { chaos(cluster) }
             if cluster.violations.isEmpty, mode == .liveness { Recovery(scenario: scenario).judge(cluster) }
+            if cluster.violations.isEmpty, mode == .liveness { backups?.judgeRecovery() }
         }
         if !cluster.violations.isEmpty { for line in cluster.summary { cluster.onLine?(line) } }
         defer { cluster.end() }
