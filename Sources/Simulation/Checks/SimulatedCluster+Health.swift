@@ -6,10 +6,13 @@ extension SimulatedCluster {
     package var primary: String? { all.first { $0.postgres.isWritable && !$0.isHostDown }?.name }
     package var leader: String? { store.leader?.value.name }
 
+    package func isHealthy(_ living: [SimulatedMember]) -> Bool {
+        remote == nil ? followsOwnPrimary(living) : followsRemote(living)
+    }
+
     /// There is a leader that leads by the store's lease, not by grants, and every living member streams from its
     /// timeline.
-    package func isHealthy(_ living: [SimulatedMember]) -> Bool {
-        if remote != nil { return followsRemote(living) }
+    package func followsOwnPrimary(_ living: [SimulatedMember]) -> Bool {
         if isCuttingOver { return false }
         guard let key = store.leader?.value, let primary = member(key.name), primary.canAcknowledge, primary.hasMachine,
             key.session == primary.session, primary.witness.term?.number == store.leaderTerm?.number

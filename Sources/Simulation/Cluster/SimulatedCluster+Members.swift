@@ -28,6 +28,9 @@ extension SimulatedCluster {
         let identity = MemberIdentity(
             name: node.name, scope: "demo", connURL: "postgres://\(node.name)/postgres", apiURL: node.apiURL,
             nonce: UInt64(node.instance))
+        if otherSite != nil, let configuration = node.cachedConfiguration {
+            node.settings.standbyCluster = RemoteCluster(configuration: configuration)
+        }
         node.hasMachine = true
         node.witness = Witness()
         node.machine = HAMachine(

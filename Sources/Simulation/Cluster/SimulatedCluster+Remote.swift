@@ -14,6 +14,7 @@ extension SimulatedCluster {
         }
         node.postgres.run = .init(isPrimary: true, started: newBranch())
         node.postgres.state = .inProduction
+        node.apiURL = "http://10.9.9.9:8008/patroni"
         remote = node
     }
 

@@ -99,7 +99,7 @@ extension SimulatedCluster {
         var facts = UpstreamFacts(
             systemIdentifier: identifier, timeline: source.postgres.branch.timeline, position: source.postgres.lsn,
             isInRecovery: !run.isPrimary, history: source.postgres.history, hasWAL: keepsWAL(source, for: node))
-        if source === remote, otherSite != nil { facts.apiURL = "http://10.9.9.9:8008/patroni" }
+        if source === remote, otherSite != nil { facts.apiURL = source.apiURL }
         return .facts(facts)
     }
 

@@ -149,7 +149,7 @@ package final class SimulatedCluster {
     var branchesByHand: Set<Int> = []
 
     private var queue = SimulatedEvents()
-    private var lastBranch = 0
+    package var lastBranch = 0
     package var lastRequest: UInt64 = 0
     package private(set) var steps = 0
 

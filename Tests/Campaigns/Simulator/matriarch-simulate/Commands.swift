@@ -50,6 +50,8 @@ struct Seeds: ParsableCommand {
     @Flag(help: "Runs of another kind: something breaks in the middle of a switchover.") var handovers = false
     @Flag(help: "Runs of another kind: something breaks during an in-place restore or its undo.") var restores = false
     @Flag(help: "Runs of another kind: scheduled backup commands run during long faults.") var backups = false
+    @Flag(help: "Runs of another kind: two partner sites are swapped during faults, or one replaces the other.")
+    var sites = false
     @Flag(help: "Runs of another kind: one fault of one member lasts for ever, and writes must return in time.")
     var lasting = false
     @Option(parsing: .upToNextOption, help: "With --lasting: only seeds with one of these lasting faults.")
@@ -83,7 +85,7 @@ struct Seeds: ParsableCommand {
         else { return nil }
         let kinds: [(isChosen: Bool, kind: ExcuseReport.Kind)] = [
             (lasting, .lasting), (handovers, .handovers), (restores, .restores), (majorities, .majorities),
-            (takeovers, .takeovers), (backups, .backups),
+            (takeovers, .takeovers), (backups, .backups), (sites, .sites),
         ]
         return kinds.first(where: \.isChosen)?.kind ?? .ordinary
     }
@@ -128,6 +130,7 @@ struct Seeds: ParsableCommand {
         if handovers { return .handovers(seed: seed, store: store) }
         if restores { return .restores(seed: seed, store: store) }
         if backups { return .backups(seed: seed, store: store) }
+        if sites { return .sites(seed: seed, store: store) }
         if majorities { return .majorities(seed: seed, store: store) }
         if takeovers { return .takeovers(seed: seed, store: store) }
         var limits = Scenario.Limits()

@@ -5,7 +5,7 @@ import Simulation
 struct ExcuseReport: Sendable {
     /// A campaign whose options select no runs, so that its counts can be compared with those of another.
     enum Kind: String, Sendable {
-        case ordinary, lasting, takeovers, majorities, handovers, restores, backups, schedules
+        case ordinary, lasting, takeovers, majorities, handovers, restores, backups, sites, schedules
     }
 
     private let kind: Kind?
@@ -104,6 +104,7 @@ extension ExcuseReport.Kind {
                 ])
         case .restores: ExcuseCounts(runs: 100, [:])
         case .backups: ExcuseCounts()
+        case .sites: ExcuseCounts()
         case .schedules:
             ExcuseCounts(
                 runs: 646,

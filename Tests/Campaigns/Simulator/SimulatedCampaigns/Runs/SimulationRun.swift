@@ -34,6 +34,20 @@ package struct SimulationRun {
         package var lateWork: Set<String> = []
         /// The latest decisions before the end, if a promise was broken.
         package var story: [String] = []
+
+        /// Adds the result of the other site.
+        fileprivate mutating func add(_ other: Outcome) {
+            violations += other.violations
+            story += other.story
+            steps += other.steps
+            handled += other.handled
+            promotions += other.promotions
+            acknowledged += other.acknowledged
+            tally.merge(other.tally, uniquingKeysWith: +)
+            excuses.merge(other.excuses, uniquingKeysWith: +)
+            costs.merge(other.costs, uniquingKeysWith: +)
+            digest? ^= other.digest ?? 0
+        }
     }
 
     /// Whether to compute the digest, which takes time.
@@ -48,6 +62,7 @@ package struct SimulationRun {
     }
 
     package func run(onLine: ((String) -> Void)? = nil) -> Outcome {
+        if scenario.hasPartner { return runSites(onLine) }
         let cluster = build()
         var walk = GuardWalk(seed: scenario.seed)
         if scenario.lasting == nil, let violation = walk.run() { cluster.complain(violation) }
@@ -74,6 +89,20 @@ package struct SimulationRun {
     }
 
     // MARK: - Parts
+
+    private func runSites(_ onLine: ((String) -> Void)?) -> Outcome {
+        let pair = SitePair(east: build(), west: build())
+        defer { for site in pair.sites { site.end() } }
+        for site in pair.sites {
+            if makesDigest { site.digest = StoryDigest() }
+            guard let onLine else { continue }
+            site.onLine = { onLine("\(site.elapsed.milliseconds) ms  \(pair.name(of: site)) \($0)") }
+        }
+        SitesRun(pair, seed: scenario.seed).run()
+        var result = outcome(pair.east)
+        result.add(outcome(pair.west))
+        return result
+    }
 
     private func build() -> SimulatedCluster {
         let scenario = scenario

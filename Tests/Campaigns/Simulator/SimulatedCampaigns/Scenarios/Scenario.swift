@@ -25,6 +25,8 @@ package struct Scenario: Sendable {
     package var hasMajority = false
     /// Whether the cluster follows a remote one.
     package var isStandbyCluster = false
+    /// Whether there are two sites with these settings.
+    var hasPartner = false
     var hasBackupJobs = false
     /// Whether a logical replication client reads from a failover slot, on PostgreSQL 18.
     package private(set) var hasLogicalClient = false
