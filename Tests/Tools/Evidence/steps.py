@@ -19,7 +19,7 @@ def steps(seeds):
     """All steps, the most important ones first."""
     simulate = "Tests/run.sh simulate"
     package = "MATRIARCH_PACKAGE=$(echo $PWD/.build/evidence/packages/*.deb) Tests/run.sh extras hosts"
-    modes = ("takeovers", "majorities", "handovers", "restores", "logical", "lasting")
+    modes = ("takeovers", "majorities", "handovers", "restores", "backups", "sites", "logical", "lasting")
     return [
         Step("short", "The short suite", ".ci/run"),
         Step("long", "The other system tests, and faults on real clusters", "Tests/run.sh long"),

@@ -1,7 +1,7 @@
 import SimulatedCampaigns
 import Testing
 
-struct SiteTests {
+struct PartnerSiteTests {
     @Test func `a swap of sites loses no commit, and a replaced site stops`() {
         var tally: [String: Int] = [:]
         for seed: UInt64 in 1...6 {
