@@ -171,6 +171,8 @@ extension HAMachine {
         world.election.candidacy?.persisted(id, succeeded: succeeded)
         guard case .preparing(let fence, let timeline, marker: id, let intent) = world.promotion.phase else { return }
         guard succeeded else { return failPromotion("the promotion marker could not be written") }
+        // The marker has been cleared or replaced since, so the promotion is prepared again.
+        guard world.lineage.lastWrite == id else { return enterPromotion(.none) }
         enterPromotion(.preparing(fence, timeline, marker: nil, intent: intent))
         world.lineage.mark(PromotionMarker(timeline: timeline, fence: world.lineage.name(in: fence)), isUsed: false)
         if let intent { announcePromotion(intent, fence, timeline) }

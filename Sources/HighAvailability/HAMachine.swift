@@ -227,7 +227,10 @@ public struct HAMachine: Sendable {
         switch effect {
         case .arm(_, let deadlines), .succeed(_, let deadlines): world.guardian.tell(deadlines, isShorter: false)
         case .shorten(_, let deadlines): world.guardian.tell(deadlines, isShorter: true)
-        case .persistMarker(let id, _), .persistGrant(let id, _): world.stateDisk.begin(id, at: world.now)
+        case .persistMarker(let id, _):
+            world.lineage.beginWrite(id)
+            world.stateDisk.begin(id, at: world.now)
+        case .persistGrant(let id, _): world.stateDisk.begin(id, at: world.now)
         default: break
         }
         reaction.effects.append(effect)

@@ -24,6 +24,8 @@ package struct Lineage: Hashable, Sendable {
     private var isDoubted = false
     /// The number in the marker, by term, where it is not the term's own. See ``name(in:)``.
     private var names: [Fence: Fence] = [:]
+    /// Writes of the marker happen in order, so only this one stays on disk.
+    private(set) var lastWrite: EffectID?
 
     package init() {}
 
@@ -39,6 +41,10 @@ package struct Lineage: Hashable, Sendable {
         self.marker = marker
         self.isUsed = isUsed
         isDoubted = false
+    }
+
+    mutating func beginWrite(_ id: EffectID) {
+        lastWrite = id
     }
 
     mutating func doubt() {

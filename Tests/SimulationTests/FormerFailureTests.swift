@@ -1,0 +1,13 @@
+import SimulatedCampaigns
+import Testing
+
+/// Rare orders of events, each of which breaks a promise without the rule that its name describes.
+struct FormerFailureTests {
+    private func violations(_ scenario: Scenario) -> [String] {
+        SimulationRun(scenario, mode: .liveness).run().violations
+    }
+
+    @Test func `a marker that is cleared while it is written does not count`() {
+        #expect(violations(.make(seed: 3485)) == [])
+    }
+}
