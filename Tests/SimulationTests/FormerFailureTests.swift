@@ -7,6 +7,10 @@ struct FormerFailureTests {
         SimulationRun(scenario, mode: .liveness).run().violations
     }
 
+    @Test func `the primary is not stopped for a candidate whose session has expired`() {
+        #expect(violations(.make(seed: 3892)) == [])
+    }
+
     @Test func `a marker that is cleared while it is written does not count`() {
         #expect(violations(.make(seed: 3485)) == [])
     }

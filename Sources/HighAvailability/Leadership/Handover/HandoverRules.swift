@@ -187,6 +187,10 @@ enum HandoverRules {
     ///
     /// - Parameter overdue: what it has waited for in vain.
     private static func refusal(of name: String, overdue: String?, _ world: World, _ handover: Handover) -> String? {
+        // Such a member is no longer asked, so it would seem to wait for nothing.
+        if let view = world.view, view.member(name) == nil, isOptional(handover, world) {
+            return "\(name) has lost its session with the store"
+        }
         let peer = world.peers[name]
         if peer?.tags.isNoFailover == true, isOptional(handover, world) {
             return "\(name) cannot be promoted: \(peer?.keptFromLeadingBy.first ?? "its tags forbid a promotion")"
