@@ -11,6 +11,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 3892)) == [])
     }
 
+    @Test func `a standby is not rewound because its standby leader had diverged`() {
+        #expect(violations(.make(seed: 3928)) == [])
+    }
+
     @Test func `a marker that is cleared while it is written does not count`() {
         #expect(violations(.make(seed: 3485)) == [])
     }

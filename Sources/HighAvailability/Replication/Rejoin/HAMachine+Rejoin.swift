@@ -6,7 +6,7 @@ extension HAMachine {
     mutating func carryOutRejoin(_ intention: Intention) -> Bool {
         switch intention {
         case .stopDiverged(let fence):
-            world.rejoin.noteDiverged(from: fence, on: world.dataTimeline)
+            world.rejoin.noteDiverged(from: fence, on: world.dataTimeline, leaderTimeline: world.leaderTimeline)
             start(.stop(.fast))
         case .copyAgain(let why, let isBehind):
             world.rejoin.copyAgain(because: why, isBehind: isBehind)

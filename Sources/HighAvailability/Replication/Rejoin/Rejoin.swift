@@ -26,6 +26,8 @@ package struct Rejoin: Hashable, Sendable {
     private(set) var divergedFrom: Fence?
     /// The timeline that the data was believed to be on then.
     private var divergedOn: Timeline?
+    /// The leader's timeline at that moment.
+    private var comparedWith: Timeline?
     /// The timeline of our data, if the remote cluster of a standby cluster has made another one with this number.
     private(set) var twin: Timeline?
     /// Whether the data is a copy that has not streamed for a while yet. A backup may be of no use for this cluster, and
@@ -104,11 +106,17 @@ package struct Rejoin: Hashable, Sendable {
         twin = timeline
     }
 
-    mutating func noteDiverged(from fence: Fence, on timeline: Timeline?) {
+    mutating func noteDiverged(from fence: Fence, on timeline: Timeline?, leaderTimeline: Timeline? = nil) {
         // The last rewind has brought the data onto another timeline, so it has helped. The source has failed over since.
         if let divergedOn, let timeline, timeline != divergedOn { rewoundTo = nil }
         divergedFrom = fence
         divergedOn = timeline
+        comparedWith = leaderTimeline
+    }
+
+    /// The leader of a standby cluster can be rewound within its term. Data that had diverged from it is then judged again.
+    func hasDiverged(from fence: Fence, on leaderTimeline: Timeline) -> Bool {
+        divergedFrom == fence && leaderTimeline >= comparedWith ?? leaderTimeline
     }
 
     /// Takes the timeline of the stopped server. If the samples had an older one, the data is judged again.

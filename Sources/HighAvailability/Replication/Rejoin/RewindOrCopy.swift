@@ -38,7 +38,7 @@ enum RewindOrCopy {
             if !wasPrimary { return start(world, "rejoin.start", facts) }
             return .wait("rejoin.wait", "waiting for the timeline of \(leader.name) before rejoining", facts)
         }
-        if world.rejoin.divergedFrom == leader.fence {
+        if world.rejoin.hasDiverged(from: leader.fence, on: theirs) {
             return diverged(world, "this member's data has diverged from the leader's", facts)
         }
         // In a standby cluster both follow the remote cluster, and the leader only has not got so far.
