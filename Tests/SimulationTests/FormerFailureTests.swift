@@ -15,6 +15,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 3928)) == [])
     }
 
+    @Test func `WAL after the shutdown checkpoint makes the candidate read the archive`() {
+        #expect(violations(.handovers(seed: 36)) == [])
+    }
+
     @Test func `a marker that is cleared while it is written does not count`() {
         #expect(violations(.make(seed: 3485)) == [])
     }

@@ -21,8 +21,8 @@ package struct ArchiveBypass: Hashable, Sendable {
     private(set) var phase = Phase.off
     /// The handover that it is for.
     private(set) var notice: HandoverNotice?
-    /// Whether this member is the candidate, and has received the shutdown checkpoint.
-    private(set) var hasAllWAL = false
+    /// The candidate's position once it has received the shutdown checkpoint.
+    private(set) var finalPosition: LSN?
     private(set) var endsAt: Instant?
     /// Whether PostgreSQL's files lack the command; nil if a job has failed to change that.
     private(set) var isInFiles: Bool? = false
@@ -32,6 +32,8 @@ package struct ArchiveBypass: Hashable, Sendable {
     private(set) var nextTryAt: Instant = .distantPast
 
     package init() {}
+
+    var hasAllWAL: Bool { finalPosition != nil }
 
     /// Whether jobs write PostgreSQL's files without the command.
     package var isOn: Bool { phase == .on }
@@ -43,7 +45,7 @@ package struct ArchiveBypass: Hashable, Sendable {
     mutating func begin(_ notice: HandoverNotice, question: EffectID?) {
         self.notice = notice
         phase = question.map(Phase.asking) ?? .on
-        hasAllWAL = false
+        finalPosition = nil
         endsAt = nil
     }
 
@@ -51,8 +53,8 @@ package struct ArchiveBypass: Hashable, Sendable {
         if phase == .asking(id) { phase = hasTimeline ? .off : .on }
     }
 
-    mutating func noteAllWAL() {
-        hasAllWAL = true
+    mutating func noteAllWAL(upTo position: LSN?) {
+        finalPosition = position
     }
 
     mutating func limit(to instant: Instant) {
@@ -117,7 +119,9 @@ extension World {
 
     /// Whether the archive may have something that this member needs after all.
     fileprivate var needsArchiveAgain: Bool {
-        !isServerUp || isRunningPrimary || bypass.endsAt.map { now >= $0 } == true
+        // Somebody has started the old primary again.
+        if let final = bypass.finalPosition, let position, position > final, !server.isPromoteSignalled { return true }
+        return !isServerUp || isRunningPrimary || bypass.endsAt.map { now >= $0 } == true
             || !lease.isNone && !bypass.hasAllWAL
     }
 }
@@ -149,7 +153,7 @@ extension HAMachine {
 
     private mutating func followHandover() {
         if world.hasAllWALOfLeader, world.bypass.notice?.candidate == world.me, !world.bypass.hasAllWAL {
-            world.bypass.noteAllWAL()
+            world.bypass.noteAllWAL(upTo: world.position)
         }
         if world.currentNotice == nil { world.bypass.limit(to: world.now + ArchiveBypass.afterRelease) }
         if world.needsArchiveAgain { world.bypass.end() }
