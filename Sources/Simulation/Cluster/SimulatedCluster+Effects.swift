@@ -120,7 +120,10 @@ extension SimulatedCluster {
                 node.postgres.run?.isReady == true && !node.isServerFrozen && node.takesConnections
                 && !node.isDiskBroken
             let started = node.postgres.run?.started
-            after(.milliseconds(20)) { [unowned node] in
+            // The agent hears of the checkpoint only after it.
+            let end = time(after: .milliseconds(20))
+            node.lastInOrder = max(node.lastInOrder, end)
+            at(end) { [unowned node] in
                 guard isUp, node.postgres.run?.started == started else { return }
                 node.postgres.controlTimeline = node.postgres.branch.timeline
                 node.postgres.updateControlFile()

@@ -195,7 +195,12 @@ package final class SimulatedCluster {
     // MARK: - Time
 
     package func after(_ delay: Duration, _ action: @escaping () -> Void) {
-        queue.push(now + delay + (jitter > .zero ? random.duration(upTo: jitter) : .zero), action)
+        queue.push(time(after: delay), action)
+    }
+
+    /// With a random addition.
+    func time(after delay: Duration) -> Instant {
+        now + delay + (jitter > .zero ? random.duration(upTo: jitter) : .zero)
     }
 
     package func at(_ instant: Instant, _ action: @escaping () -> Void) {
@@ -301,8 +306,7 @@ package final class SimulatedCluster {
 
     /// Delivers an event in order: for sources that report in sequence, such as the guard, the server and jobs.
     func deliverInOrder(_ member: SimulatedMember, _ event: Event, after delay: Duration = .zero) {
-        var due = now + delay + member.turn + (jitter > .zero ? random.duration(upTo: jitter) : .zero)
-        due = max(due, member.lastInOrder)
+        let due = max(time(after: delay + member.turn), member.lastInOrder)
         member.lastInOrder = due
         at(due, arrival(of: event, at: member))
     }
