@@ -33,6 +33,11 @@ package enum ClusterKey {
 
     package static func member(_ name: String) -> StoreKey { memberPrefix + name }
 
+    /// Whether a key lies below the cluster's own. It belongs to another program or cluster, and no migration copies it.
+    package static func isForeign(_ key: StoreKey) -> Bool {
+        key.contains("/") && key != legacyStatus && memberName(of: key) == nil
+    }
+
     /// The member's name in a key `members/NAME`; nil for other keys.
     package static func memberName(of key: StoreKey) -> String? {
         guard key.hasPrefix(memberPrefix) else { return nil }

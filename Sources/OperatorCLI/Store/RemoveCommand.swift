@@ -70,10 +70,7 @@ package struct RemoveCommand: AsyncParsableCommand {
         guard !snapshot.entries.isEmpty else {
             throw CommandFailure("\(opened.section) has no cluster '\(cluster)': no keys at \(opened.root)")
         }
-        let foreign = snapshot.entries.map(\.key).first {
-            $0.contains("/") && $0 != ClusterKey.legacyStatus && ClusterKey.memberName(of: $0) == nil
-        }
-        if let foreign {
+        if let foreign = snapshot.entries.map(\.key).first(where: ClusterKey.isForeign) {
             throw CommandFailure(
                 "\(opened.root)\(foreign) belongs to another cluster: '\(cluster)' is not a cluster's name")
         }

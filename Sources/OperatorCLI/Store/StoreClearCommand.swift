@@ -43,7 +43,11 @@ struct StoreClearCommand: AsyncParsableCommand {
                     "\(String(decoding: leader.value, as: UTF8.self)) still holds the leader key there: wait until it "
                         + "has expired")
             }
-            let keys = snapshot.entries.filter { $0.owner == nil }.map(\.key).sorted()
+            let foreign = snapshot.entries.map(\.key).filter(ClusterKey.isForeign).sorted()
+            for key in foreign { environment.writeLine("keep    \(key.printable), which no migration copies") }
+            // ZooKeeper cannot delete a node that has children.
+            func isKept(_ key: StoreKey) -> Bool { foreign.contains { $0 == key || $0.hasPrefix(key + "/") } }
+            let keys = snapshot.entries.filter { $0.owner == nil && !isKept($0.key) }.map(\.key).sorted()
             for key in keys { environment.writeLine("remove  \(key)") }
             if isDryRun {
                 environment.writeLine("dry run: nothing was changed")
