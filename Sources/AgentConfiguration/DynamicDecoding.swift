@@ -139,7 +139,7 @@ struct DynamicDecoding {
         if ports.contains(where: { UInt16($0) == nil }), let node = section.node["port"] {
             section.complain(
                 isStrict ? .error : .warning, at: node.mark, path: section.path(of: "port"),
-                "is not a port or a list of ports")
+                "is not a port or a list of ports" + (isStrict ? "" : ": the standby leader cannot connect"))
         }
         result.primarySlotName = section.string("primary_slot_name", allowEmpty: true)
         result.createReplicaMethods = section.stringList("create_replica_methods")

@@ -21,7 +21,8 @@ public struct RemoteCluster: Hashable, Sendable {
         func list(_ text: String?) -> [String] {
             (text ?? "").split(separator: ",").map { $0.filter { $0 != " " } }.filter { !$0.isEmpty }
         }
-        let ports = list(port).map { Int($0) ?? 5432 }
+        // libpq refuses port 0. The default port could belong to another cluster.
+        let ports = list(port).map { Int(UInt16($0) ?? 0) }
         var hosts = list(host)
         if hosts.isEmpty, !ports.isEmpty { hosts = ["localhost"] }
         self.servers = hosts.enumerated().map { index, host in
