@@ -123,6 +123,19 @@ struct RestorePlaceTests {
         return count >= step
     }
 
+    @Test func `data with more slots than the server has room for is refused`() throws {
+        let host = try Host(.plain)
+        defer { host.remove() }
+        let staged = try host.stage(linksWAL: false)
+        for name in ["a", "b"] { try write("", "\(staged)/pg_replslot/\(name)/state") }
+        var layout = host.layout
+        layout.controlledParameters = [ServerSetting("max_replication_slots", "1")]
+        let error = #expect(throws: PostgresError.self) { try host.place.prepare(id: "first", layout) }
+        #expect(error?.description.contains("max_replication_slots=2") == true)
+        layout.controlledParameters = [ServerSetting("max_replication_slots", "2")]
+        try host.place.prepare(id: "first", layout)
+    }
+
     @Test func `the host's configuration and layout stay in force`() throws {
         let host = try Host(.plain)
         defer { host.remove() }

@@ -10,6 +10,7 @@ extension RestorePlace {
     package func prepare(id: String, _ layout: PostgresLayout) throws(PostgresError) -> (Seal, TimelineAncestry) {
         let staged = try root + "/" + requireStaged().set
         try Postmaster.requireNone(on: staged)
+        try requireRoomForSlots(staged, layout)
         try moveWALToItsDisk(staged)
         let seal = try plan(id: id).seal
         try HostFiles(layout).copy(to: staged)
@@ -27,6 +28,19 @@ extension RestorePlace {
             throw PostgresError(.file, "\(staged)/pg_wal/\(history) does not exist")
         }
         return (seal, ancestry)
+    }
+
+    /// Former data has the slots that it had then, and PostgreSQL does not start with more than it has room for.
+    private func requireRoomForSlots(_ staged: String, _ layout: PostgresLayout) throws(PostgresError) {
+        let name = "max_replication_slots"
+        let slots = (try Files.list(staged + "/pg_replslot") ?? []).count { !$0.hasSuffix(".tmp") }
+        guard let most = layout.controlledParameters.last(where: { $0.name == name }).flatMap({ Int($0.value) }),
+            slots > most
+        else { return }
+        throw PostgresError(
+            .refused,
+            "that data has \(slots) replication slots, but \(name) is \(most): run `matriarch edit-config -p \(name)=\(slots)` first"
+        )
     }
 
     /// Moves WAL that was restored into the data directory to the disk on which this host keeps WAL.
