@@ -29,6 +29,7 @@ struct UpgradeEffectsTests {
 
     @Test func `from 17 on they are kept, and some slots prevent the upgrade`() {
         #expect(!effects.losses(from: 17).joined().contains("feed"))
-        #expect(effects.obstacles(from: 17).map { $0.split(separator: " ")[3] } == ["idle", "gone"])
+        #expect(effects.obstacles(from: 17).map { $0.split(separator: " ")[3] } == ["gone"])
+        #expect(effects.warnings(from: 17).map { $0.split(separator: " ")[3] } == ["idle"])
     }
 }

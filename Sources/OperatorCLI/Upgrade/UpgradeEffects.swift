@@ -44,11 +44,15 @@ struct UpgradeEffects: Sendable {
 
     /// Why pg_upgrade would refuse the slots of a running primary if it were stopped now.
     func obstacles(from version: Int) -> [String] {
-        slots.compactMap { slot in
-            guard version >= 17, slot.isInvalid || slot.isBehind else { return nil }
-            return slot.isInvalid
-                ? "the logical slot \(slot.name) is invalid, which pg_upgrade refuses: drop it"
-                : "the logical slot \(slot.name) has no client and is behind, and pg_upgrade refuses a slot with unconsumed changes: start its client, or drop it"
+        slots.filter { version >= 17 && $0.isInvalid }.map {
+            "the logical slot \($0.name) is invalid, which pg_upgrade refuses: drop it"
+        }
+    }
+
+    /// Why it might. A slot can be behind although the WAL has no change for it.
+    func warnings(from version: Int) -> [String] {
+        slots.filter { version >= 17 && $0.isBehind && !$0.isInvalid }.map {
+            "the logical slot \($0.name) has no client and is behind. If it has unconsumed changes, the upgrade is refused: start its client, or drop it"
         }
     }
 

@@ -58,6 +58,7 @@ struct UpgradeRehearseCommand: AsyncParsableCommand {
                 "the upgrade works. It took \(seconds(SystemClock.now() - copied)), which is about the downtime to expect; "
                     + "the copy took \(seconds(copied - start)), and each replica will need about as long")
             if let extensions { terminal.writeLine("afterwards, extensions need this in psql:\n\(extensions)") }
+            for warning in effects.warnings(from: old.version) { terminal.complain("warning: \(warning)") }
             effects.show(upgrade)
         } catch {
             await upgrade.remove()
