@@ -242,5 +242,10 @@ struct UpgradeCheckAgentCommand: AsyncParsableCommand {
                 "a new agent could not connect to PostgreSQL with postgresql.authentication.superuser: \(error)\n"
                     + "If you are changing the password, complete that change first")
         }
+        if let error = await HostLook.operations(settings).replicationPasswordRefusal(within: .seconds(3)) {
+            throw CommandFailure(
+                "a new agent could not replicate with postgresql.authentication.replication: \(error)\n"
+                    + "If you are changing the password, complete that change first")
+        }
     }
 }

@@ -67,6 +67,19 @@ package struct PostgresOperations: Sendable {
         try await onConnection(until: SystemClock.now() + time) { _ throws(PostgresError) in }
     }
 
+    /// Why the server refuses the replication role's password; nil if it does not, or admits no such connection from this host.
+    package func replicationPasswordRefusal(within time: Duration) async -> PostgresError? {
+        let target = ConnectionTarget(
+            ServerEndpoint(host: layout.connectHost, port: layout.connectPort ?? layout.port), of: layout,
+            isReplication: true)
+        do throws(PostgresError) {
+            try await PostgresConnection.with(target, within: time) { _ throws(PostgresError) in }
+            return nil
+        } catch {
+            return error.kind == .notAuthorized && error.description.contains("password") ? error : nil
+        }
+    }
+
     /// Writes a checkpoint, within the time limit.
     package func checkpoint(within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
