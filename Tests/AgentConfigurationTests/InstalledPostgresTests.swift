@@ -31,5 +31,10 @@ struct InstalledPostgresTests {
         let found = InstalledPostgres.completing(tree, path: "\(root)/path", below: root)["postgresql"]?["bin_dir"]?
             .text
         #expect(found?.replacing(root + "/", with: "") == expected)
+        guard installed.count == 2, data == "16\n" else { return }
+        // Opening a FIFO waits, like a disk that hangs.
+        try #require(unlink("\(root)/PG_VERSION") == 0 && mkfifo("\(root)/PG_VERSION", 0o600) == 0)
+        defer { close(open("\(root)/PG_VERSION", O_WRONLY | O_NONBLOCK)) }
+        #expect(InstalledPostgres.completing(tree, path: "", below: root)["postgresql"]?["bin_dir"]?.text == found)
     }
 }
