@@ -169,6 +169,12 @@ import Testing
             store: { ($0.primaryStartTimeout, $0.isSynchronous) = (.zero, true) }, area: .failover, grade: .warning,
             says: "even the crash of one backend causes a failover", remedy: "-s primary_start_timeout=15"),
         Row(
+            testDescription: "a crash during a pause",
+            host: { $0.crashRecovery = CrashRecovery(files: 1000, walBytes: 0, syncMethod: "syncfs") },
+            store: { ($0.primaryStartTimeout, $0.isPaused, $0.risks) = (.zero, true, []) }, area: .failover,
+            grade: .fine,
+            says: "there is no failover"),
+        Row(
             testDescription: "a crash that causes an asynchronous failover",
             host: { $0.crashRecovery = CrashRecovery(files: 60_000, walBytes: 400 << 20, syncMethod: "syncfs") },
             store: { ($0.primaryStartTimeout, $0.risks) = (.seconds(1), []) }, area: .failover, grade: .fine,

@@ -30,6 +30,9 @@ struct CrashRecovery: Hashable, Sendable {
 
     /// - Parameter hasWeakerCommits: whether a role or a database has commits that do not wait for standbys.
     func finding(_ store: StoreFacts, hasWeakerCommits: Bool) -> DoctorFinding {
+        if store.isPaused {
+            return DoctorFinding(.failover, .fine, text + "; while the cluster is paused, there is no failover")
+        }
         let limit = store.primaryStartTimeout
         let failsOver = limit < estimate
         let isSafe = store.isSynchronous && !store.commitsLocally && !hasWeakerCommits

@@ -157,6 +157,7 @@ struct StoreFacts: Hashable, Sendable {
     var configurationComplaints: [ConfigurationComplaint] = []
     /// `synchronous_mode` is on.
     var isSynchronous = false
+    var isPaused = false
     /// A member's server confirms commits without its standbys.
     var commitsLocally = false
     var primaryStartTimeout = DynamicSettings().primaryStartTimeout

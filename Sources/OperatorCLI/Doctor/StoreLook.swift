@@ -41,6 +41,7 @@ enum StoreLook {
         facts.timingSource = dynamic.source
         let view = ClusterCodec.view(of: snapshot)
         let members = view.members
+        facts.isPaused = view.isPaused
         facts.commitsLocally = members.contains { $0.localCommits != nil }
         facts.zones = ZoneFacts(
             losses: ZoneLoss.all(in: view), unplaced: members.filter { $0.tags.zone == nil }.map(\.name),
