@@ -126,6 +126,8 @@ public struct Member: Hashable, Sendable {
     public var archive: ArchiveProgress?
     /// Matriarch only: whether backup jobs are configured, and the member's release can run them.
     public var runsBackupJobs = false
+    /// Matriarch only: whether the standby does not stream because its replay waits for `recovery_min_apply_delay`.
+    package var isDelayed = false
     /// Matriarch only: whether the member can make the scheduled backups in `wal_archive`. Nil if there are none, or if its
     /// release does not run them as a job.
     public var makesArchiveBackups: Bool?
@@ -187,6 +189,7 @@ public struct Member: Hashable, Sendable {
         if usesLastSettings { own["last_settings"] = true }
         if !outdatedPrograms.isEmpty { own["outdated"] = .array(outdatedPrograms.map { .string($0.rawValue) }) }
         own["archive"] = archive?.json
+        if isDelayed { own["delayed"] = true }
         if runsBackupJobs { own["backup_jobs"] = true }
         own["archive_backups"] = makesArchiveBackups.map(JSONValue.bool)
         own["backup"] = backup?.json
@@ -304,6 +307,7 @@ public struct Member: Hashable, Sendable {
         member.usesLastSettings = own?["last_settings"]?.bool ?? false
         member.outdatedPrograms = OutdatedProgram.all(in: own?["outdated"])
         member.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
+        member.isDelayed = own?["delayed"]?.bool ?? false
         member.runsBackupJobs = own?["backup_jobs"]?.bool ?? false
         member.makesArchiveBackups = own?["archive_backups"]?.bool
         member.backup = own?["backup"].flatMap(BackupRun.init(json:))

@@ -41,7 +41,7 @@ extension ClusterReport.Member {
     }
 
     /// Whether its replay waits for `recovery_min_apply_delay`.
-    package var isDelayed: Bool { status?.replayWait?.cause == .delay }
+    package var isDelayed: Bool { status.map { $0.replayWait?.cause == .delay } ?? key.isDelayed }
 
     /// Whether its release detects stalls. It is the release that began to publish acknowledged positions.
     package var detectsStalls: Bool { key.knowsAcknowledged || health.stall != nil }

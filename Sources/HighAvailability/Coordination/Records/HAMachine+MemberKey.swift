@@ -114,6 +114,7 @@ extension World {
                 member.receiveLSN = sample.receiveLSN
                 member.replayLSN = sample.replayLSN
                 member.replicationState = sample.replicationState
+                member.isDelayed = sample.replicationState != .streaming && sample.replayWait?.cause == .delay
             }
             member.xlogLocation = sample.position
             if let reasons = sample.pendingRestart {
