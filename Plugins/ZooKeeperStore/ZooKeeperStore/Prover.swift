@@ -37,7 +37,12 @@
                         if let outcome = try await look(holding) { return outcome }
                     }
                 }
-                return .unknown(StoreError(.timedOut, "this member's keys change faster than they can be checked"))
+                let hasKeys = holding || connection.state.withLock { $0.member.version != nil }
+                let why =
+                    hasKeys
+                    ? "this member's keys change faster than they can be checked"
+                    : "\(store.paths.base) does not exist, so the session cannot be confirmed"
+                return .unknown(StoreError(.timedOut, why))
             } catch {
                 return failed(error)
             }
