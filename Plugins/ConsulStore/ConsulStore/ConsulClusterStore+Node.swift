@@ -14,7 +14,8 @@ extension ConsulClusterStore {
         let purpose = "register the member's node"
         let name = "matriarch-" + ServiceRecord.name(scope: "\(scope)-\(memberName)")
         var body: JSONObject = [
-            "Node": .string(name), "Address": "127.0.0.1", "NodeMeta": .object(["external-node": "true"]),
+            "Node": .string(name), "Address": "127.0.0.1",
+            "NodeMeta": .object(["external-node": "true", "matriarch-cluster": .string(clusterLabel)]),
         ]
         // Consul takes it from here alone, not from the query.
         if let datacenter = client.datacenter { body["Datacenter"] = .string(datacenter) }
@@ -36,5 +37,34 @@ extension ConsulClusterStore {
             consul.token does not allow node "\(node)" { policy = "write" } and session "\(node)" { policy = "write" }: \
             the lease is lost if the Consul agent leaves the cluster, or if it is a server and dies
             """)
+    }
+}
+
+extension ConsulClusterStore: StoreWithRegistrations {
+    /// Marks the members' nodes. Their names are ambiguous, because a scope may contain a hyphen. Consul allows 512 bytes.
+    fileprivate var clusterLabel: String { String(place.root.unicodeScalars.suffix(128)) }
+
+    func removeRegistrations(within limit: Duration) async throws(StoreError) -> [String] {
+        let deadline = SystemClock.now() + limit
+        let purpose = "remove the members' nodes"
+        func send(_ call: ConsulCall) async throws(StoreError) -> JSONValue? {
+            let answer = try await client.answer(to: call, within: deadline - SystemClock.now())
+            guard answer.status == 200 else { throw refusals.error(answer, purpose, at: client.endpoint) }
+            return try? JSONValue.parse(answer.body)
+        }
+        let nodes = try await send(
+            .get("/v1/catalog/nodes", [("node-meta", "matriarch-cluster:" + clusterLabel)], for: purpose))
+        var removed: [String] = []
+        for name in nodes?.array?.compactMap({ $0["Node"]?.string }) ?? [] {
+            // A session ends with its node, and a cluster in another namespace may use the same one.
+            let sessions = try await send(
+                .get("/v1/session/node/" + ConsulCall.encoded(key: name), [("consistent", nil)], for: purpose))
+            guard sessions?.array?.isEmpty == true else { continue }
+            var body: JSONObject = ["Node": .string(name)]
+            body["Datacenter"] = client.datacenter.map(JSONValue.string)
+            _ = try await send(.put("/v1/catalog/deregister", body: JSONValue.object(body).serialized(), for: purpose))
+            removed.append("the node \(name)")
+        }
+        return removed
     }
 }

@@ -104,6 +104,14 @@ package struct RemoveCommand: AsyncParsableCommand {
         case .unknown(let error):
             throw CommandFailure("the keys may or may not have been removed: \(error); run the command again")
         }
+        guard let store = opened.store as? any StoreWithRegistrations else { return }
+        do {
+            for what in try await store.removeRegistrations(within: .seconds(patience)) {
+                environment.writeLine("Removed \(what.printable)")
+            }
+        } catch {
+            environment.complain("warning: \(error)")
+        }
     }
 
     private func ask(_ question: String, expecting answer: String) throws {
