@@ -205,6 +205,7 @@ package struct RESTAPISettings: Sendable, Equatable {
 package struct ControlSettings: Sendable, Equatable {
     package var authentication: BasicCredentials?
     package var isInsecure = false
+    package var verifiesHost = false
     package var caFile: String?
     package var certificateFile: String?
     package var keyFile: String?

@@ -94,6 +94,7 @@ extension SettingsDecoding {
         if let section = optionalSection("ctl") {
             result.authentication = section.credentials("authentication")
             result.isInsecure = section.flag("insecure")
+            result.verifiesHost = section.flag("verify_host")
             result.caFile = section.stringIfSet("cacert")
             result.certificateFile = section.stringIfSet("certfile")
             result.keyFile = section.stringIfSet("keyfile")

@@ -38,9 +38,10 @@ package struct PeerClientSettings: Hashable, Sendable {
 
     /// The verification for calls between agents: the CA, if a CA or a client certificate is configured, and not
     /// `insecure`.
-    package func betweenAgents(insecure: Bool) -> PeerClientSettings {
+    package func betweenAgents(insecure: Bool, verifiesHost: Bool = false) -> PeerClientSettings {
         var result = self
         result.verification = insecure || certificatePath == nil && caPath == nil ? .none : .chain
+        if verifiesHost, !insecure { result.verification = .chainAndHost }
         return result
     }
 

@@ -49,7 +49,7 @@ import Testing
                   auth: 'a:b', certfile: /c, keyfile: /k, keyfile_password: p, cafile: /ca, ciphers: x,
                   verify_client: optional, allowlist: [a], allowlist_include_members: true, http_extra_headers: {A: b},
                   https_extra_headers: {A: b}, request_queue_size: 6, ui: false, protect_decisions: true, thread_pool_size: 6, server_tokens: Minimal}
-        ctl: {authentication: {username: a, password: b}, insecure: true, cacert: /c, certfile: /c, keyfile: /k,
+        ctl: {authentication: {username: a, password: b}, insecure: true, verify_host: true, cacert: /c, certfile: /c, keyfile: /k,
               keyfile_password: p}
         watchdog: {mode: required, device: /dev/w, safety_margin: 6, driver: testing}
         tags: {clonefrom: true, nofailover: true, failover_priority: 0, noloadbalance: true, nosync: true,

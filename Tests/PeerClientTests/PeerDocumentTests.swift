@@ -107,6 +107,7 @@ import Testing
         var withAuthority = settings
         withAuthority.caPath = "/ca"
         #expect(withAuthority.betweenAgents(insecure: false).verification == .chain)
+        #expect(settings.betweenAgents(insecure: false, verifiesHost: true).verification == .chainAndHost)
         #expect(withAuthority.betweenAgents(insecure: true).verification == .none)
         #expect(settings.forOperator(insecure: false).verification == .chainAndHost)
         #expect(settings.forOperator(insecure: true).verification == .none)

@@ -93,7 +93,7 @@ package struct AgentSetup: Sendable {
         result.keyPassword = control.keyFilePassword?.value
         result.caPath = control.caFile
         result.readsProtectedDecisions = settings.restAPI.protectsDecisions
-        return result.betweenAgents(insecure: control.isInsecure)
+        return result.betweenAgents(insecure: control.isInsecure, verifiesHost: control.verifiesHost)
     }
 }
 

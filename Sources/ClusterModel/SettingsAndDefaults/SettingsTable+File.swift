@@ -129,6 +129,9 @@ extension SettingsTable {
             "The user name with which members and commands authenticate to the API; by default that of restapi.authentication."
         ),
         SettingRow("ctl.authentication.password", .secret, "The password for ctl.authentication.username."),
+        SettingRow(
+            "ctl.verify_host", .flag, default: false, ours: true,
+            "Make this member verify the host names in the other members' certificates, as commands do."),
         SettingRow("ctl.insecure", .flag, default: false, "Do not verify the members' certificates."),
         SettingRow(
             "ctl.cacert", .text, "The CA file that verifies the members' certificates; by default restapi.cafile."),
