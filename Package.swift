@@ -153,7 +153,7 @@ let package = Package(
             name: "RESTServer",
             dependencies: [
                 "ClusterModel", "SystemServices", "HighAvailability", "ConfigurationTree", "PluginInterfaces",
-                hummingbirdCore, httpTypes, nioCore, nioHTTP, nioPosix, nioSSL, logging, serviceLifecycle,
+                hummingbirdCore, httpTypes, nioCore, nioHTTP, nioPosix, nioSSL, nioTLS, logging, serviceLifecycle,
             ], resources: ["html", "css", "js"].map { .embedInCode("Page/page.\($0)") }, swiftSettings: strict),
         // What the members report, explained for operators: the page's back end, the rule codes and what-if.
         module(

@@ -455,7 +455,7 @@ ensure_patroni() {
     mkdir -p "$(dirname "$venv")"
     quiet_heartbeat 'making a virtual environment' "$python" -m venv "$venv" >&2 &&
         quiet_heartbeat 'installing patroni' "$venv/bin/pip" --disable-pip-version-check install -q \
-            'patroni[zookeeper,etcd3,consul,psycopg2-binary]==4.1.*' 'check_patroni==2.*' >&2 && usable_patroni || {
+            'patroni[zookeeper,etcd3,consul,psycopg2-binary]~=4.1.6' 'check_patroni==2.*' >&2 && usable_patroni || {
         rm -rf "$venv"
         return 1
     }

@@ -61,6 +61,7 @@ enum EnvironmentVariables {
                 "LISTEN", "CONNECT_ADDRESS", "CERTFILE", "KEYFILE", "KEYFILE_PASSWORD", "CAFILE", "CIPHERS",
                 "VERIFY_CLIENT", "HTTP_EXTRA_HEADERS", "HTTPS_EXTRA_HEADERS", "ALLOWLIST",
                 "ALLOWLIST_INCLUDE_MEMBERS", "REQUEST_QUEUE_SIZE", "THREAD_POOL_SIZE", "SERVER_TOKENS",
+                "HANDSHAKE_TIMEOUT", "REQUEST_TIMEOUT",
             ], lists: ["ALLOWLIST"], maps: ["HTTP_EXTRA_HEADERS", "HTTPS_EXTRA_HEADERS"])
         add("CTL_", ["ctl"], ["INSECURE", "CACERT", "CERTFILE", "KEYFILE", "KEYFILE_PASSWORD"])
         for section in ["restapi", "ctl"] {
@@ -99,7 +100,8 @@ enum EnvironmentVariables {
         add(
             "CONSUL_", ["consul"],
             [
-                "HOST", "PORT", "URL", "TOKEN", "VERIFY", "CACERT", "CERT", "KEY", "DC", "CONSISTENCY", "CHECKS",
+                "HOST", "PORT", "SCHEME", "URL", "TOKEN", "VERIFY", "CACERT", "CERT", "KEY", "DC", "CONSISTENCY",
+                "CHECKS",
                 "REGISTER_SERVICE", "SERVICE_TAGS", "SERVICE_CHECK_INTERVAL", "SERVICE_CHECK_TLS_SERVER_NAME",
             ], lists: ["CHECKS", "SERVICE_TAGS"])
         add(

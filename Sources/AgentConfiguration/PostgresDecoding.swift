@@ -140,6 +140,7 @@ struct PostgresDecoding {
         settings.pgHBAPrimary = reader.accessRules("pg_hba_primary")
         settings.pgHBAReplica = reader.accessRules("pg_hba_replica")
         settings.pgHBAStandbyLeader = reader.accessRules("pg_hba_standby_leader")
+        settings.pgHosts = reader.lines("pg_hosts")
         settings.pgIdent = reader.lines("pg_ident")
         settings.pgIdentPrimary = reader.lines("pg_ident_primary")
         settings.pgIdentReplica = reader.lines("pg_ident_replica")

@@ -41,6 +41,7 @@ package struct PostgresSettings: Sendable, Equatable {
     package var pgIdentPrimary: [String]?
     package var pgIdentReplica: [String]?
     package var pgIdentStandbyLeader: [String]?
+    package var pgHosts: [String]?
     /// The file to include instead of `<base>.base.conf`.
     package var customConf: String?
     package var configBaseName = SettingsTable.text("postgresql.config_base_name")

@@ -190,6 +190,8 @@ package struct RESTAPISettings: Sendable, Equatable {
     /// Matriarch only.
     package var protectsDecisions = SettingsTable.flag("restapi.protect_decisions")
     package var requestQueueSize = SettingsTable.number("restapi.request_queue_size")
+    package var handshakeTimeout = Duration.seconds(SettingsTable.number("restapi.handshake_timeout"))
+    package var requestTimeout = Duration.seconds(SettingsTable.number("restapi.request_timeout"))
     package var threadPoolSize = SettingsTable.number("restapi.thread_pool_size")
     package var serverTokens = ServerTokens.original
 

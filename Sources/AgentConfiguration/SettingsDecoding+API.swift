@@ -63,6 +63,8 @@ extension SettingsDecoding {
             section.warn("protect_decisions", "has no effect without authentication, allowlist or verify_client")
         }
         result.requestQueueSize = section.number("request_queue_size")
+        result.handshakeTimeout = .seconds(section.number("handshake_timeout"))
+        result.requestTimeout = .seconds(section.number("request_timeout"))
         result.threadPoolSize =
             section.node("thread_pool_size").flatMap { section.row("thread_pool_size").number($0) }
             ?? result.threadPoolSize

@@ -31,5 +31,8 @@ extension RESTSettings {
         servesPage = section.servesPage
         protectsDecisions = section.protectsDecisions
         backlog = section.requestQueueSize
+        handshakeTimeout = section.handshakeTimeout
+        idleTimeout = section.requestTimeout
+        bodyTimeout = section.requestTimeout
     }
 }

@@ -129,6 +129,7 @@ package struct PostgresLayout: Hashable, Sendable {
     /// The whole content of pg_hba.conf; if nil, the file is not changed.
     package var hbaLines: [String]?
     package var identLines: [String]?
+    package var hostsLines: [String]?
     /// The file to include instead of `<base>.base.conf`.
     package var customConf: String?
     package var configBaseName = "postgresql"

@@ -15,6 +15,7 @@ struct RESTChannel: ServerChildChannel {
     let http: HTTP1Channel
     let contexts: TLSContexts
     let connections: Connections
+    let handshakeTimeout: Duration
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Value> {
         guard let ticket = connections.admit(channel) else {
@@ -29,7 +30,8 @@ struct RESTChannel: ServerChildChannel {
         }.flatMapError { _ in channel.eventLoop.makeSucceededVoidFuture() }
         return options.flatMapThrowing {
             guard let context = contexts.current else { return }
-            try channel.pipeline.syncOperations.addHandler(NIOSSLServerHandler(context: context))
+            try channel.pipeline.syncOperations.addHandlers(
+                NIOSSLServerHandler(context: context), HandshakeDeadline(handshakeTimeout))
         }.flatMap {
             http.setup(channel: channel, logger: logger)
         }.flatMapThrowing { value in

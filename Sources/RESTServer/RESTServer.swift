@@ -173,7 +173,9 @@ package final class RESTServer: Service {
         let (ends, end) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         let listener = try await HTTPListener(
             on: address, inherited: inherited, backlog: settings.backlog,
-            child: RESTChannel(http: http, contexts: contexts, connections: connections), loops: Self.loops,
+            child: RESTChannel(
+                http: http, contexts: contexts, connections: connections, handshakeTimeout: settings.handshakeTimeout),
+            loops: Self.loops,
             logger: logger)
         hasListened = true
         state.withLock { state in

@@ -48,6 +48,7 @@ package struct RESTSettings: Sendable {
     /// clients wait a second before they try again.
     package var backlog = RESTSettings.leastBacklog { didSet { backlog = max(backlog, Self.leastBacklog) } }
     package static let leastBacklog = 128
+    package var handshakeTimeout = Duration.seconds(10)
     /// A connection without a request for this time is closed.
     package var idleTimeout = Duration.seconds(10)
     /// The time limit for a request's body.

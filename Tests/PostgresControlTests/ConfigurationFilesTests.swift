@@ -214,6 +214,21 @@ struct ConfigurationFilesTests {
                 && hidden.arguments.contains("--hba_file=/p/pg_hba.conf"))
     }
 
+    @Test(arguments: [18, 19]) func `pg_hosts is used, or reported`(version: Int) async throws {
+        let root = try TestServer.makeRoot()
+        defer { try? FileManager.default.removeItem(atPath: root) }
+        var layout = Self.layout()
+        layout.dataDirectory = root
+        layout.configDirectory = root
+        layout.passfile = root + "/pgpass"
+        layout.hostsLines = ["* server.crt server.key"]
+        let outcome = try await PostgresConfigurationFiles(layout: layout, catalog: Self.catalog(version)).write(
+            .primary)
+        #expect(try Files.readText(root + "/pg_hosts.conf")?.hasSuffix("\n* server.crt server.key\n") == true)
+        #expect(try Files.readText(root + "/postgresql.conf")?.contains("hosts_file") == (version == 19))
+        #expect(outcome.warnings.contains { $0.contains("pg_hosts") } == (version == 18))
+    }
+
     @Test func filesAreWrittenOnceAndTheOriginalIsKept() async throws {
         let root = try TestServer.makeRoot()
         defer { try? FileManager.default.removeItem(atPath: root) }

@@ -141,7 +141,7 @@ import Testing
         let text = MetricsDocument.make(status: Sample.primary(), now: Sample.now)
         let lines = Set(text.split(separator: "\n").map(String.init))
         for (name, value) in [
-            ("patroni_version", "040105"), ("patroni_postgres_running", "1"),
+            ("patroni_version", "040106"), ("patroni_postgres_running", "1"),
             ("patroni_postmaster_start_time", "1724873966.352526"), ("patroni_primary", "1"),
             ("patroni_xlog_location", "67108960"), ("patroni_replica", "0"),
             ("patroni_xlog_received_location", "0"), ("patroni_postgres_server_version", "150018"),

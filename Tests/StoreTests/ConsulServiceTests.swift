@@ -41,7 +41,7 @@
             #expect(record["Address"]?.string == "10.0.0.2")
             #expect(record["Port"]?.integer == 5432)
             #expect(record["Tags"] == ["blue", "primary", "master"])
-            #expect(record["EnableTagOverride"]?.bool == true)
+            #expect(record["EnableTagOverride"] == nil)
             #expect(record["Check"]?["HTTP"]?.string == "https://10.0.0.2:8008/primary")
             #expect(record["Check"]?["Interval"]?.string == "7s")
             #expect(record["Check"]?["DeregisterCriticalServiceAfter"]?.string == "150000ms")

@@ -51,7 +51,7 @@ enum ServiceRecord {
         if role == "primary" { tags.append("master") }
         var record: JSONObject = [
             "ID": .string(identifier(scope: scope, member: memberName)), "Name": .string(name(scope: scope)),
-            "Address": .string(server.host), "Tags": .array(tags.map(JSONValue.string)), "EnableTagOverride": true,
+            "Address": .string(server.host), "Tags": .array(tags.map(JSONValue.string)),
             "Check": .object(check),
         ]
         if let port = server.port { record["Port"] = .integer(Int64(port)) }

@@ -183,6 +183,7 @@ struct SettingsInForce: Sendable {
         let keep = effective.controlled.walKeep(majorVersion: 13)
         layout.controlledParameters.append(ServerSetting(keep.name, keep.value))
         layout.hbaLines = postgres.pgHBA
+        layout.hostsLines = postgres.pgHosts
         layout.identLines = postgres.pgIdent
         layout.asPrimary = overrides(postgres.parametersPrimary, postgres.pgHBAPrimary, postgres.pgIdentPrimary)
         layout.asReplica = overrides(postgres.parametersReplica, postgres.pgHBAReplica, postgres.pgIdentReplica)

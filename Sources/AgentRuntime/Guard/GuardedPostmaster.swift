@@ -19,6 +19,10 @@ struct GuardedPostmaster: PostmasterControl {
     func start(_ command: ServerCommand) async throws(PostgresError) -> Int32 {
         var environment = self.environment
         for (name, value) in command.environment { environment[name] = value }
+        // As with Patroni, the server can have another value than its agent.
+        if let arenas = environment.removeValue(forKey: "PG_MALLOC_ARENA_MAX") {
+            environment["MALLOC_ARENA_MAX"] = arenas
+        }
         let request = PostmasterStart(
             executable: Self.absolute(command.executable, environment["PATH"]), arguments: command.arguments,
             environment: environment, workingDirectory: command.workingDirectory, logFile: command.logFile,

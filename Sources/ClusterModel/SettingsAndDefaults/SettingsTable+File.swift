@@ -122,6 +122,12 @@ extension SettingsTable {
             "restapi.request_queue_size", .number, default: 5, least: 0, most: 65_535, effect: .agentRestart,
             "How many connections can wait to be accepted. Values below 128 are treated as 128."),
         SettingRow(
+            "restapi.handshake_timeout", .number, default: 10, least: 1, most: 86_400, effect: .agentRestart,
+            "Seconds in which a client must complete the TLS handshake. request_timeout also applies."),
+        SettingRow(
+            "restapi.request_timeout", .number, default: 10, least: 1, most: 86_400, effect: .agentRestart,
+            "Seconds in which a client must send the header of a request, and again its body."),
+        SettingRow(
             "restapi.thread_pool_size", .number, default: 5, effect: .agentRestart,
             unsupported: "there is no thread pool", "The number of Patroni's threads for requests."),
         SettingRow(

@@ -17,6 +17,9 @@ extension SettingsTable {
         SettingRow(
             "postgresql.pg_hba_standby_leader", .lines,
             "Like postgresql.pg_hba, but only on the leader of a standby cluster."),
+        SettingRow(
+            "postgresql.pg_hosts", .lines,
+            "All lines of pg_hosts.conf, which PostgreSQL reads from version 19 on. Without it the file is left alone."),
         SettingRow("postgresql.pg_ident", .lines, "All lines of pg_ident.conf. Without it the file is left alone."),
         SettingRow("postgresql.pg_ident_primary", .lines, "Like postgresql.pg_ident, but only on the primary."),
         SettingRow("postgresql.pg_ident_replica", .lines, "Like postgresql.pg_ident, but only on replicas."),

@@ -42,7 +42,9 @@ struct GeneratedConfiguration: Sendable {
     var store = "zookeeper"
 
     /// These follow from other keys of the document.
-    private static let derived = ["data_directory", "config_file", "hba_file", "ident_file", "external_pid_file"]
+    private static let derived = [
+        "data_directory", "config_file", "hba_file", "ident_file", "hosts_file", "external_pid_file",
+    ]
 
     private func value(_ name: String) -> String? {
         settings.first { $0.name == name }.flatMap { $0.value.isEmpty ? nil : $0.value }

@@ -285,7 +285,7 @@ struct MajorUpgrade: Sendable {
     /// Copies the files that belong to the agent and the operator: configuration, certificates, rules for clients.
     func carryOver() async throws {
         let made = Set(try Files.list(newData) ?? [])
-        let changed: Set = ["pg_hba.conf", "pg_ident.conf", "postgresql.auto.conf"]
+        let changed: Set = ["pg_hba.conf", "pg_ident.conf", "pg_hosts.conf", "postgresql.auto.conf"]
         let left: Set = [
             "postmaster.pid", "postmaster.opts", "current_logfiles", "log", "lost+found", "promote", "standby.signal",
             "recovery.signal",

@@ -68,6 +68,7 @@ extension PostgresConfigurationFiles {
     private var copies: [(path: String, copy: String)] {
         [
             layout.configBaseName + ".conf", layout.configBaseName + ".base.conf", "pg_hba.conf", "pg_ident.conf",
+            "pg_hosts.conf",
         ].map { ("\(layout.configDirectory)/\($0)", "\(layout.dataDirectory)/\($0).backup") }
     }
 

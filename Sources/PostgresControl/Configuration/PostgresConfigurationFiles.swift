@@ -129,7 +129,9 @@ package struct PostgresConfigurationFiles: Hashable, Sendable {
         put(ServerSetting("port", String(layout.port)))
         put(ServerSetting("cluster_name", layout.clusterName))
         if let url = layout.apiURL { put(ServerSetting(PostgresLayout.apiSetting, url)) }
-        for (name, file) in [("hba_file", "pg_hba.conf"), ("ident_file", "pg_ident.conf")] {
+        var files = ["hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf"]
+        if layout.hostsLines != nil, (catalog?.majorVersion ?? 0) >= 19 { files["hosts_file"] = "pg_hosts.conf" }
+        for (name, file) in files {
             if let given = layout.parameter(name) {
                 put(ServerSetting(name, given.hasPrefix("/") ? given : layout.configDirectory + "/" + given))
             } else {
@@ -197,6 +199,12 @@ package struct PostgresConfigurationFiles: Hashable, Sendable {
         }
         if managesFile("ident_file"), try writeRules("pg_ident", own?.identLines, ofAll: layout.identLines) {
             outcome.changed.append("pg_ident.conf")
+        }
+        if managesFile("hosts_file"), try writeRules("pg_hosts", nil, ofAll: layout.hostsLines) {
+            outcome.changed.append("pg_hosts.conf")
+        }
+        if layout.hostsLines != nil, let catalog, catalog.majorVersion < 19 {
+            outcome.warnings.append("postgresql.pg_hosts has no effect before PostgreSQL 19")
         }
         for file in ["pg_hba.conf", "pg_ident.conf"] {
             let path = layout.configDirectory + "/" + file

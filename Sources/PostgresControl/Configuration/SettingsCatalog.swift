@@ -136,6 +136,7 @@ package struct SettingsCatalog: Hashable, Sendable {
     private static let hiddenInSome: [String: ClosedRange<Int>] = [
         "remove_temp_files_after_crash": 14...Int.max, "debug_discard_caches": 14...Int.max,
         "debug_io_direct": 16...Int.max, "debug_parallel_query": 16...Int.max, "force_parallel_mode": 0...15,
+        "hosts_file": 19...Int.max,
     ]
 }
 

@@ -22,7 +22,9 @@ extension PostgresMonitor {
         }
     }
 
-    private static let placesOfFiles = ["config_file", "data_directory", "external_pid_file", "hba_file", "ident_file"]
+    private static let placesOfFiles = [
+        "config_file", "data_directory", "external_pid_file", "hba_file", "ident_file", "hosts_file",
+    ]
 
     /// The first lines of `pg_hba.conf` that have a mistake, from the monitoring query.
     static func faultyRules(_ text: String?) -> [String] {

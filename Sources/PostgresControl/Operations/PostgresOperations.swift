@@ -70,7 +70,7 @@ package struct PostgresOperations: Sendable {
     /// Why the server refuses the replication role's password; nil if it does not, or admits no such connection from this host.
     package func replicationPasswordRefusal(within time: Duration) async -> PostgresError? {
         let target = ConnectionTarget(
-            ServerEndpoint(host: layout.connectHost, port: layout.connectPort ?? layout.port), of: layout,
+            ServerEndpoint(host: layout.connectHost, port: layout.connectPort), of: layout,
             isReplication: true)
         do throws(PostgresError) {
             try await PostgresConnection.with(target, within: time) { _ throws(PostgresError) in }
@@ -84,7 +84,9 @@ package struct PostgresOperations: Sendable {
     package func checkpoint(within time: Duration) async throws(PostgresError) {
         let until = SystemClock.now() + time
         try await onConnection(until: until, timeout: nil) { connection throws(PostgresError) in
-            try await run(connection, "CHECKPOINT", until)
+            // A shutdown would otherwise have to write the unlogged tables.
+            let statement = await connection.serverVersion >= 190_000 ? "CHECKPOINT (FLUSH_UNLOGGED)" : "CHECKPOINT"
+            try await run(connection, statement, until)
         }
     }
 
