@@ -98,9 +98,13 @@ extension World {
     /// The term in which this member leads and may act.
     package var term: Term? { lease.term }
     package var handover: Handover? { succession.handover }
-    /// Whether a planned change of leader is under way. While its hooks run, which may take minutes, the leader goes on as usual.
+    /// Whether a planned change of leader is under way. While the candidate prepares or the hooks run, which may take
+    /// minutes, the leader goes on as usual.
     var isGivingWay: Bool {
-        if case .asking? = handover?.phase { false } else { handover != nil }
+        switch handover?.phase {
+        case nil, .preparing?, .asking?: false
+        case .choosing?, .checkpointing?, .stopping?, .confirming?, .releasing?: true
+        }
     }
     package var migration: StoreMigration? { migrations.running }
     package var isServerUp: Bool { server.isUp }
