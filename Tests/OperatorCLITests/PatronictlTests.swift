@@ -204,6 +204,17 @@ import Testing
         #expect(fake.complaints.contains("warning: config: ttl: loop_wait 10 + 2 * retry_timeout 10 exceeds ttl 20"))
     }
 
+    @Test func `store clear keeps what no migration copies`() async {
+        let store = MemoryStore([
+            "migration": #"{"state":"moved","id":"m1","era":1}"#, "config": "{}", "optime/leader": "1",
+            "note": "copied", "tool": "", "tool/state": "only here",
+        ])
+        let fake = FakeCluster(files: ["x.yml": ""])
+        fake.store = store
+        #expect(await fake.run("store", "clear", "-c", "x.yml", "--force") == 0, "\(fake.complaints)")
+        #expect(store.keys == ["tool", "tool/state"] && fake.output.contains("keep    tool/state"))
+    }
+
     @Test func theyWriteTheRequestForAnotherLeader() async {
         let fake = silent()
         let time = "2030-02-01T10:00:00+00:00"

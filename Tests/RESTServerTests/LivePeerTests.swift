@@ -107,6 +107,21 @@ import Testing
         }
     }
 
+    @Test func `a client that begins no handshake is disconnected`() async throws {
+        let directory = try TemporaryDirectory()
+        let files = try #require(try await Certificates.make(in: directory.path), "openssl is not installed")
+        try await withServer(FakeAgent(Sample.live(Sample.primary()))) {
+            $0.certificatePath = files.server
+            $0.keyPath = files.serverKey
+            $0.keyPassword = Secret("locked")
+            $0.handshakeTimeout = .milliseconds(200)
+            $0.idleTimeout = .seconds(3600)
+        } body: { port, _ in
+            let client = try await RawClient.connected(to: port)
+            #expect(await client.readToEnd() != nil)
+        }
+    }
+
     @Test func tlsWithAndWithoutCertificates() async throws {
         let directory = try TemporaryDirectory()
         let files = try #require(try await Certificates.make(in: directory.path), "openssl is not installed")

@@ -61,6 +61,20 @@
             #expect(wish([]) == .nothing)
         }
 
+        @Test func `a node is removed only with its own cluster, and without a session`() async throws {
+            let server = try await ConsulServer.standalone()
+            defer { server.stop() }
+            let store = try openConsul([server.address], root: "/service/demo/")
+            let other = try openConsul([server.address], root: "/service/other/")
+            let session = try await store.openSession(
+                SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
+            #expect(try await store.removeRegistrations(within: patience) == [])
+            await session.close(abandon: false)
+            #expect(try await other.removeRegistrations(within: patience) == [])
+            #expect(try await store.removeRegistrations(within: patience).count == 1)
+            #expect(ConsulRequests.get("/v1/catalog/nodes", port: server.ports.http)?.contains("matriarch-") == false)
+        }
+
         @Test func theCatalogueFollowsTheMember() async throws {
             let server = try await ConsulServer.standalone()
             defer { server.stop() }
