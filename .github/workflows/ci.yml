@@ -44,25 +44,31 @@ jobs:
           key: dependencies-${{ hashFiles('Package.swift', 'Tests/setup.sh', 'Tests/Tools/Lint/requirements.txt') }}
       - run: .ci/run
 
-  # Every step of `Tests/run.sh evidence`, in groups, because a job may take six hours at most. Without the cache, it also
+  list:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - id: list
+        run: |
+          names=$(Tests/run.sh evidence --names)
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+
+  # One job for each step of `Tests/run.sh evidence`, because a job may take six hours at most. Without the cache, it also
   # tests the newest releases of the dependencies.
   long:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    needs: list
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     strategy:
       fail-fast: false
       matrix:
-        steps:
-          - short long upgrade
-          - planted seeds*
-          - version-*
-          - restores archive backups sites
-          - manual recipes kerberos page
-          - packages hosts ansible
-          - faults-zookeeper
-          - faults-etcd
-          - faults-consul
+        step: ${{ fromJSON(needs.list.outputs.names) }}
     container:
       image: swift:6.2-bookworm
       options: --privileged --init
@@ -74,19 +80,18 @@ jobs:
           fetch-depth: 0
       - run: apt-get -q update && apt-get -q -y install python3 bzip2
       - uses: mamba-org/setup-micromamba@v2
-      - name: Run the steps
+      - name: Run the step
         shell: bash
         env:
-          STEPS: ${{ matrix.steps }}
+          STEP: ${{ matrix.step }}
         run: |
           git config --global --add safe.directory "$PWD"
-          read -r -a names <<<"$STEPS"
-          Tests/run.sh evidence "${names[@]/#/--only=}"
+          Tests/run.sh evidence --again --only "$STEP"
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: evidence-${{ strategy.job-index }}
+          name: evidence-${{ matrix.step }}
           include-hidden-files: true
           path: |
-            docs/reference/evidence.md
-            .build/evidence/*/*.log
+            Tests/Tools/Evidence/results.jsonl
+            .build/evidence/logs

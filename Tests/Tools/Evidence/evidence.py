@@ -1,29 +1,34 @@
-"""Runs every suite and campaign, and writes the results to docs/reference/evidence.md.
+"""Runs the steps that have not passed with their present inputs, and writes docs/reference/evidence.md.
 
-The whole run takes many hours. You can interrupt it: the same command continues with the steps that have not passed.
-The results are kept in .build/evidence, and count only as long as the code and the tests are unchanged.
-Status: 0 the selected steps have passed, 1 one has failed, 2 the set-up failed.
+The whole run takes many hours. You can interrupt it, and continue with the same command. Start it twice to run two
+steps side by side where that is safe. Commit the page and Tests/Tools/Evidence/results.jsonl as results come.
+Status: 0 the selected steps have passed, 1 one has not, 2 the set-up failed.
 """
 
 import argparse
+import contextlib
 import datetime
+import fcntl
 import fnmatch
 import json
 import os
 import pathlib
 import platform
-import re
+import shutil
 import signal
 import subprocess
 import sys
 import time
 
+import results
+from inputs import PAGE, RESULTS, GitError, digest, git, head, uncommitted
 from page import page, verdict
-from steps import figures, steps
+from results import CANNOT_RUN, FAILED, PASSED
+from steps import BUILD_PACKAGES, STEPS, figures
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-# What the results depend on. The manual is not among it, so that the page can be committed.
-CODE = ["Package.swift", "Sources", "Plugins", "Tests", "examples", ".ci"]
+# The other variables of Matriarch could select other programs or fewer tests.
+ALLOWED_VARIABLES = ("MATRIARCH_ACCOUNT", "MATRIARCH_HOSTS", "MATRIARCH_LANES")
 
 
 def fail(*lines):
@@ -31,126 +36,230 @@ def fail(*lines):
     sys.exit(2)
 
 
-def replace(path, text):
-    """An interruption leaves the old file or the new one."""
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.with_suffix(".new").write_text(text)
-    path.with_suffix(".new").replace(path)
+def machine():
+    release = platform.freedesktop_os_release()
+    system = f"{release['NAME'].removesuffix(' GNU/Linux')} {release.get('VERSION_ID', '')}".strip()
+    return f"{system} ({platform.machine()}) and {os.cpu_count()} processors"
+
+
+def now():
+    return datetime.datetime.now(datetime.UTC)
 
 
 class Evidence:
-    """The results for the code that is checked out."""
+    """Runs steps in a clone, and records their results. Several processes may do so at once."""
 
-    def __init__(self, root, steps):
-        self.root, self.steps = root, steps
-        self.code = self.current_code()
-        self.place = root / ".build" / "evidence" / self.code
-        self.file = self.place / "results.json"
-        self.state = {"run": self.describe(), "results": {}}
-        if self.file.exists():
-            self.state = json.loads(self.file.read_text())
+    def __init__(self, root, steps, build_packages=BUILD_PACKAGES):
+        self.root, self.steps, self.build_packages = root, steps, build_packages
+        self.place = root / ".build" / "evidence"
+        for folder in ("locks", "logs", "packages"):
+            (self.place / folder).mkdir(parents=True, exist_ok=True)
         self.is_interrupted = False
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, lambda *_: setattr(self, "is_interrupted", True))
-        self.results = self.state["results"]
 
-    def git(self, *arguments, text=None):
-        done = subprocess.run(["git", *arguments], cwd=self.root, input=text, capture_output=True, text=True)
-        if done.returncode:
-            fail(f"git {arguments[0]} failed: {done.stderr.strip()}", "Run this in a clone of the repository.")
-        return done.stdout.strip()
+    @contextlib.contextmanager
+    def lock(self, name, mode=fcntl.LOCK_EX):
+        with (self.place / "locks" / name).open("a") as file:
+            fcntl.flock(file, mode)
+            yield
 
-    def current_code(self):
-        if changes := self.git("status", "--porcelain", "--", *CODE):
-            fail("the evidence names a commit, but these changes are not committed:", *changes.splitlines()[:10])
-        return self.git("hash-object", "--stdin", text=self.git("ls-tree", "HEAD", *CODE))[:12]
+    def reserve(self, step):
+        """Returns a context that holds the step's locks, or None if a running step rules it out."""
+        modes = {f"step-{step.name}": fcntl.LOCK_EX, "machine": fcntl.LOCK_EX if step.measures_time else fcntl.LOCK_SH}
+        if step.needs_hosts or step.needs_packages:
+            modes["hosts"] = fcntl.LOCK_EX
+        with contextlib.ExitStack() as locks:
+            try:
+                for name, mode in modes.items():
+                    locks.enter_context(self.lock(name, mode | fcntl.LOCK_NB))
+            except BlockingIOError:
+                return None
+            return locks.pop_all()
 
-    def describe(self):
-        release = platform.freedesktop_os_release()
-        version = self.git("grep", "-h", "-E", r'"[0-9]+\.[0-9]+\.[0-9]+', "HEAD", "--", "Sources/CVersion")
-        return {
-            "commit": self.git("rev-parse", "--short=12", "HEAD"), "version": re.findall(r'"(\d.*?)"', version)[0],
-            "date": datetime.date.today().isoformat(), "processor": platform.machine(), "processors": os.cpu_count(),
-            "system": f"{release['NAME'].removesuffix(' GNU/Linux')} {release.get('VERSION_ID', '')}".strip()}
+    def result(self, step):
+        with self.lock("results"):
+            attempts = results.read(self.root / RESULTS)
+        return results.result_of(step, digest(self.root, head(self.root), step.inputs), attempts)
 
-    def has_passed(self, step):
-        result = self.results.get(step.name)
-        return bool(result) and result["passed"] and result["command"] == step.command
+    def has_passed(self, step, since=None):
+        """With `since`, a pass at that commit or a later one counts although the inputs have changed."""
+        result = self.result(step)
+        if not result or result.attempt.outcome != PASSED:
+            return False
+        if result.is_current:
+            return True
+        if not since or step.name == "short" or result.attempt.command != step.command:
+            return False
+        commits = git(self.root, "rev-list", "-1", since)
+        commits += git(self.root, "rev-list", "--ancestry-path", f"{since}..HEAD")
+        return any(commit.startswith(result.attempt.commit) for commit in commits.split())
 
-    def run(self, step):
-        """Runs a step and stores its result. An interrupted step has no result."""
-        failures = self.results.get(step.name, {}).get("failures", 0)
-        log = self.place / f"{step.name}-{failures + 1}.log"
-        self.place.mkdir(parents=True, exist_ok=True)
-        print(f"{step.name}: {step.command}\n    output: {log}", flush=True)
-        # These variables could select other programs or fewer tests.
-        allowed = ("MATRIARCH_ACCOUNT", "MATRIARCH_HOSTS", "MATRIARCH_LANES")
-        variables = {name: value for name, value in os.environ.items() if name in allowed or "MATRIARCH_" not in name}
-        began = time.monotonic()
-        with log.open("wb") as output:
+    def cannot_run(self, step):
+        result = self.result(step)
+        return bool(result) and (result.attempt.outcome, result.attempt.machine) == (CANNOT_RUN, machine())
+
+    def is_unchanged(self, step, inputs):
+        return not uncommitted(self.root, step.inputs) and digest(self.root, head(self.root), step.inputs) == inputs
+
+    def execute(self, command, log, **variables):
+        """Returns whether the command has succeeded. An interruption ends this program."""
+        inherited = {name: value for name, value in os.environ.items()
+                     if name in ALLOWED_VARIABLES or "MATRIARCH_" not in name}
+        with log.open("ab") as output:
             process = subprocess.Popen(
-                ["bash", "-c", step.command], cwd=self.root, env={**variables, "CI": "true"}, process_group=0,
+                ["bash", "-c", command], cwd=self.root, env={**inherited, **variables, "CI": "true"}, process_group=0,
                 stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
         while (status := process.poll()) is None and not self.is_interrupted:
             time.sleep(0.1)
         if self.is_interrupted:
-            print(f"\nStopping {step.name}. The same command continues with it.", flush=True)
+            print("\nStopping. The same command continues with this step.", flush=True)
             if status is None:
                 os.killpg(process.pid, signal.SIGTERM)
                 process.wait(120)
             sys.exit(130)
-        if self.current_code() != self.code:
-            fail(f"the code has changed during the step {step.name}", "Start again.")
-        # Another run may have stored other steps in the meantime.
-        if self.file.exists():
-            self.results.update(json.loads(self.file.read_text())["results"])
-        result = self.results[step.name] = {
-            "command": step.command, "passed": status == 0, "failures": failures + (status != 0),
-            "seconds": round(time.monotonic() - began), "figures": figures(log.read_text(errors="replace"))}
-        replace(self.file, json.dumps(self.state, indent=1))
+        return status == 0
+
+    def package(self, step, inputs, log):
+        """The .deb of exactly these inputs, which is built if necessary. None if that fails."""
+        folder, unfinished = self.place / "packages" / inputs, self.place / "packages" / "unfinished"
+        if not any(folder.glob("*.deb")):
+            for old in (folder, unfinished):
+                shutil.rmtree(old, ignore_errors=True)
+            unfinished.mkdir()
+            if self.execute(self.build_packages, log, PACKAGES=unfinished) and self.is_unchanged(step, inputs):
+                unfinished.rename(folder)
+        return next(folder.glob("*.deb"), None)
+
+    def run(self, step):
+        """Runs a step, records the attempt, and returns whether it has passed."""
+        if changes := uncommitted(self.root, step.inputs):
+            print(f"{step.name}: not run, because these inputs are not committed: {', '.join(changes[:10])}")
+            return False
+        commit = head(self.root)
+        inputs = digest(self.root, commit, step.inputs)
+        log = self.place / "logs" / f"{step.name}-{now():%Y%m%d-%H%M%S-%f}.log"
+        print(f"{step.name}: {step.command}\n    output: {log}", flush=True)
+        began = time.monotonic()
+        if not step.needs_packages:
+            has_passed = self.execute(step.command, log)
+        elif package := self.package(step, inputs, log):
+            has_passed = self.execute(step.command, log, MATRIARCH_PACKAGE=package, PACKAGES=package.parent)
+        else:
+            has_passed = False
+        outcome, seconds = PASSED if has_passed else FAILED, round(time.monotonic() - began)
+        if not self.is_unchanged(step, inputs):
+            print(f"    {outcome}, but not recorded, because its inputs changed while it ran", flush=True)
+            return False
+        self.record(step, outcome, commit, seconds, output=log.read_text(errors="replace"))
+        print(f"    {verdict(self.result(step)).replace('*', '')} after {seconds} s", flush=True)
+        return has_passed
+
+    def run_all(self, steps):
+        """Runs each step once, unless another process does. Returns the names of those that have not passed."""
+        began, waiting, unpassed, has_said = now().isoformat(), list(steps), [], False
+        while waiting:
+            if self.is_interrupted:
+                sys.exit(130)
+            for step in waiting:
+                if reservation := self.reserve(step):
+                    break
+            else:
+                if not has_said:
+                    print("Waiting for a step of another run.", flush=True)
+                has_said = True
+                time.sleep(1)
+                continue
+            with reservation:
+                result = self.result(step)
+                has_just_run = result and result.is_current and result.attempt.date > began
+                if not (self.has_passed(step) if has_just_run else self.run(step)):
+                    unpassed.append(step.name)
+            waiting.remove(step)
+            has_said = False
+        return unpassed
+
+    def record(self, step, outcome, commit, seconds=0, output="", reason=""):
+        attempt = results.Attempt(
+            step.name, outcome, commit, now().isoformat(), machine(), digest(self.root, commit, step.inputs),
+            step.command, seconds, {name: value for name, value in figures(output).items() if value}, reason)
+        with self.lock("results"):
+            results.append(self.root / RESULTS, attempt)
         self.write_page()
-        print(f"    {verdict(result).replace('*', '')} after {result['seconds']} s", flush=True)
 
     def write_page(self):
-        folder = self.root / "docs" / "reference"
-        limitations = (folder / "limitations.md").read_text()
-        replace(folder / "evidence.md", page(self.state["run"], self.steps, self.results, limitations))
+        with self.lock("page"):
+            (self.root / PAGE).write_text(page(self.steps, {step.name: self.result(step) for step in self.steps}))
+
+
+def parse():
+    parser = argparse.ArgumentParser(
+        prog="Tests/run.sh evidence", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", action="append", metavar="STEP", help="this step; may be repeated, and end in *")
+    add = parser.add_mutually_exclusive_group().add_argument
+    add("--again", action="store_true", help="also run the steps that have passed, or could not run")
+    add("--since", metavar="COMMIT", help="accept a pass at this commit or a later one, except for the short suite")
+    add("--cannot-run", metavar="REASON", help="record that this machine cannot run the steps of --only")
+    add("--list", action="store_true", help="print the steps with their results, and run nothing")
+    add("--names", action="store_true", help="print the names of the steps as JSON, and run nothing")
+    add("--page", action="store_true", help="write the page from the recorded results, and run nothing")
+    options = parser.parse_args()
+    if options.cannot_run is not None and not (options.cannot_run and options.only):
+        parser.error("--cannot-run needs a reason and --only")
+    return options
+
+
+def select(patterns):
+    chosen = []
+    for pattern in patterns:
+        found = [step for step in STEPS if fnmatch.fnmatchcase(step.name, pattern)]
+        chosen += found or fail(f"no such step: {pattern}", "See Tests/run.sh evidence --list.")
+    return list(dict.fromkeys(chosen))
+
+
+def run_due(evidence, chosen, options):
+    if options.since:
+        git(ROOT, "rev-list", "-1", options.since, "--")
+    if os.geteuid():
+        fail("the tests create namespaces and mount file systems", "Run this as root.")
+    due = []
+    for step in chosen:
+        if not options.again and evidence.cannot_run(step):
+            print(f"{step.name}: this machine cannot run it: {evidence.result(step).attempt.reason}")
+        elif options.again or not evidence.has_passed(step, options.since) or uncommitted(ROOT, step.inputs):
+            due.append(step)
+    unpassed = evidence.run_all(due)
+    evidence.write_page()
+    print(f"Wrote {PAGE}. {'Not passed: ' + ', '.join(unpassed) if unpassed else 'No step has failed.'}")
+    return 1 if unpassed else 0
 
 
 def main():
-    parser = argparse.ArgumentParser(
-        prog="Tests/run.sh evidence", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    add = parser.add_argument
-    add("--only", action="append", metavar="STEP", help="run this step; may be repeated, and end in *")
-    add("--seeds", type=int, default=20000, metavar="N", help="for the simulator (20000, and a tenth for each mode)")
-    add("--list", action="store_true", help="print the steps with their results, and run nothing")
-    add("--page", action="store_true", help="write the page from the stored results, and run nothing")
-    options = parser.parse_args()
-    everything = steps(options.seeds)
-    chosen = [] if options.only else everything
-    for name in options.only or []:
-        found = [step for step in everything if fnmatch.fnmatchcase(step.name, name)]
-        chosen += found or fail(f"no such step: {name}", "See Tests/run.sh evidence --list.")
-    evidence = Evidence(ROOT, everything)
+    options = parse()
+    chosen = select(options.only or ["*"])
+    if options.names:
+        print(json.dumps([step.name for step in chosen]))
+        return 0
+    evidence = Evidence(ROOT, STEPS)
     if options.list:
         for step in chosen:
-            print(f"{step.name:17} {verdict(evidence.results.get(step.name)).replace('*', ''):20} {step.title}")
-        return 0
-    if options.page:
-        if not evidence.results:
-            fail("no step has run with this code", "Run Tests/run.sh evidence without --page.")
+            result = evidence.result(step)
+            time_mark, hosts_mark = "time" if step.measures_time else "", "hosts" if step.needs_hosts else ""
+            commit = result.attempt.commit[:8] if result else ""
+            print(f"{step.name:17} {time_mark:4} {hosts_mark:5} {commit:8} {verdict(result).replace('*', ''):20}",
+                  step.title)
+    elif options.page:
         evidence.write_page()
-        return 0
-    if os.geteuid():
-        fail("the tests create namespaces and mount file systems", "Run this as root.")
-    for step in chosen:
-        if not evidence.has_passed(step):
-            evidence.run(step)
-    evidence.write_page()
-    failed = [step.name for step in chosen if not evidence.has_passed(step)]
-    print(f"Wrote docs/reference/evidence.md. {'Failed: ' + ', '.join(failed) if failed else 'No step has failed.'}")
-    return 1 if failed else 0
+    elif options.cannot_run:
+        for step in chosen:
+            evidence.record(step, CANNOT_RUN, head(ROOT), reason=options.cannot_run)
+    else:
+        return run_due(evidence, chosen, options)
+    return 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except (GitError, results.DamagedResults) as error:
+        fail(str(error))

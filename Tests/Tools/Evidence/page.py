@@ -1,107 +1,95 @@
 """Writes the results of the steps as a page of the manual."""
 
-import re
+from results import CANNOT_RUN, FAILED, PASSED
 
-from steps import STORES, VERSIONS
-
-NOT_TESTED = "not tested"
-# The systems of Tests/Campaigns/Extras/systems.sh, by their glibc.
-OTHER_SYSTEMS = {"2.41": "Debian 13", "2.34": "glibc 2.34, as in RHEL 9"}
+TOTALS = {
+    "tests": "Tests and faults that passed, counted in each step that ran them",
+    "failed tests": "Tests and faults that failed in the last attempt of their step",
+    "seeds": "Seeds of the simulator",
+    "planted faults": "Planted faults",
+    "planted faults found": "Planted faults that the simulator found",
+    "injected faults": "Faults that the fault campaign injected into real clusters",
+    "commits": "Acknowledged commits that the campaigns reported as checked",
+    "audits": "Audits of the data that the campaigns reported as passed",
+}
 
 
 def table(*rows):
-    return "\n".join("| " + " | ".join(row) + " |" for row in (rows[0], ["---"] * len(rows[0]), *rows[1:]))
+    def line(cells):
+        return "| " + " | ".join(" ".join(cell.split()).replace("|", r"\|") for cell in cells) + " |"
+
+    return "\n".join(map(line, (rows[0], ["---"] * len(rows[0]), *rows[1:])))
 
 
 def verdict(result):
     """A step that passes only when it is repeated has found a fault, so every failure is shown."""
     if result is None:
-        return NOT_TESTED
-    failures = result["failures"]
-    if not result["passed"]:
-        return "**failed**" + (f" {failures} times" if failures > 1 else "")
-    omitted = result["figures"]["faults not run"]
-    return "passed" + f" **in attempt {failures + 1}**" * bool(failures) + f", without {omitted} faults" * bool(omitted)
+        return "not run"
+    attempt, failures = result.attempt, result.failures
+    if attempt.outcome == CANNOT_RUN:
+        text = f"**cannot run** on its machine: {attempt.reason}"
+        if failures:
+            text += f"; failed attempts: {failures}"
+    elif attempt.outcome == FAILED:
+        text = f"**failed** {failures} times" if failures > 1 else "**failed**"
+    else:
+        text = f"passed **in attempt {failures + 1}**" if failures else "passed"
+        if omitted := attempt.figures.get("faults not run"):
+            text += f", without {omitted} faults"
+    return text if result.is_current else f"{text}; inputs changed since"
 
 
-def totals(results):
-    def total(name):
-        return sum(result["figures"][name] for result in results.values())
-
-    def number(name):
-        return f"{total(name):,}" if total(name) else NOT_TESTED
-
-    planted = f"{total('planted faults found')} of {total('planted faults')}" if total("planted faults") else NOT_TESTED
-    return table(
-        ["What", "Number"],
-        ["Tests and faults that passed, counted in each step that ran them", number("tests")],
-        ["Tests and faults that failed in the last attempt of their step", f"{total('failed tests'):,}"],
-        ["Seeds of the simulator", number("seeds")],
-        ["Planted faults that the simulator found", planted],
-        ["Faults that the fault campaign injected into real clusters", number("injected faults")],
-        ["Acknowledged commits that the campaigns checked afterwards", number("commits")],
-        ["Audits of the data that passed", number("audits")])
+def totals(steps, results):
+    outcomes = [result.attempt.outcome for result in results]
+    passed = [result for result in results if result.attempt.outcome == PASSED]
+    counts = {
+        "Steps that passed only when repeated": sum(result.failures > 0 for result in passed),
+        "Steps that passed, and whose inputs have changed since": sum(not result.is_current for result in passed),
+        "Steps that failed": outcomes.count(FAILED),
+        "Steps that their machine cannot run": outcomes.count(CANNOT_RUN),
+        "Steps that have not run": len(steps) - len(results),
+    }
+    for name, title in TOTALS.items():
+        counts[title] = sum(result.attempt.figures.get(name, 0) for result in results)
+    lines = [f"- {title}: {count:,}" for title, count in counts.items() if count]
+    return "\n".join([f"**{len(passed)} of {len(steps)} steps have passed.**", "", *lines])
 
 
-def versions(system, results):
-    packages = results.get("packages")
-    elsewhere = packages["figures"]["other systems"] if packages else {}
-    rows = [["PostgreSQL", *(f"{system}, {title}" for title in STORES.values()), *OTHER_SYSTEMS.values()]]
-    for version in VERSIONS:
-        result = results.get(f"version-{version}")
-        found = result["figures"] if result else {"release": "", "stores": []}
-        rows.append([
-            found["release"] or str(version),
-            *(verdict(result) if store in found["stores"] else NOT_TESTED for store in STORES),
-            *("one failover" if elsewhere.get(glibc) == str(version) else NOT_TESTED for glibc in OTHER_SYSTEMS)])
-    return table(*rows)
+def row(step, result, machines):
+    if result is None:
+        return [step.title, f"`{step.command}`", verdict(None), "", "", "", ""]
+    attempt = result.attempt
+    release = attempt.figures.get("release") if step.name.startswith("version-") else None
+    return [
+        f"{step.title} ({release})" if release else step.title, f"`{attempt.command}`", verdict(result),
+        f"`{attempt.commit[:8]}`", attempt.date[:10], str(machines.index(attempt.machine) + 1),
+        f"{attempt.seconds / 60:.0f}"]
 
 
-def limitations(text):
-    """The headings of the page of limitations, each with the bold sentences below it."""
-    lines = []
-    for heading, body in re.findall(r"^## (.*)\n((?:(?!## ).*\n?)*)", text, re.M):
-        anchor = re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
-        lines += [f"### [{heading}](limitations.md#{anchor})", ""]
-        lines += [f"- {sentence}" for sentence in re.findall(r"^- \*\*(.+?)\*\*", body, re.M)] + [""]
-    return "\n".join(lines)
-
-
-def page(run, steps, results, limitations_page):
-    rows = [["Step", "Command", "Result", "Minutes"]]
-    for step in steps:
-        result = results.get(step.name)
-        command = re.sub(r"^MATRIARCH_PACKAGE=\$\(.*?\) ", "", result["command"] if result else step.command)
-        rows.append([step.title, f"`{command}`", verdict(result), f"{result['seconds'] / 60:.0f}" if result else ""])
+def page(steps, results):
+    recorded = [result for result in results.values() if result]
+    machines = sorted({result.attempt.machine for result in recorded})
+    heading = ["Step", "Command", "Result", "Commit", "Date", "Machine", "Minutes"]
+    legend = "".join(f"\nMachine {number} has {machine}.\n" for number, machine in enumerate(machines, 1))
     return f"""# Test evidence
 
 <!-- Generated by Tests/run.sh evidence. -->
 
-This page shows what was tested with the code of commit `{run["commit"]}`, which reports the version {run["version"]}.
-The run began on {run["date"]}, on {run["system"]} ({run["processor"]}) with {run["processors"]} processors.
-{len(results)} of its {len(steps)} steps have run.
-To repeat it, check out that commit and run `sudo Tests/run.sh evidence`.
+This page shows the last result of each test step, and the commit that it tested. To repeat the steps, run
+`sudo Tests/run.sh evidence --again`. See also [Known limitations](limitations.md).
 
 ## Totals
 
-{totals(results)}
+{totals(steps, recorded)}
 
 The *simulator* runs the agent's rules against models of PostgreSQL, the store and the network. A *seed* determines one
 run with its random faults. A *planted fault* is a deliberate bug in the rules, which the simulator must report. An
 *audit* compares the rows of all members, and of a recovery from the WAL archive if there is one.
 
-## PostgreSQL versions, stores and systems
-
-{versions(run["system"], results)}
-
-On each store, a cluster of three is created, loses its primary and performs a switchover. The tests of replication
-slots, pg_rewind and recovery run once for each version. "One failover" means that the packaged programs have passed a
-failover and a backup. RHEL itself, SELinux and other processors are not tested.
-
 ## Steps
 
-{table(*rows)}
+"Inputs changed since" means that the step's command, or a file that it may depend on, has changed after that commit.
+A step that needs packages gets them from a build of its inputs.
 
-## Known limitations
-
-{limitations(limitations_page)}"""
+{table(heading, *(row(step, results[step.name], machines) for step in steps))}
+{legend}"""

@@ -1,11 +1,49 @@
-"""The steps that produce the evidence for a release, and the figures that their output gives."""
+"""The steps that produce the evidence for a release, their inputs, and the figures that their output gives."""
 
 import re
 from typing import NamedTuple
 
+from inputs import Inputs
+
 VERSIONS = range(13, 20)
 # The names that the tests use, and those for people.
 STORES = {"zooKeeper": "ZooKeeper", "etcd": "etcd", "consul": "Consul"}
+SEEDS = 20000
+# A run with two sites takes ten times as long as the others.
+SEEDS_OF_MODES = {
+    "takeovers": 2000, "majorities": 2000, "handovers": 2000, "restores": 2000, "backups": 2000, "sites": 200,
+    "logical": 2000, "lasting": 2000}
+BUILD_PACKAGES = """ROOT=$PWD && source Tests/setup.sh && ensure_installed 'rpm|command -v rpmbuild' &&
+examples/packages/build.sh "$PACKAGES"
+"""
+
+
+def pages(*names):
+    return tuple(f"docs/*/{name}.md" for name in names)
+
+
+# The inputs say what a step does not read, so a file that nobody has thought of repeats the step.
+COLLECTION = ("examples/ansible/*", "Tests/Campaigns/Reference/ansible_*")
+SIMULATOR, MUTATIONS = "Tests/Campaigns/Simulator/*", "Tests/Campaigns/Mutations/*"
+SWIFT_CAMPAIGNS = ("Tests/*Tests/*.swift", "Tests/Campaigns/FaultCampaign/*", "Tests/Campaigns/Fuzzing/*")
+CORE_MODULES = ("CLeaseGuard", "CVersion", "ClusterModel", "HighAvailability", "Simulation")
+CODE = Inputs(has_version=False).without(
+    "*.md", "docs/*", ".github/*", "Tests/Tools/Evidence/*", "Tests/Tools/Lint/*", *COLLECTION, SIMULATOR, MUTATIONS)
+LOCAL = CODE.without("Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*", "examples/packages/*", ".mkdocs.yml")
+LOCAL_CAMPAIGN = LOCAL.without(*SWIFT_CAMPAIGNS)
+FAULTS = LOCAL.without("Tests/*Tests/*.swift", "Tests/Campaigns/Fuzzing/*")
+# `core` of Package.swift without its tests. evidence_test.py compares the two.
+CORE = LOCAL_CAMPAIGN.without(
+    "Sources/*", "Plugins/*", "examples/*", "Tests/Campaigns/*", "Tests/Support/*", "Tests/Tools/*", "Tests/lanes.sh",
+).including(SIMULATOR, *(f"Sources/{name}/*.{suffix}" for name in CORE_MODULES for suffix in ("swift", "c", "h")))
+# The tests on hosts take their commands and files from the manual.
+HOSTS = CODE.without(*SWIFT_CAMPAIGNS, "Tests/Campaigns/Sites/*").including(
+    *pages("tls"),
+    code_of=pages("first-cluster", "zookeeper", "load-balancers", "restore", "minor-upgrade", "upgrades"))
+SOAK = HOSTS.including(*pages("failures"))
+RECIPES = HOSTS.including(*pages("members", "passwords", "security", "restart"))
+ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages("ansible", "replace-host"))._replace(has_version=True)
+MANUAL = HOSTS.including("docs/*", "CHANGELOG.md")._replace(has_version=True)
 
 
 class Step(NamedTuple):
@@ -13,45 +51,69 @@ class Step(NamedTuple):
     title: str
     # For bash, in the repository's directory.
     command: str
+    inputs: Inputs = Inputs()
+    # It judges durations, so nothing runs beside it.
+    measures_time: bool = False
+    # Only one step at a time has the hosts with systemd.
+    needs_hosts: bool = False
+    # The command gets a directory with the packages of its inputs in PACKAGES, and the .deb in MATRIARCH_PACKAGE.
+    needs_packages: bool = False
 
 
-def steps(seeds):
-    """All steps, the most important ones first."""
-    simulate = "Tests/run.sh simulate"
-    package = "MATRIARCH_PACKAGE=$(echo $PWD/.build/evidence/packages/*.deb) Tests/run.sh extras hosts"
-    modes = ("takeovers", "majorities", "handovers", "restores", "backups", "sites", "logical", "lasting")
-    return [
-        Step("short", "The short suite", ".ci/run"),
-        Step("long", "The other system tests, and faults on real clusters", "Tests/run.sh long"),
-        Step("planted", "Planted faults in the rules", "Tests/run.sh planted"),
-        Step("seeds", "Simulated clusters with random faults", f"{simulate} --count {seeds}"),
-        *(Step(f"seeds-{mode}", f"Simulated clusters: {mode}", f"{simulate} --{mode} --count {max(1, seeds // 10)}")
-          for mode in modes),
-        Step("seeds-schedules", "Simulated clusters: fixed sequences of faults",
-             f"{simulate} schedules && {simulate} explore --faults 1 --slots 3"),
-        *(Step(f"version-{version}", f"PostgreSQL {version}", f"MATRIARCH_STORES=one Tests/run.sh versions {version}")
-          for version in VERSIONS),
-        Step("version-upgrade", "A major upgrade to PostgreSQL 17",
-             "Tests/run.sh versions 17 --filter ParameterCheck && "
-             "MATRIARCH_PG_BIN_NEW=$PWD/.build/postgresql/17/bin Tests/run.sh system --filter MajorVersionTests"),
-        Step("zookeeper-3.9", "ZooKeeper 3.9", "Tests/run.sh all --zookeeper 3.9 --filter 'ZooKeeper|SharedEnsemble'"),
-        Step("restores", "Random restores in place", "Tests/run.sh audit"),
-        Step("archive", "The WAL archive after changes of leader", "Tests/run.sh archive"),
-        Step("crashes", "Crashes and lost hosts without a WAL archive", "Tests/run.sh crashes"),
-        Step("upgrade", "Upgrade from the previous release of Matriarch, and downgrade", "Tests/run.sh upgrade"),
-        Step("backups", "Scheduled backups with pgBackRest and S3", "Tests/run.sh backups"),
-        Step("sites", "Two data centres", "Tests/run.sh sites"),
-        *(Step(name, title, f"Tests/run.sh extras {name}") for name, title in (
-            ("manual", "The manual's commands"), ("recipes", "The procedures for members, passwords and TLS"),
-            ("kerberos", "ZooKeeper with Kerberos"), ("page", "The web page"), ("site", "The manual in a browser"))),
-        Step("packages", "The packages, also on other systems",
-             "examples/packages/build.sh .build/evidence/packages && "
-             "Tests/run.sh extras packages .build/evidence/packages"),
-        Step("hosts", "The first cluster on hosts with systemd", f"{package} --manual"),
-        Step("ansible", "The Ansible collection", f"{package} --ansible"),
-        *(Step(f"faults-{store.lower()}", f"Every fault on {title}", f"Tests/run.sh faults --full --store {store}")
-          for store, title in STORES.items()),
-    ]
+def on_hosts(name, title, arguments, inputs=HOSTS, measures_time=True):
+    command = f"Tests/run.sh extras {arguments}"
+    return Step(name, title, command, inputs, measures_time, needs_hosts=True, needs_packages=True)
+
+
+# The most important ones come first.
+STEPS = [
+    Step("short", "The short suite", ".ci/run", measures_time=True),
+    Step("long", "The other system tests, and faults on real clusters", "Tests/run.sh long", LOCAL, measures_time=True),
+    Step("planted", "Planted faults in the rules", "Tests/run.sh planted", CORE.including(MUTATIONS)),
+    Step("seeds", "Simulated clusters with random faults", f"Tests/run.sh simulate --count {SEEDS}", CORE),
+    *(Step(f"seeds-{mode}", f"Simulated clusters: {mode}", f"Tests/run.sh simulate --{mode} --count {count}", CORE)
+      for mode, count in SEEDS_OF_MODES.items()),
+    Step("seeds-schedules", "Simulated clusters: fixed sequences of faults",
+         "Tests/run.sh simulate schedules && Tests/run.sh simulate explore --faults 1 --slots 3", CORE),
+    *(Step(f"version-{version}", f"PostgreSQL {version}", f"MATRIARCH_STORES=one Tests/run.sh versions {version}",
+           LOCAL) for version in VERSIONS),
+    Step("version-upgrade", "A major upgrade to PostgreSQL 17",
+         "Tests/run.sh versions 17 --filter ParameterCheck && "
+         "MATRIARCH_PG_BIN_NEW=$PWD/.build/postgresql/17/bin Tests/run.sh system --filter MajorVersionTests", LOCAL),
+    Step("zookeeper-3.9", "ZooKeeper 3.9", "Tests/run.sh all --zookeeper 3.9 --filter 'ZooKeeper|SharedEnsemble'",
+         LOCAL, measures_time=True),
+    Step("faults-3.9", "The short list of faults on ZooKeeper 3.9", "Tests/run.sh faults --zookeeper 3.9", FAULTS,
+         measures_time=True),
+    Step("migration", "Moving a cluster to another store", "Tests/run.sh system --filter MigrationTests", LOCAL,
+         measures_time=True),
+    Step("restores", "Random restores in place", "Tests/run.sh audit", LOCAL_CAMPAIGN),
+    Step("archive", "The WAL archive after changes of leader", "Tests/run.sh archive", LOCAL_CAMPAIGN),
+    Step("crashes", "Crashes and lost hosts without a WAL archive", "Tests/run.sh crashes", LOCAL_CAMPAIGN),
+    Step("upgrade", "Upgrade from the previous release of Matriarch, and downgrade", "Tests/run.sh upgrade",
+         LOCAL._replace(has_version=True), measures_time=True),
+    Step("backups", "Scheduled backups with pgBackRest and S3", "Tests/run.sh backups", LOCAL_CAMPAIGN),
+    Step("sites", "Two data centres", "Tests/run.sh sites", LOCAL_CAMPAIGN, measures_time=True),
+    on_hosts("manual", "The manual's commands", "manual", MANUAL, measures_time=False),
+    on_hosts("recipes", "The procedures for members, passwords and TLS", "recipes", RECIPES),
+    on_hosts("kerberos", "ZooKeeper with Kerberos", "kerberos", measures_time=False),
+    on_hosts("page", "The web page", "page", measures_time=False),
+    Step("site", "The manual in a browser", "Tests/run.sh extras site", MANUAL),
+    on_hosts("packages", "The packages, with a failover and a backup on Debian 13 and on RHEL 9's glibc",
+             "packages \"$PACKAGES\"", MANUAL.including(*COLLECTION), measures_time=False),
+    on_hosts("hosts", "The first cluster on hosts with systemd", "hosts --manual"),
+    on_hosts("ansible", "The Ansible collection", "hosts --ansible", ANSIBLE),
+    *(on_hosts(f"soak-{seed}", f"30 minutes of random faults with the production profile, seed {seed}",
+               f"hosts --soak 1800 --profile production --seed {seed}", SOAK) for seed in range(1, 5)),
+    on_hosts("planned", "100 planned operations behind pgbouncer", "hosts --planned 100"),
+    on_hosts("benchmark", "Seconds without a write, beside Patroni", "hosts --benchmark"),
+    *(Step(f"faults-{store.lower()}", f"Every fault on {title}", f"Tests/run.sh faults --full --store {store}", FAULTS,
+           measures_time=True) for store, title in STORES.items()),
+    Step("fuzz", "Fuzzing of every decoder", "Tests/run.sh fuzz --seconds 60", LOCAL.without("Tests/*Tests/*.swift")),
+    # Some of these tests compare the manual with the code. The short suite repeats them when the manual changes.
+    *(Step(f"sanitize-{kind}", f"The tests without clusters, under the {kind} sanitizer",
+           f"Tests/run.sh sanitize {kind}", LOCAL.including(SIMULATOR), measures_time=True)
+      for kind in ("thread", "address")),
+]
 
 
 def figures(output):
@@ -65,7 +127,8 @@ def figures(output):
 
     # A run of tests may contain others, and prints its own result last. The simulator's campaigns count as seeds.
     is_simulation = find(r"^\d+ runs (?:in|of) ") and not find(r"^Tested: ")
-    closing = [] if is_simulation else find(r"^ *(\d+) passed, (\d+) failed")[-1:]
+    runs = [] if is_simulation else re.split(r"(?m)^Sanitizer: ", output)
+    closing = [last for run in runs for last in re.findall(r"(?m)^ *(\d+) passed, (\d+) failed", run)[-1:]]
     # The summary repeats the lines of the faults that have failed.
     output = output.rpartition("\nWhat failed:")[0] or output
     planted = find(r"^(\d+) of (\d+) planted faults found")[-1:]
@@ -77,11 +140,8 @@ def figures(output):
         "planted faults": sum(int(count) for _, count in planted),
         "injected faults": len(find(r"^ *(?:PASSED|FAILED|MEASURED) ")),
         "faults not run": total(r" measured only, (\d+) not run"),
-        "commits": total(r" \d+ lost of (\d+),", r"(\d+) commits, \d+ lost", r"^(\d+) commits were acknowledged"),
+        "commits": total(
+            r" \d+ lost of (\d+),", r"(\d+) commits, (?:\d+|none) lost", r"(\d+) commits (?:were )?acknowledged"),
         "audits": len(find(r"The audit has passed|the audit passes|^ok: the audit: |^ +\d+  ok +\d+ s  ")),
         "release": "".join(find(r"^PostgreSQL (\d[\w.]*) \(/")[:1]),
-        "stores": sorted(set(find(r"Test case passing 1 argument store → \.(\w+) "))),
-        "other systems": {
-            glibc: version for glibc, version in
-            find(r"^ok: all agents and guards have mapped glibc ([\d.]+);.*\nok: failover .* with PostgreSQL (\d+)")},
     }
