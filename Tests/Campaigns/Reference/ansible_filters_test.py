@@ -1,10 +1,12 @@
-"""What the Ansible collection counts as taken away. Needs no hosts and no Ansible."""
+"""What the Ansible collection counts as taken away or misspelled. Needs no hosts and no Ansible."""
 
 import pathlib
 import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "examples/ansible/plugins/filter"))
+COLLECTION = pathlib.Path(__file__).resolve().parents[3] / "examples/ansible"
+sys.path.insert(0, str(COLLECTION / "plugins/filter"))
+from names import unknown_settings  # noqa: E402
 from removals import removals  # noqa: E402
 
 CLIENTS = "hostssl app alice 10.1.0.0/24 scram-sha-256"
@@ -79,6 +81,22 @@ class Removals(unittest.TestCase):
         present = {"version": "0.4.0", "is_newer": "yes", "archive": "/mnt/wal", "names": "DNS:db"}
         self.assertEqual(names(present, {"version": "0.3.0"}), ["downgrade:0.4.0:0.3.0"])
         self.assertEqual(names(present, {"archive": ""}), ["archive:/mnt/wal"])
+
+
+class NamesBelowBootstrap(unittest.TestCase):
+    def unknown(self, dcs):
+        files = COLLECTION / "roles/prepare/files"
+        known = [(files / name).read_text().split() for name in ("settings.txt", "parameters.txt")]
+        found = unknown_settings({"bootstrap": {"dcs": dcs}}, "matriarch_settings", *known)
+        return {one["name"]: one["nearest"] for one in found}
+
+    def test_typos(self):
+        dcs = {"loop_wiat": 5, "postgresql": {"parameters": {"work_men": 1}}, "something": 1}
+        self.assertEqual(self.unknown(dcs), {"loop_wiat": "loop_wait", "work_men": "work_mem", "something": ""})
+
+    def test_correct_names(self):
+        dcs = {"ttl": 30, "slots": {"mine": {"type": "physical"}}, "postgresql": {"parameters": {"work_mem": 1}}}
+        self.assertEqual(self.unknown(dcs), {})
 
 
 unittest.main()

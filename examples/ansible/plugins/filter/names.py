@@ -66,6 +66,7 @@ def unknown_settings(tree: Mapping[Any, Any], variable: str, settings: list[str]
     # The reference has `*` in place of these names.
     spelled = [setting.replace("authentication.*", f"authentication.{role}") for setting in settings for role in ROLES]
     spelled += [f"postgresql.recovery_conf.{name}" for name in parameters]
+    spelled += [f"bootstrap.dcs.{setting}" for setting in spelled]
     return list(walk(tree, f"{variable}.", [setting.split(".") for setting in set(spelled)], parameters))
 
 
