@@ -191,6 +191,8 @@ fi
 if command -v rpmbuild >/dev/null; then
     rpmbuild --quiet -bb --define "_topdir $work/rpm" --define "_rpmdir $target" --define '_build_name_fmt %%{NVRA}.rpm' \
         --define "version $version" --define "tree $work" --define "maintainer $maintainer" "$HERE/matriarch.spec"
+else
+    echo 'warning: no .rpm is made, because rpmbuild is missing; on Debian, install the package rpm' >&2
 fi
 bash "$HERE/release.sh" "$target"
 ls -l "$target"
