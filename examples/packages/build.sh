@@ -146,7 +146,9 @@ cp "$ROOT/CHANGELOG.md" "$doc/"
 } >"$doc/copyright"
 if [[ -d $programs/matriarch.product ]]; then
     ensure_installed 'python3|command -v python3'
-    python3 "$HERE/sbom.py" "$programs" "$full_name ($email)" >"$doc/matriarch.spdx.json"
+    sbom_options=()
+    [[ ! -d $doc/html ]] || sbom_options=(--manual)
+    python3 "$HERE/sbom.py" "$programs" "$full_name ($email)" "${sbom_options[@]}" >"$doc/matriarch.spdx.json"
     install -m 644 "$doc/matriarch.spdx.json" "$target/matriarch-$version-linux-$(uname -m).spdx.json"
 else
     echo "warning: no SPDX list is written, because $programs is not the directory in which the programs were built" >&2

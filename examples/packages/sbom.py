@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Prints an SPDX 2.3 list of everything that is linked into Matriarch's programs.
 
-    sbom.py DIRECTORY SUPPLIER
+    sbom.py DIRECTORY SUPPLIER [--manual]
 
 DIRECTORY is where `swift build` has put the programs, such as .build/packages/release. The list is derived from the
 linker's input, SwiftPM's record of the checked-out versions, the programs' symbols and the system's package database,
 so run this on the host and with the toolchain that built them. SUPPLIER is who provides the programs, as
-`Name (address)`.
+`Name (address)`. --manual adds the JavaScript of the manual's site.
 """
 
 import dataclasses
@@ -62,6 +62,21 @@ UPSTREAMS = (
 # The licences of the system's static libraries. The packages' file `copyright` has their texts.
 ARCHIVE_LICENCES = {
     "libzookeeper_mt.a": "Apache-2.0 AND BSD-3-Clause", "libsodium.a": "ISC AND BSD-2-Clause AND CC0-1.0"}
+
+THEME, THEME_VERSION = "mkdocs-material", "9.8.3"
+# The theme's source maps name the libraries in its scripts, but it is published without a lock file.
+STATED = "The script states this version."
+LOWEST = "The version is the lowest that the theme's package.json allows."
+INFERRED = "The version is inferred from the functions in the theme's source map."
+# The name in npm, the version, where that comes from, and the licence.
+THEME_LIBRARIES = (
+    ("clipboard", "2.0.11", STATED, "MIT"),
+    ("escape-html", "1.0.3", LOWEST, "MIT"),
+    ("focus-visible", "5.2.1", LOWEST, "W3C-20150513"),
+    ("lunr", "2.3.9", STATED, "MIT"),
+    ("rxjs", "7.8.2", LOWEST, "Apache-2.0"),
+    ("tslib", "2.7.0", INFERRED, "0BSD"),
+)
 
 
 @dataclasses.dataclass
@@ -231,13 +246,27 @@ def shared_libraries(build: pathlib.Path) -> Iterator[Component]:
         yield system_library(pathlib.Path(path), "A shared library that is not included.", "DYNAMIC_LINK")
 
 
-def document(build: pathlib.Path, supplier: str) -> dict[str, object]:
+def manual_scripts() -> Iterator[Component]:
+    """The theme of the manual's site, and the libraries that its author has bundled with it."""
+    supplier = "Person: Martin Donath"
+    yield Component(
+        THEME, THEME_VERSION, "The scripts and styles of the manual's site.", "CONTAINS", "MIT",
+        f"https://pypi.org/project/{THEME}/{THEME_VERSION}/", supplier, f"pkg:pypi/{THEME}@{THEME_VERSION}")
+    for name, version, origin, licence in THEME_LIBRARIES:
+        yield Component(
+            name, version, f"JavaScript of the manual's site. {origin}", "CONTAINS", licence,
+            f"https://www.npmjs.com/package/{name}/v/{version}", supplier, f"pkg:npm/{name}@{version}", parent=THEME)
+
+
+def document(build: pathlib.Path, supplier: str, has_manual: bool) -> dict[str, object]:
     version = output(build / "matriarch", "version").split()[1]
     licence = licence_in(text_of(pathlib.Path(__file__).resolve().parents[2].glob("LICENSE")), "Matriarch")
     product = Component(
         "matriarch", version, f"The programs {' and '.join(PROGRAMS)}.", "DESCRIBES", licence,
         supplier=f"Person: {supplier}", purl=f"pkg:generic/matriarch@{version}", parent="DOCUMENT")
     components = [product, *swift_packages(build), *static_libraries(build), *shared_libraries(build)]
+    if has_manual:
+        components += manual_scripts()
     digest = hashlib.sha256((build / "matriarch").read_bytes()).hexdigest()
     return {
         "spdxVersion": "SPDX-2.3", "dataLicense": "CC0-1.0", "SPDXID": identifier("DOCUMENT"),
@@ -253,13 +282,15 @@ def document(build: pathlib.Path, supplier: str) -> dict[str, object]:
 
 
 def main() -> None:
-    if len(sys.argv) != 3 or sys.argv[1].startswith("-"):
+    has_manual = sys.argv[3:] == ["--manual"]
+    if len(sys.argv) != (4 if has_manual else 3) or sys.argv[1].startswith("-"):
         print(__doc__)
         return
     try:
-        print(json.dumps(document(pathlib.Path(sys.argv[1]).resolve(), sys.argv[2]), indent=2))
+        print(json.dumps(document(pathlib.Path(sys.argv[1]).resolve(), sys.argv[2], has_manual), indent=2))
     except FileNotFoundError as error:
         sys.exit(f"error: {error.filename} is missing; see --help")
 
 
-main()
+if __name__ == "__main__":
+    main()

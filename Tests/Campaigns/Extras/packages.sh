@@ -67,7 +67,7 @@ check_spdx() {
     succeeds "$work/python/bin/ntia-checker" "${list[0]}"
     succeeds python3 -c 'import json, sys
 sys.exit([one["name"] for one in json.load(sys.stdin)["packages"] if not one.get("externalRefs")] or 0)' <"${list[0]}"
-    for name in swift-nio BoringSSL llhttp libswiftCore.a libzookeeper_mt.a libsodium.a libpq.so.5; do
+    for name in swift-nio BoringSSL llhttp libswiftCore.a libzookeeper_mt.a libsodium.a libpq.so.5 mkdocs-material lunr; do
         grep -A 1 -F "\"name\": \"$name\"" "${list[0]}" | grep -q versionInfo || fail "the SPDX list has no version of $name"
     done
     passed 'the SPDX list is valid, has the minimum elements of the NTIA, and identifies each kind of component'
