@@ -54,12 +54,13 @@ private enum HostProbes {
         guard let path = locate(program) else { return .failure(.init("not found")) }
         let lines: [Substring]
         do {
-            lines = try ProgramOutput.read(path, ["--version"], within: patience).split(separator: "\n")
+            lines = try ProgramOutput.read(path, ["--version"], withErrors: false, within: patience).split(
+                separator: "\n")
         } catch {
             return .failure(.init(error.description))
         }
-        // postgres (PostgreSQL) 15.18 (Debian ...), 19devel. Warnings of the dynamic linker may precede that line.
-        guard let output = lines.first(where: { $0.contains("(PostgreSQL)") }) ?? lines.last else {
+        // postgres (PostgreSQL) 15.18 (Debian ...), 19devel
+        guard let output = lines.first else {
             return .failure(.init("it printed nothing"))
         }
         guard let word = output.split(separator: " ").dropFirst().first(where: { $0.first?.isNumber == true }),

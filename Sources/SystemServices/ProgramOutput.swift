@@ -11,15 +11,16 @@ package enum ProgramOutput {
     /// Many times the length of any such report.
     private static let limit = 1 << 16
 
-    /// What a program prints on both streams. Throws if it fails, or does not end in time.
-    package static func read(_ program: String, _ arguments: [String], within time: Duration) throws(Failure) -> String
+    /// What a program prints. Throws if it fails, or does not end in time.
+    package static func read(_ program: String, _ arguments: [String], withErrors: Bool, within time: Duration)
+        throws(Failure) -> String
     {
         var ends: [Int32] = [-1, -1]
         guard pipe(&ends) == 0 else { throw cannotRun(program, errno) }
         defer { close(ends[0]) }
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         var pid: pid_t = 0
-        let code = start(program, arguments, output: ends[1], &pid)
+        let code = start(program, arguments, output: ends[1], withErrors: withErrors, &pid)
         close(ends[1])
         guard code == 0 else { throw cannotRun(program, code) }
         let until = SystemClock.now() + time
@@ -29,7 +30,7 @@ package enum ProgramOutput {
             throw Failure(description: "\(program) did not exit")
         }
         guard status == 0 else {
-            let last = text.split(separator: "\n").last.map { ": \($0)" } ?? ""
+            let last = text.split(separator: "\n").last.map { ": \($0.prefix(300))" } ?? ""
             throw Failure(description: "\(program) failed\(last)")
         }
         return text
@@ -57,13 +58,14 @@ package enum ProgramOutput {
 
     /// Returns 0 or an error number. The program gets none of the agent's environment, which may have passwords.
     private static func start(
-        _ program: String, _ arguments: [String], output: Int32, _ pid: inout pid_t
+        _ program: String, _ arguments: [String], output: Int32, withErrors: Bool, _ pid: inout pid_t
     ) -> Int32 {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
-        for stream in [1, 2] as [Int32] { posix_spawn_file_actions_adddup2(&actions, output, stream) }
+        posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0)
+        for stream: Int32 in withErrors ? [1, 2] : [1] { posix_spawn_file_actions_adddup2(&actions, output, stream) }
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }

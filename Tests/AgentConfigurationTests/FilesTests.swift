@@ -155,7 +155,9 @@ import Testing
         #expect(probes.dataDirectory("/etc") == .foreign)
         try withDirectory { directory in
             #expect(probes.dataDirectory(directory) == .empty)
-            try write("#!/bin/sh\necho 'postgres (PostgreSQL) 16.4 (Debian)'\n", to: "\(directory)/postgres")
+            try write(
+                "#!/bin/sh\necho slot 3 >&2; echo 'postgres (Vendor) 16.4'; echo Copyright 2024\n",
+                to: "\(directory)/postgres")
             chmod("\(directory)/postgres", 0o755)
             #expect(probes.majorVersion("\(directory)/postgres") == .success(16))
             try write("#!/bin/sh\necho nothing\n", to: "\(directory)/other")

@@ -1,5 +1,6 @@
 import Glibc
 import Synchronization
+import SystemServices
 
 /// A temporary directory with scripts in it, removed with the object.
 final class Scratch: Sendable {
@@ -67,12 +68,7 @@ func isAlive(_ process: String?) -> Bool {
     guard let process = process?.split(whereSeparator: \.isWhitespace).first, let id = pid_t(process) else {
         return false
     }
-    guard let stream = fopen("/proc/\(id)/stat", "re") else { return false }
-    defer { fclose(stream) }
-    var buffer = [UInt8](repeating: 0, count: 512)
-    let count = fread(&buffer, 1, buffer.count, stream)
-    guard let end = buffer[..<count].lastIndex(of: UInt8(ascii: ")")), end + 2 < count else { return false }
-    return buffer[end + 2] != UInt8(ascii: "Z")
+    return ProcessFacts.read(id)?.isDead == false
 }
 
 /// A thread-safe list.

@@ -55,7 +55,7 @@ enum ControlReport {
         of program: String, _ arguments: [String], within time: Duration = patience
     ) throws(PostgresError) -> String {
         do {
-            return try ProgramOutput.read(program, arguments, within: time)
+            return try ProgramOutput.read(program, arguments, withErrors: true, within: time)
         } catch {
             throw PostgresError(.program, error.description)
         }
