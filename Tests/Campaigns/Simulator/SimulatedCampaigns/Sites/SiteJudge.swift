@@ -12,6 +12,12 @@ struct SiteJudge {
     /// Whether that primary's site has been demoted since. Otherwise a loss is one of an ordinary failover.
     private var wasDemoted = false
 
+    /// The primary may stop before the next check.
+    mutating func noteCommit(of site: SimulatedCluster) {
+        guard let postgres = site.writer?.postgres, postgres.branch.number == lastCommit?.branch else { return }
+        lastCommit?.end = postgres.lsn
+    }
+
     mutating func check(_ pair: SitePair) {
         let writing = pair.sites.filter { $0.writer != nil }
         if writing.count > 1, pair.now >= allowsTwoWritersUntil { pair.east.complain("both sites accept writes") }

@@ -51,6 +51,7 @@ final class SitesRun {
 
     private func write(to site: SimulatedCluster) {
         site.clientsWrite(512)
+        judge.noteCommit(of: site)
         site.after(.milliseconds(50)) { [unowned self, unowned site] in write(to: site) }
     }
 
@@ -58,14 +59,19 @@ final class SitesRun {
 
     private func swapDuringFaults(from old: SimulatedCluster) {
         let end = pair.now + old.ttl * 2 + .seconds(20)
-        for _ in 0..<random.below(4) { disturb() }
+        let faults = random.below(4)
+        for _ in 0..<faults { disturb() }
         swap(from: old)
         pair.run(for: end - pair.now)
         // An agent may have exited after the end of its fault.
         for site in pair.sites { site.startAll() }
         // The manual says to run the command again.
         if pair.sites.allSatisfy(\.isStandbySite) { swap(from: old) }
-        if old.isStandbySite { pair.east.tally["swaps", default: 0] += 1 }
+        if old.isStandbySite {
+            pair.east.tally["swaps", default: 0] += 1
+        } else if faults == 0, !pair.hasFailed {
+            old.complain("a swap fails without any fault")
+        }
     }
 
     /// The requests of `matriarch swap-sites`.
@@ -93,7 +99,9 @@ final class SitesRun {
     }
 
     private func promoteByMistake(_ site: SimulatedCluster) {
-        if change(site, to: .null) == .done { site.complain("the standby site is promoted beside a working partner") }
+        if change(site, to: .null) != .conditionsNotMet {
+            site.complain("the standby site does not refuse to be promoted beside a working partner")
+        }
     }
 
     private func promoteDuringCut(_ new: SimulatedCluster) {
