@@ -55,6 +55,15 @@ struct FailoverStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test func `no promotion begins until the guard enforces the lease`() throws {
+        let (cluster, old, others) = try calmCluster(ttl: .seconds(3))
+        for name in others { cluster.freezeGuard(cluster[name]) }
+        cluster.killHost(cluster[old])
+        try #require(cluster.run(until: { $0.saidAnywhere("promote.prepare") }) != nil, "\(cluster.story())")
+        cluster.run(for: .milliseconds(500))
+        #expect(cluster.saidAnywhere("promote.arming") && !cluster.saidAnywhere("promote.begin"), "\(cluster.story())")
+    }
+
     @Test func `if rewinding is not possible, the data is copied again`() throws {
         let (cluster, old, _) = try calmCluster(ttl: .seconds(3))
         cluster[old].postgres.rewindEnd = .needsClone("neither checksums nor wal_log_hints")

@@ -3,7 +3,7 @@ import HighAvailability
 import Simulation
 import Testing
 
-/// The arithmetic of the safety rules, section 3, in milliseconds after s for a store with E = s + T.
+/// The arithmetic of "Deadlines" in docs/concepts/safety.md, in milliseconds after s for a store with E = s + T.
 struct LeaseDeadlinesTests {
     struct Row: Sendable, CustomTestStringConvertible {
         var granted: Int64

@@ -4,16 +4,6 @@ import Testing
 
 /// Standbys that end the term of a silent leader, in simulated clusters.
 struct TakeoverTests {
-    /// `matriarch-simulate schedules` runs the other placings.
-    @Test(arguments: FaultSchedule.all.indices)
-    func `the first placing of a schedule breaks no promise`(index: Int) {
-        let schedule = FaultSchedule.all[index]
-        let (violations, story, _, _) = schedule.run(0)
-        #expect(
-            violations.isEmpty,
-            "matriarch-simulate schedules --only '\(schedule.name)' --placing 0: \(violations)\n\(story)")
-    }
-
     @Test func `whatever happens meanwhile, every promise is kept`() {
         var ended = 0
         // 44611: a primary that is cut off restarts while the mode is off, and the mode is turned on again.

@@ -1,0 +1,15 @@
+import SimulatedCampaigns
+import Testing
+
+/// The fixed sequences of faults.
+struct ScheduleTests {
+    /// `matriarch-simulate schedules` runs the other placings.
+    @Test(arguments: FaultSchedule.all.indices)
+    func `the first placing of a schedule breaks no promise`(index: Int) {
+        let schedule = FaultSchedule.all[index]
+        let (violations, story, _, _) = schedule.run(0)
+        #expect(
+            violations.isEmpty,
+            "matriarch-simulate schedules --only '\(schedule.name)' --placing 0: \(violations)\n\(story)")
+    }
+}
