@@ -118,7 +118,7 @@ import Testing
             $0.idleTimeout = .seconds(3600)
         } body: { port, _ in
             let client = try await RawClient.connected(to: port)
-            #expect(await client.readToEnd() != nil)
+            #expect(await client.readToEnd() == "")
         }
     }
 

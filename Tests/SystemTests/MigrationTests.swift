@@ -17,7 +17,7 @@ import Testing
 
     @Test(
         "A cluster moves to another store: no write lost or late, PostgreSQL not restarted", .timeLimit(.minutes(30)),
-        arguments: pairs)
+        arguments: StoreKind.isOneEnough ? pairs : pairs + pairs.map { (from: $0.to, to: $0.from) })
     func migrates(_ pair: (from: StoreKind, to: StoreKind)) async throws {
         var plan = ClusterPlan(pair.from, ttl: 10)
         plan.hasFailsafe = true
