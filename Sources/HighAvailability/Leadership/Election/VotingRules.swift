@@ -116,7 +116,8 @@ extension World {
     /// Whether this standby has disconnected from the last primary. Only then is its WAL position final, so that it can vote.
     var hasLetGo: Bool {
         guard isRunningStandby, view?.leader == nil, let sample, sample.receiver == nil, sample.hasReadOwnWAL,
-            server.receiving.upstream == .some(nil), !rejoin.isIncomplete, !hasLostConfirmedWAL
+            server.receiving.upstream == .some(nil), !rejoin.isIncomplete, !hasLostConfirmedWAL,
+            unprovenTimelineEnd == nil
         else { return false }
         return sample.takenAt >= server.receiving.upstreamSince
     }

@@ -32,17 +32,28 @@ struct TimelineProof: Hashable, Sendable {
     }
 }
 
+extension World {
+    /// During an election: where the sample's timeline has ended according to the store, if this standby has replayed more and
+    /// no checkpoint has confirmed that timeline. It may really be on the next one, with commits that no other member has.
+    var unprovenTimelineEnd: LSN? {
+        guard view?.leader == nil, let sample, let end = end(of: sample.timeline), sample.replayLSN ?? .zero > end
+        else { return nil }
+        return server.receiving.proof.shows(sample, beyond: end) ? nil : end
+    }
+}
+
 extension HAMachine {
     /// Requests a checkpoint on a standby that seems to be beyond the end of its timeline. Returns the next deadline.
     mutating func keepTimelineProof() -> Instant? {
         let receiving = world.server.receiving
         let proof = world.server.receiving.proof
         // A new standby leader may still stream from a member while it compares its data with the remote cluster's.
-        guard receiving.notStreamingSince != nil || world.isStandbyLeader, proof.inFlight == nil,
+        guard receiving.notStreamingSince != nil || world.isStandbyLeader || world.unprovenTimelineEnd != nil,
+            proof.inFlight == nil,
             world.isRunningStandby, world.job == nil, !world.isPaused, !world.stopping.isAsked,
             let sample = world.sample
         else { return nil }
-        var ends = [receiving.check.end(of: sample.timeline)].compactMap(\.self)
+        var ends = [receiving.check.end(of: sample.timeline), world.unprovenTimelineEnd].compactMap(\.self)
         if case .beyond(_, let end)? = world.divergence(of: sample) { ends.append(end) }
         guard ends.contains(where: { proof.isNeeded(sample, beyond: $0) }) else { return nil }
         if world.now < proof.nextAt { return proof.nextAt }

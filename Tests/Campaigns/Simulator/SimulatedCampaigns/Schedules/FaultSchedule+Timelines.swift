@@ -15,9 +15,9 @@ extension FaultSchedule {
         stage.waitForService(otherThan: stage.old, within: 15_000)
         stage.wait(10_000)
         let standbys = [stage.old, stage.others[1]]
-        if stage.placing > 0 {
+        if stage.placing < 2 {
             // The standby with less WAL has had a restartpoint, and the other has not.
-            let behind = standbys[stage.placing - 1]
+            let behind = standbys[stage.placing]
             behind.postgres.updateControlFile()
             behind.postgres.isReplicationHeld = true
             stage.wait(200)
