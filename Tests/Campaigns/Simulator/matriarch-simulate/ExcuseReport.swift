@@ -103,8 +103,8 @@ extension ExcuseReport.Kind {
                     .leaderChangedLate: 1,
                 ])
         case .restores: ExcuseCounts(runs: 100, [:])
-        case .backups: ExcuseCounts()
-        case .sites: ExcuseCounts()
+        case .backups: ExcuseCounts(runs: 400, [.paused: 64, .neededMember: 91, .noHeir: 15])
+        case .sites: ExcuseCounts(runs: 400, [.stopDelayed: 2])
         case .schedules:
             ExcuseCounts(
                 runs: 646,

@@ -128,6 +128,12 @@ extension Scenario {
         scenario.clocksDrift = random.percent(50)
         if random.percent(50) { scenario.staysBroken = random.below(scenario.members) }
         var at = Duration.zero
+        if random.percent(40) {
+            // For long enough that the leader gives up a run on that member.
+            at = .seconds(200)
+            let begin = random.duration(upTo: .seconds(100))
+            scenario.faults = [Fault(.cutStore, at: begin, lasts: at, target: random.below(scenario.members))]
+        }
         for _ in 0...(1 + random.below(4)) {
             at += random.duration(upTo: .seconds(120))
             let lasts = random.duration(upTo: .seconds(random.percent(30) ? 3 : 200))

@@ -39,7 +39,7 @@ extension FaultSchedule.Stage {
     }
 
     /// After the remedy for the files that are reported as unconfirmed, the archive is complete and nothing is left.
-    private func judgeArchive() {
+    fileprivate func judgeArchive() {
         guard let leader = cluster.leader.flatMap(cluster.member) else { return cluster.complain("there is no leader") }
         let data = cluster.walSurvey(leader)
         for name in cluster.all.flatMap({ $0.machine?.status.archive.unconfirmed ?? [] }) {
@@ -74,6 +74,22 @@ extension FaultSchedule {
         },
         FaultSchedule(name: "archive: one of two destinations is unreachable", placings: 8) {
             $0.changeLeaders(losesHosts: true, hasMirror: true)
+        },
+        FaultSchedule(name: "archive: the leader's own segment is torn", placings: 2) { stage in
+            let cluster = stage.cluster
+            cluster.beginArchiving(ModelArchive(takes: .milliseconds(50), canReadBack: stage.placing == 0))
+            stage.wait(20_000)
+            cluster.archivesFrom = stage.old.wal.end
+            cluster.walArchive?.isDown = true
+            stage.wait(10_000)
+            let waiting = cluster.walSurvey(stage.old).names(.ready)
+            guard waiting.count > 1 else { return cluster.complain("no segments wait for the archive") }
+            cluster.hasLostHost = true
+            cluster.walArchive?.files[waiting[0]] = false
+            cluster.walArchive?.isDown = false
+            stage.wait("the next segment is archived", within: .seconds(120)) { $0.walArchive?.has(waiting[1]) == true }
+            stage.wait(60_000)
+            stage.judgeArchive()
         },
         FaultSchedule(name: "archive: the last command outlasts the lease", placings: 1) { stage in
             stage.cluster.beginArchiving(ModelArchive(takes: .seconds(50)))

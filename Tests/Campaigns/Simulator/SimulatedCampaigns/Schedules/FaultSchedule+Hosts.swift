@@ -367,7 +367,7 @@ extension FaultSchedule {
     }
 
     private static let mistakenTTL = FaultSchedule(
-        name: "host: ttl is far too long, and is corrected", members: 2, mode: .off, hasFailsafe: true, placings: 1
+        name: "host: ttl is far too long, and is corrected", members: 2, mode: .off, hasFailsafe: true, placings: 2
     ) { stage in
         let cluster = stage.cluster
         // How long a member waits that has lost its record must not grow with the mistake.
@@ -376,6 +376,12 @@ extension FaultSchedule {
         standby.grants = nil
         cluster.start(standby, resume: true)
         stage.wait(5000)
+        if stage.placing == 1 {
+            // A leader would end that wait, because it drops a member from its list while that changes sessions.
+            cluster.killHost(stage.old)
+            cluster.begin(Fault(.mistakenTTL, at: .zero, lasts: .seconds(10), target: 0))
+            return stage.waitForService(otherThan: stage.old, within: 40_000)
+        }
         // The members answer a request for grants before the store has moved the key.
         cluster.storeDelay = .milliseconds(20)
         cluster.begin(Fault(.mistakenTTL, at: .zero, lasts: .seconds(20), target: 0))
