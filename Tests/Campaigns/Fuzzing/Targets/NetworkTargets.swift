@@ -149,4 +149,14 @@ private struct FixedAgent: AgentControl {
     func reload() async -> String? { nil }
     func freshView(within: Duration) async -> ClusterView? { status().view }
     func statusChanges() -> AsyncStream<Void> { AsyncStream { $0.finish() } }
+
+    // The fuzzers are another package, which cannot use the protocol's defaults.
+    func callbacks() -> CallbackReport { CallbackReport() }
+    func answer(_ question: PageQuestion) async -> JSONObject { [:] }
+    func journal() async -> [JSONValue] { [] }
+    func keep(_ decision: Decision) {}
+    func upgradeAgent() async -> OperatorAnswer { OperatorAnswer(.notProcessable, "upgrade") }
+    func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer { .off }
+    func prepareMigration(_ body: JSONObject) async -> OperatorAnswer { OperatorAnswer(.notProcessable, "migration") }
+    func forgetMigration(_ id: String) async -> OperatorAnswer { OperatorAnswer(.notFound, "migration") }
 }
