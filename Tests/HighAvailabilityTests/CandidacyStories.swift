@@ -39,6 +39,19 @@ struct CandidacyStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test func `every switchover does without the archive, also to a former candidate`() throws {
+        let (cluster, first, second) = try cluster()
+        for member in cluster.all { member.postgres.archive = [] }
+        for (old, new) in [(first, second), (second, first), (first, second), (second, first)] {
+            cluster.clientsWrite()
+            cluster.run(for: .seconds(30))
+            _ = switchOver(cluster, old, to: new)
+            try #require(cluster.run(until: { $0.primary == new }) != nil, "\(cluster.story())")
+            settle(cluster)
+        }
+        #expect(cluster.tally["promotions without the archive"] == 4, "\(cluster.story())")
+    }
+
     /// Notes what a member does between the old primary's stop and its own promote signal, and waits for that signal.
     private func steps(of name: String, _ cluster: SimulatedCluster) -> [String] {
         var steps: [String] = []

@@ -65,6 +65,7 @@ package struct ArchiveBypass: Hashable, Sendable {
     mutating func end() {
         phase = .off
         notice = nil
+        finalPosition = nil
         endsAt = nil
         nextTryAt = .distantPast
     }
