@@ -33,10 +33,11 @@ struct TimelineProof: Hashable, Sendable {
 }
 
 extension World {
-    /// During an election: where the sample's timeline has ended according to the store, if this standby has replayed more and
+    /// While no leader responds: where the sample's timeline has ended according to the store, if this standby has replayed more and
     /// no checkpoint has confirmed that timeline. It may really be on the next one, with commits that no other member has.
     var unprovenTimelineEnd: LSN? {
-        guard view?.leader == nil, let sample, let end = end(of: sample.timeline), sample.replayLSN ?? .zero > end
+        if let leader = view?.leader, !peers.isUnreachable(leader.name) { return nil }
+        guard let sample, let end = end(of: sample.timeline), sample.replayLSN ?? .zero > end
         else { return nil }
         return server.receiving.proof.shows(sample, beyond: end) ? nil : end
     }
