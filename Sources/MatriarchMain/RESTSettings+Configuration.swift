@@ -32,7 +32,8 @@ extension RESTSettings {
         protectsDecisions = section.protectsDecisions
         backlog = section.requestQueueSize
         handshakeTimeout = section.handshakeTimeout
-        idleTimeout = section.requestTimeout
+        // Other members reuse a connection that has been idle for up to 4 s.
+        idleTimeout = max(section.requestTimeout, .seconds(5))
         bodyTimeout = section.requestTimeout
     }
 }

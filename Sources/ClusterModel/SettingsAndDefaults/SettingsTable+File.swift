@@ -126,7 +126,8 @@ extension SettingsTable {
             "Seconds in which a client must complete the TLS handshake. request_timeout also applies."),
         SettingRow(
             "restapi.request_timeout", .number, default: 10, least: 1, most: 86_400, effect: .agentRestart,
-            "Seconds in which a client must send the header of a request, and again its body."),
+            "Seconds in which a client must send the header of a request, and again its body. For the header, values below 5 are treated as 5."
+        ),
         SettingRow(
             "restapi.thread_pool_size", .number, default: 5, effect: .agentRestart,
             unsupported: "there is no thread pool", "The number of Patroni's threads for requests."),
