@@ -63,7 +63,7 @@ package struct ProcessFacts: Hashable {
     /// Parses the line; the program's name is in parentheses and may contain anything.
     package init?(stat text: String) {
         guard let close = text.utf8.lastIndex(of: UInt8(ascii: ")")) else { return nil }
-        let fields = text.utf8[close...].dropFirst().split(separator: UInt8(ascii: " ")).map(Substring.init)
+        let fields = text.utf8[close...].dropFirst().split { $0 <= UInt8(ascii: " ") }.map(Substring.init)
         guard fields.count > 19, let state = fields[0].first, let parent = Int32(fields[1]),
             let group = Int32(fields[2]), let nice = Int(fields[16]), let ticks = UInt64(fields[19])
         else { return nil }
