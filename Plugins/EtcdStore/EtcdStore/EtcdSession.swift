@@ -200,7 +200,7 @@ final class EtcdSession: StoreSession {
 
     // MARK: Its end
 
-    /// The lease has ended or belongs to another instance. Signalled once.
+    /// The lease has expired, was revoked, or belongs to another instance. Signalled once.
     func lose(_ why: String) {
         let isNews = state.withLock { state in
             guard state.lost == nil, !state.isClosed else { return false }
