@@ -64,11 +64,12 @@ def require_secured():
     request = "POST /reload HTTP/1.0\\r\\nContent-Length: 0\\r\\n\\r\\n"
     answer = APPLICATION.output(f"printf '{request}' | openssl s_client -quiet -connect {primary.address}:8008")
     require(" 401 " in answer, f"the REST API without a password: {answer}")
-    node = primary.output("/usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:2181 get /service/main/config")
+    require(":2181 " not in primary.run("ss -ltn"), "ZooKeeper has a port without TLS")
+    node = primary.output("/usr/local/sbin/zookeeper-cli get /service/main/config")
     require("Insufficient permission" in node, f"ZooKeeper without a password: {node}")
     acl = primary.run("""password=$(cat /etc/matriarch/secrets/store)
         printf 'addauth digest %s\\ngetAcl /service/main/config\\n' "$password" |
-        /usr/share/zookeeper/bin/zkCli.sh -server 127.0.0.1:2181""")
+        /usr/local/sbin/zookeeper-cli""")
     require("'digest," in acl and "'x509," not in acl, "a certificate gives access to ZooKeeper without the password")
 
 

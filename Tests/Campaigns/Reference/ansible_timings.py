@@ -20,7 +20,8 @@ def store_term(host):
         answer = host.output(f"{cluster.etcdctl(host)} endpoint status -w json 2>/dev/null")
         status = json.loads(answer)[0]["Status"] if answer.startswith("[") else {}
         return status["raftTerm"] if status and status.get("leader") == status["header"]["member_id"] else None
-    answer = host.output("exec 3<>/dev/tcp/127.0.0.1/2181 && printf srvr >&3 && cat <&3")
+    answer = host.output(
+        f"printf srvr | timeout 5 openssl s_client -quiet -connect {host.address}:2281 -cert /etc/zookeeper/server.pem")
     return int(re.search(r"Zxid: (\w+)", answer)[1], 16) >> 32 if "Mode: leader" in answer else None
 
 

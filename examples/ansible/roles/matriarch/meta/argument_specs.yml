@@ -117,6 +117,9 @@ argument_specs:
       matriarch_zookeeper_java_options:
         type: str
         description: Options for ZooKeeper's Java virtual machine.
+      matriarch_zookeeper_plain_port:
+        type: bool
+        description: Whether ZooKeeper also accepts clients without TLS, on 127.0.0.1.
       matriarch_haproxy_check_interval:
         type: str
         description: The interval between HAProxy's health checks, which is also their connection timeout.

@@ -5,7 +5,11 @@ kind=$1 address=$2
 
 serves() {
     case $kind in
-    zookeeper) timeout 5 bash -c 'exec 3<>/dev/tcp/127.0.0.1/2181 && printf srvr >&3 && cat <&3' | grep -E '^Mode: (leader|follower)' ;;
+    zookeeper)
+        printf srvr | timeout 5 openssl s_client -quiet -connect "$address:2281" -cert /etc/zookeeper/server.pem |
+            grep -E '^Mode: (leader|follower)' ||
+            timeout 5 bash -c 'exec 3<>/dev/tcp/127.0.0.1/2181 && printf srvr >&3 && cat <&3' | grep -E '^Mode: (leader|follower)'
+        ;;
     etcd)
         printf 'GET /health HTTP/1.0\r\n\r\n' |
             timeout 5 openssl s_client -quiet -connect "$address:2379" -cert /etc/etcd/server.crt -key /etc/etcd/server.key |

@@ -25,6 +25,12 @@
     dest: /etc/zookeeper/conf/zoo.cfg
     mode: "0644"
 
+- name: Install a client that uses TLS
+  ansible.builtin.template:
+    src: zookeeper-cli.j2
+    dest: /usr/local/sbin/zookeeper-cli
+    mode: "0755"
+
 - name: Write ZooKeeper's unit
   ansible.builtin.template:
     src: zookeeper.service.j2
