@@ -6,7 +6,7 @@ let package = Package(
     name: "our-matriarch",
     dependencies: [
         // In a repository of your own, with the stores that you use:
-        // .package(url: "https://git.example.org/matriarch", .upToNextMinor(from: "0.3.0"), traits: ["Etcd"]),
+        // .package(url: "https://git.example.org/matriarch", .upToNextMinor(from: "0.4.0"), traits: ["Etcd"]),
         .package(name: "matriarch", path: "../..")
     ],
     targets: [
