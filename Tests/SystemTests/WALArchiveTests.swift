@@ -46,8 +46,10 @@ import Testing
             try check(made.contains("of \(standby.name) is complete") && made.contains("checked"), made)
             // More segments than are fetched ahead.
             for _ in 0..<6 { _ = try sql("insert into orders select 1; select pg_switch_wal()") }
+            _ = try sql("create database shop")
             let now = try sql("select clock_timestamp()")
             moment.withLock { $0 = now }
+            _ = try sql("drop database shop")
             _ = try sql("drop table orders")
             // Moves the leadership as well, so that there is a history.
             _ = try Self.succeed(try cluster.matriarch(["switchover", "--force"]))
@@ -98,6 +100,9 @@ import Testing
         try await TestCluster.with(restored) { cluster in
             let count = try cluster.query(try cluster.leader(), "select count(*) from orders")
             try check(count == "1006", "the new cluster has \(count) orders")
+            let limit = try cluster.query(
+                try cluster.leader(), "select datconnlimit from pg_database where datname = 'shop'")
+            try check(limit == "-1", "the dropped database is not back: \(limit)")
             try cluster.auditWithArchive(backups: archive)
         }
     }

@@ -13,7 +13,7 @@ import PluginInterfaces
 ///     backup: 20260131T030000Z                          # default: the newest from before the target
 ///     tablespace_mapping: {/disk2/shop: /disk5/shop}
 /// ```
-struct RestoredCluster: BootstrapMethod {
+struct RestoredCluster: SearchableBootstrap {
     enum Target: Hashable, Sendable {
         case latest, immediate
         case time(WallTime)
@@ -103,6 +103,20 @@ struct RestoredCluster: BootstrapMethod {
         var context = context
         context.outside.tablespaces = tablespaces
         try await archive.restoreForRecovery(backup, context)
+    }
+
+    func timedRecovery() async throws(PluginFailure) -> TimedRecovery? {
+        guard case .time(var time) = target, case .settings(let settings) = recovery else { return nil }
+        if let text = settings["recovery_target_inclusive"] {
+            // PostgreSQL judges any other spelling.
+            guard let isInclusive = JSONValue.string(text).flag else { return nil }
+            if !isInclusive { time.microseconds -= 1 }
+        }
+        let backups = try await archive.content(of: systemIdentifier, on: timeline).backups
+        let backup = try choose(backups, cluster: systemIdentifier)
+        let segments = try await archive.content(of: backup.systemIdentifier, on: timeline).segments
+        return TimedRecovery(
+            to: time, archive: archive, backup: backup, segments: segments.filter { $0.end > backup.start })
     }
 
     /// The newest backup from which recovery can reach the target.

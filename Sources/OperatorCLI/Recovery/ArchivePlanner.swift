@@ -32,8 +32,7 @@ struct ArchivePlanner: Sendable {
         if let limit = plan.limit, plan.end != nil {
             var stop = limit
             if plan.target?.isBetweenTransactions == true {
-                let last = try await search.lastTransaction(from: backup.end, before: limit)
-                stop = last.map(Self.position(after:)) ?? backup.end
+                stop = try await search.stop(from: backup.end, before: limit)
             }
             plan.stop = .position(stop)
             plan.end = stop
@@ -69,7 +68,7 @@ struct ArchivePlanner: Sendable {
             plan.limit = try require(try await search.restorePoint(name), "the restore point '\(name)'").position
         case .transaction(let id, let isIncluded):
             let end = try require(try await search.end(ofTransaction: id), "the end of transaction \(id)")
-            plan.limit = isIncluded ? Self.position(after: end) : end.position
+            plan.limit = isIncluded ? end.stopAfter : end.position
             guard !isIncluded, let start = try await search.startOfDrop(by: id, endingAt: end.position) else { return }
             plan.limit = start
             plan.warnings.append(
@@ -78,9 +77,6 @@ struct ArchivePlanner: Sendable {
                     + "sessions made during the statement.")
         }
     }
-
-    /// The recovery stops at the first record that begins at or after its target, and records are longer than this.
-    private static func position(after record: DumpedRecord) -> LSN { LSN(record.position.bytes &+ 8) }
 
     /// The backups from which recovery can follow the timeline, oldest first. There is at least one.
     private func usable(_ plan: RecoveryPlan) throws -> [BaseBackup] {

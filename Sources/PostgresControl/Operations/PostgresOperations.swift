@@ -220,6 +220,12 @@ package struct PostgresOperations: Sendable {
         return row["command"].flatMap { $0.isEmpty ? nil : $0 }
     }
 
+    /// The databases that an unfinished `DROP DATABASE` has left.
+    package func invalidDatabases(within time: Duration) async throws(PostgresError) -> [String] {
+        try await query("SELECT datname FROM pg_database WHERE datconnlimit = -2", within: time).rows.joined()
+            .compactMap(\.self)
+    }
+
     /// How the running server archives its WAL.
     package func archiving(within time: Duration) async throws(PostgresError) -> Archiving {
         let row = try await query(

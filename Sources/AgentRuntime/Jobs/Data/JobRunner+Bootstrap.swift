@@ -54,7 +54,7 @@ extension JobRunner {
         if let fault = try await fault(ofDataIn: data, cluster: nil) {
             return .failed("bootstrap method \(name): \(fault.text)")
         }
-        if let why = try await firstStart(isRestored: method.isRestored, method.recovery) {
+        if let why = try await firstStart(isRestored: method.isRestored, await exactRecovery(of: method)) {
             // The same backup would recover in the same way.
             return method.recovery == .none || Task.isCancelled ? .failed(why) : .useless(why)
         }
@@ -62,6 +62,38 @@ extension JobRunner {
             return .failed("\(data) has no control file any more")
         }
         return .made(control)
+    }
+
+    /// Replaces a target time with the position after the last transaction before it, if the method allows that search.
+    ///
+    /// PostgreSQL would replay up to the next commit, and `DROP DATABASE` removes the files before its commit.
+    private func exactRecovery(of method: any BootstrapMethod) async -> RestoredRecovery {
+        guard let method = method as? any SearchableBootstrap, case .settings(var settings) = method.recovery else {
+            return method.recovery
+        }
+        do {
+            guard let timed = try await method.timedRecovery() else { return method.recovery }
+            progress(["step": "searching the archived WAL for the target"])
+            let fetch: WALSearch.Fetch = {
+                try await timed.archive.copy($0.name, of: timed.backup.systemIdentifier, to: $1)
+            }
+            let stop = try await WALSearch.with(timed.segments, layout, run: runReading, fetch: fetch) {
+                search -> LSN? in
+                // PostgreSQL reports a target that is beyond the archive, or inside the backup.
+                guard let limit = try await search.firstTransaction(after: timed.time)?.position,
+                    limit >= timed.backup.end
+                else { return nil }
+                return try await search.stop(from: timed.backup.end, before: limit)
+            }
+            guard let stop else { return method.recovery }
+            logger.info("recovering to WAL position \(stop), after the last transaction before recovery_target_time")
+            settings["recovery_target_time"] = nil
+            settings["recovery_target_lsn"] = "\(stop)"
+            settings["recovery_target_inclusive"] = "off"
+        } catch {
+            logger.warning("cannot find recovery_target_time in the archived WAL, so PostgreSQL looks for it: \(error)")
+        }
+        return .settings(settings)
     }
 
     /// Starts the new server without network access, creates the roles, and stops it. Returns why it did not start.
@@ -102,6 +134,13 @@ extension JobRunner {
             let why = try await ArchiveEnd.shortfall(layout, restoreCommand: command, began: began, run: runReading)
         {
             return why
+        }
+        for name in try await operations.invalidDatabases(within: .seconds(60)) {
+            logger.warning(
+                """
+                the database \(name) is invalid in the restored data, because DROP DATABASE had begun and not ended. If you need it, \
+                bootstrap again with an earlier target; `matriarch backup rehearse --to TIME` prints the position of the DROP
+                """)
         }
         progress(["step": "roles"])
         // If there is a script, create only the superuser: the script may create the other roles.

@@ -1,16 +1,14 @@
-import ClusterModel
-import PluginInterfaces
-import PostgresControl
+package import ClusterModel
 
 /// Finds the WAL records at which a recovery target lies.
 extension WALSearch {
     /// The last record at which a transaction ended or was prepared.
-    func lastTransaction(from start: LSN = .zero, before limit: LSN? = nil) async throws -> DumpedRecord? {
+    package func lastTransaction(from start: LSN = .zero, before limit: LSN? = nil) async throws -> DumpedRecord? {
         try await last(DumpedRecord.ofTransactions, from: start, before: limit) { $0.time != nil }
     }
 
     /// The first such record that is later than a time; nil if there is none.
-    func firstTransaction(after time: WallTime) async throws -> DumpedRecord? {
+    package func firstTransaction(after time: WallTime) async throws -> DumpedRecord? {
         // The transactions in the segments before `low` are not later.
         var low = 0
         var high = segments.count
@@ -30,18 +28,23 @@ extension WALSearch {
         return try await first(DumpedRecord.ofTransactions, from: segment.start) { $0.time ?? time > time }
     }
 
-    func end(ofTransaction id: UInt32) async throws -> DumpedRecord? {
+    /// Where a recovery from `start` must stop to replay every transaction before `limit`, and nothing after the last one.
+    package func stop(from start: LSN, before limit: LSN) async throws -> LSN {
+        try await lastTransaction(from: start, before: limit)?.stopAfter ?? start
+    }
+
+    package func end(ofTransaction id: UInt32) async throws -> DumpedRecord? {
         try await last(DumpedRecord.ofTransactions) { $0.ended == id }
     }
 
     /// The newest one. PostgreSQL would stop at the first of that name.
-    func restorePoint(_ name: String) async throws -> DumpedRecord? {
+    package func restorePoint(_ name: String) async throws -> DumpedRecord? {
         try await last(["--rmgr=XLOG"]) { $0.verb == "RESTORE_POINT" && $0.rest == name }
     }
 
     /// Where a transaction began to drop a database or a tablespace; nil if it did not. Those statements remove files, and
     /// commit immediately afterwards.
-    func startOfDrop(by id: UInt32, endingAt end: LSN) async throws -> LSN? {
+    package func startOfDrop(by id: UInt32, endingAt end: LSN) async throws -> LSN? {
         let near = LSN(16 << 20)
         let drop = try await last(["--xid=\(id)"], from: LSN(end.bytes(aheadOf: near)), before: end) {
             $0.transaction == id && $0.verb == "DROP" && ["Database", "Tablespace"].contains($0.manager)
@@ -52,7 +55,7 @@ extension WALSearch {
 
     /// Where `DROP DATABASE` marked the database as invalid. That record may have no transaction ID, and precedes the deletion of
     /// the same row of `pg_database`.
-    func invalidation(by id: UInt32, before limit: LSN?) async throws -> LSN? {
+    package func invalidation(by id: UInt32, before limit: LSN?) async throws -> LSN? {
         let deletion = try await last(["--xid=\(id)"], before: limit) {
             $0.transaction == id && $0.verb == "DELETE" && $0.sharedRow != nil
         }
@@ -66,6 +69,9 @@ extension WALSearch {
 }
 
 extension DumpedRecord {
+    /// A recovery stops at the first record that begins at or after its target, and records are longer than this.
+    package var stopAfter: LSN { LSN(position.bytes &+ 8) }
+
     /// The row that the record changes in a shared catalog: `off 4, blkref #0: rel 1664/0/1262 blk 0` gives 4, 1262 and 0.
     fileprivate var sharedRow: [Substring]? {
         guard let file = rest.firstRange(of: "rel 1664/0/"), let offset = rest.firstRange(of: "off") else { return nil }
