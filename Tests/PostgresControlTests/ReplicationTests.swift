@@ -96,6 +96,27 @@ struct ReplicationTests {
         }
     }
 
+    @Test func aCrashedStandbyWithSlowLoginsReportsTheTimelineThatItHasReplayed() async throws {
+        try await withServers(["a", "b", "c"]) { servers in
+            let (a, b, c) = (servers[0], servers[1], servers[2])
+            try await pair(a, b)
+            try await c.clone(from: a)
+            try await c.start(.standby(StandbySettings(upstream: b.endpoint)))
+            let copied = try await c.sampled { $0.replayLSN != nil }.position
+            try await b.sampled { $0.position >= copied }
+            try b.promote()
+            try await b.sampled { !$0.isInRecovery }
+            _ = try await b.sql("INSERT INTO public.t VALUES (0)")
+            let written = try #require(try await b.sql("SELECT pg_current_wal_flush_lsn()").flatMap { LSN(text: $0) })
+            try await c.sampled { ($0.replayLSN ?? .zero) >= written }
+            _ = try await c.sql("ALTER SYSTEM SET pre_auth_delay = 1")
+            try await c.kill9()
+            try await b.kill9()
+            try await c.start(.standby(StandbySettings(upstream: nil)))
+            #expect(try await c.sampled { ($0.replayLSN ?? .zero) >= written }.timeline == Timeline(2))
+        }
+    }
+
     @Test func aPromotionLeavesOutNumbersAndStandbysFollowAcrossTheGap() async throws {
         try await withServers(["a", "b", "c"]) { servers in
             let a = servers[0]

@@ -32,6 +32,8 @@ package actor PostgresMonitor {
     private var olderLoginUntil: Instant?
     /// The highest timeline seen since the server started.
     private var furthest: (start: String, timeline: Timeline)?
+    /// The start time of the last server that was seen streaming.
+    private var streamingStart: String?
 
     /// - Parameter executor: where to wait for the server; if nil, its own Dispatch queue.
     package init(
@@ -155,11 +157,14 @@ package actor PostgresMonitor {
     /// restartpoint. Elections compare timelines, so the server is asked with the replication protocol whenever its replay has
     /// moved. If it does not answer that, the sample keeps the timeline of the control file.
     private func askTimeline(_ sample: inout PostgresSample, until: Instant) async {
+        if sample.receiver?.status == "streaming" { streamingStart = sample.postmasterStartTime }
         guard sample.isInRecovery, sample.receiver == nil, var target,
             last?.sample.replayLSN != sample.replayLSN || furthest?.start != sample.postmasterStartTime
         else { return }
         target.isDatabaseReplication = true
-        let end = min(until, SystemClock.now() + .milliseconds(500))
+        // The receiver has shown the timeline, so a slow login must not delay a failover. After a start, nothing else shows it.
+        let end =
+            streamingStart == sample.postmasterStartTime ? min(until, SystemClock.now() + .milliseconds(500)) : until
         let identity = try? await PostgresConnection.with(target, within: end - SystemClock.now()) {
             connection throws(PostgresError) in
             try await connection.simpleQuery("IDENTIFY_SYSTEM", within: end - SystemClock.now())
