@@ -8,6 +8,7 @@
 
 #define OWN_END_GRACE (50 * MILLISECOND)
 #define LEFTOVER_GRACE (150 * MILLISECOND)
+#define LOGGING_GRACE (300 * MILLISECOND)
 #define UNDATED_KILL (500 * MILLISECOND)
 // How long after a grace period pg_control may still answer, and how often it is asked meanwhile.
 #define ANSWER_GRACE SECOND
@@ -207,14 +208,20 @@ static void take_time(struct mg_rules *rules, struct mg_orders *orders, const st
 
 // Its backends keep working until they notice. So they get a signal at once and are killed soon after, and a restart finds
 // no process attached to the old shared memory.
-static void take_end(struct mg_rules *rules, struct mg_orders *orders, int64_t now) {
+//
+// A postmaster that fails to start has just forked its logging collector, which has yet to write the reason, and does not
+// ignore SIGQUIT yet. So after an error the signals come later, if the lease allows that.
+static void take_end(struct mg_rules *rules, struct mg_orders *orders, const struct mg_event *event) {
+    int64_t now = event->now;
+    bool waits =
+        event->has_failed && !rules->stopping && (!rules->lease.armed || now + LOGGING_GRACE < rules->lease.quit);
     rules->life = MG_LEFTOVERS;
-    int64_t kill_at = now + LEFTOVER_GRACE;
+    int64_t kill_at = now + (waits ? LOGGING_GRACE : 0) + LEFTOVER_GRACE;
     if (rules->lease.armed) kill_at = earlier(kill_at, rules->lease.kill);
     if (rules->stopping) kill_at = earlier(kill_at, rules->kill_at);
     rules->kill_at = kill_at;
-    rules->repeat_at = now + 50 * MILLISECOND;
-    orders->quits = true;
+    rules->repeat_at = now + (waits ? LOGGING_GRACE : 50 * MILLISECOND);
+    orders->quits = !waits;
 }
 
 static void take_silence(struct mg_rules *rules) {
@@ -417,7 +424,7 @@ struct mg_orders mg_rules_take(struct mg_rules *rules, const struct mg_event *ev
         rules->control_next = now;
         break;
     case MG_EVENT_LEAVING: rules->leaving = true; break;
-    case MG_EVENT_POSTMASTER_ENDED: take_end(rules, &orders, now); break;
+    case MG_EVENT_POSTMASTER_ENDED: take_end(rules, &orders, event); break;
     case MG_EVENT_SILENT: take_silence(rules); break;
     }
     return orders;

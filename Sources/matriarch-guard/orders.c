@@ -102,7 +102,8 @@ static void became_silent(int64_t now) {
 
 static void postmaster_ended(int64_t now, int status) {
     pid_t pid = guard.postmaster.pid;
-    orders_take((struct mg_event){.kind = MG_EVENT_POSTMASTER_ENDED, .now = now});
+    bool has_failed = !guard.postmaster.adopted && WIFEXITED(status) && WEXITSTATUS(status) != 0;
+    orders_take((struct mg_event){.kind = MG_EVENT_POSTMASTER_ENDED, .now = now, .has_failed = has_failed});
     if (guard.postmaster.adopted) note("postmaster %d has ended", (int)pid);
     else if (WIFSIGNALED(status)) note("postmaster %d ended by signal %d", (int)pid, WTERMSIG(status));
     else note("postmaster %d ended with status %d", (int)pid, WEXITSTATUS(status));

@@ -66,6 +66,7 @@ struct mg_event {
     int64_t duration;
     enum mg_control control;  // only if `mg_rules_read_control` asks for it
     bool has_agent;           // an agent is connected
+    bool has_failed;          // the postmaster has exited by itself, with an error
 };
 
 // What the guard has to do now, in this order.
