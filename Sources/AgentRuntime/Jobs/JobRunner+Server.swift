@@ -38,6 +38,7 @@ extension JobRunner {
         await returnLogs()
         await dropLinkedDivergedWAL()
         await removeStaleLockFiles()
+        await rememberPlaces()
         var newerHBA: [UInt8]?
         if lastStart.isUsed {
             server.layout.startOverrides = lastStart.overrides(layout, version: catalog?.majorVersion)
@@ -64,7 +65,6 @@ extension JobRunner {
             } else {
                 try? await files.saveCopies()
             }
-            await rememberPlaces()
             return .done
         case .exited:
             let errors = log.errors(in: await lastLines(of: log))
