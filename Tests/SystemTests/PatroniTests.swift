@@ -60,7 +60,7 @@ import Testing
             for member in cluster.members { try cluster.startPatroni(member, patroni) }
             try RollingChange.waitUntilAllStream(cluster, "after the start")
             let change = try RollingChange(cluster) { try Self.switchover(cluster, from: $0, to: $1) }
-            try change.replaceAll("ours") { try cluster.start($0) }
+            try change.replaceAll("ours", ownSlots: ["matriarch_rewind"]) { try cluster.start($0) }
             try change.replaceAll("a Patroni") { try cluster.startPatroni($0, patroni) }
             try change.finish()
         }

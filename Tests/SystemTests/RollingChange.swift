@@ -22,7 +22,10 @@ final class RollingChange {
     /// - Parameters:
     ///   - kind: what the members become, for messages.
     ///   - slots: whether the new agents stream through replication slots.
-    func replaceAll(_ kind: String, slots: Bool = true, start: (TestCluster.Member) throws -> Void) throws {
+    ///   - ownSlots: the slots that their leader has besides those of the members.
+    func replaceAll(
+        _ kind: String, slots: Bool = true, ownSlots: [String] = [], start: (TestCluster.Member) throws -> Void
+    ) throws {
         let leader = try cluster.leader()
         let replicas = cluster.members.filter { $0 !== leader }
         for replica in replicas { try replace(replica, kind, start) }
@@ -30,7 +33,7 @@ final class RollingChange {
         try requireAllStream("after the switchover from \(leader.name) to \(replicas[0].name)")
         try writers.waitForWrite(after: clockNow(), on: replicas[0].name, within: 60)
         try replace(leader, kind, start)
-        for member in cluster.members where slots { try requireSlots(member) }
+        for member in cluster.members where slots { try requireSlots(member, ofLeader: ownSlots) }
     }
 
     private func replace(
@@ -63,10 +66,11 @@ final class RollingChange {
     }
 
     /// Each member has a slot for each other, and those that stream use theirs.
-    private func requireSlots(_ member: TestCluster.Member) throws {
+    private func requireSlots(_ member: TestCluster.Member, ofLeader ownSlots: [String]) throws {
         let others = cluster.members.filter { $0 !== member }.map(\.name)
         let leader = try cluster.leader()
-        let wanted = others.map { "\($0):\(member === leader)" }.joined(separator: " ")
+        let own = member === leader ? ownSlots.map { "\($0):false" } : []
+        let wanted = (own + others.map { "\($0):\(member === leader)" }).sorted().joined(separator: " ")
         try waitUntil("\(member.name) has the slots \(wanted)", within: 60, every: 0.3) {
             let found = try cluster.query(
                 member,

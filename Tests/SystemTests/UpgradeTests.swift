@@ -22,7 +22,7 @@ import Testing
             // The first release keeps no replication slots.
             let hasSlots =
                 try cluster.query(try cluster.leader(), "select count(*) from pg_replication_slots") != "0"
-            try change.replaceAll("this release") { try cluster.start($0) }
+            try change.replaceAll("this release", ownSlots: ["matriarch_rewind"]) { try cluster.start($0) }
             if !hasSlots { try dropSlots(cluster) }
             try change.replaceAll("the previous release", slots: hasSlots) { try cluster.start($0, of: previous) }
             try change.finish()
