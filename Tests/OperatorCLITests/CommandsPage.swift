@@ -16,18 +16,37 @@ enum CommandsPage {
             .filter(\.configuration.shouldDisplay).flatMap { [$0] + entries(below: $0) }
     }
 
+    private static var all: [Entry] { entries(below: Entry(name: "matriarch", command: RootCommand.self)) }
+
+    /// The options that many commands have. The page describes them once.
+    private static let shared = [
+        (title: "Connection options", text: options(of: "list", matching: /(?s)  -c, --config.*?  --reason [^\n]*\n/)),
+        (title: "Local options", text: options(of: "backup list", matching: #/  -c, --config.*\n(?: {8}.*\n)*/#)),
+    ]
+
+    private static func options(of name: String, matching pattern: Regex<Substring>) -> String {
+        let help = all.first { $0.name == "matriarch \(name)" }.map {
+            RootCommand.helpMessage(for: $0.command, columns: 100)
+        }
+        guard let match = help?.firstMatch(of: pattern) else { preconditionFailure("\(name) lacks the shared options") }
+        return String(match.output)
+    }
+
     static var text: String {
-        let all = entries(below: Entry(name: "matriarch", command: RootCommand.self))
         let rows = all.filter(\.configuration.subcommands.isEmpty).map { entry in
             let anchor = entry.name.replacingOccurrences(of: " ", with: "-")
             return "| [\(entry.name.dropFirst("matriarch ".count))](#\(anchor)) | \(entry.configuration.abstract) |\n"
         }
-        return "| Command | Purpose |\n| --- | --- |\n" + rows.joined() + all.map(section).joined()
+        return "| Command | Purpose |\n| --- | --- |\n" + rows.joined()
+            + shared.map { "\n## \($0.title)\n\n```text\n\($0.text)```\n" }.joined() + all.map(section).joined()
     }
 
     private static func section(_ entry: Entry) -> String {
+        let own = shared.reduce(RootCommand.helpMessage(for: entry.command, columns: 100)) {
+            $0.replacingOccurrences(of: $1.text, with: "  (\($1.title.lowercased()))\n")
+        }
         // The first paragraph repeats the abstract, and every command has `--version` and `--help`.
-        let help = RootCommand.helpMessage(for: entry.command, columns: 100).components(separatedBy: "\n")
+        let help = own.components(separatedBy: "\n")
             .drop { !$0.isEmpty }.filter { line in
                 !["  --version ", "  -h, --help ", "  See 'matriarch help "].contains(where: line.hasPrefix)
             }

@@ -4,7 +4,7 @@ BEGIN {
     print ".TH MATRIARCH.YML 5 " date
     print ".SH NAME\nmatriarch.yml \\- configuration of a Matriarch member and its cluster"
     print ".SH DESCRIPTION\nA YAML file in Patroni's form. A dot in a name stands for a level."
-    print "Each setting has the same name in Patroni, unless its entry says that Patroni does not have it."
+    print "Each setting has the same name in Patroni, unless its entry says \"Matriarch only\"."
     print "Settings of the whole cluster begin as bootstrap.dcs has them; change them with\n.BR matriarch-edit-config (1)."
 }
 /^## / { print ".SH " toupper(substr($0, 4)) }

@@ -161,7 +161,7 @@ enum SettingsPage {
     private static func line(_ row: SettingRow) -> String {
         var meaning = row.meaning
         if let unsupported = row.unsupported { meaning += " Not supported: \(unsupported)." }
-        if row.isOurs { meaning += " Patroni does not have it." }
+        if row.isOurs { meaning += " Matriarch only." }
         if !row.formerNames.isEmpty {
             meaning += " Old names: \(row.formerNames.map { "`\($0)`" }.joined(separator: ", "))."
         }
