@@ -83,6 +83,7 @@ extension HAMachine {
         status.silentTerm = world.leaderHealth.unreachableTerm
         status.beatsEvery = world.beatsEvery
         status.silences = world.leaderHealth.report.current(at: world.wall)
+        status.keepsTimeline = world.keepsTimeline
         status.hasUnprovenSlots = !world.unprovenSlots.isEmpty
         status.readySlots = world.readySlots
         status.refusedSwitchover = world.requests.refusal
@@ -145,6 +146,7 @@ extension HAMachine {
         status.hasLetGo = world.hasLetGo
         status.ballot = status.hasLetGo ? world.view?.syncVersion : nil
         status.silentTerm = world.leaderHealth.unreachableTerm
+        status.keepsTimeline = world.keepsTimeline
         status.hasUnprovenSlots = !world.unprovenSlots.isEmpty
         status.readySlots = world.readySlots
         status.refusedSwitchover = world.requests.refusal

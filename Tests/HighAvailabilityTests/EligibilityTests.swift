@@ -43,6 +43,20 @@ struct EligibilityTests {
         #expect(objections(["failsafe_mode": true]) { $0.failsafe = ["a": "", "c": ""] } == [.notListed])
     }
 
+    @Test(arguments: [false, true])
+    func `no leader gives way to a standby that cannot follow the cluster's timeline`(keepsTimeline: Bool) throws {
+        let (cluster, leader, others) = try calmCluster()
+        var world = try #require(cluster[leader].machine?.world)
+        world.changeView {
+            $0.history = TimelineHistory(rows: [.init(timeline: Timeline(1), switchLSN: LSN(1), reason: "")])
+        }
+        var peer = PeerStatus(name: others[0], askedAt: world.now, state: .running)
+        (peer.isInRecovery, peer.timeline, peer.position) = (true, Timeline(1), world.position)
+        peer.keepsTimeline = keepsTimeline
+        world.peers.heard(peer)
+        #expect(world.successors.contains(peer.name) == !keepsTimeline)
+    }
+
     private static let lists: [(JSONValue, [String], [Objection])] = [
         (true, ["c"], [.notAwaited]), (true, ["b"], []), (true, [], [.notAwaited]), (false, ["c"], []),
         (.null, ["c"], []),

@@ -363,6 +363,17 @@ extension FailoverStories {
         case responding, unreachableFromHere, unreachable, expired
     }
 
+    @Test(arguments: [true, false])
+    func `a leader requests the first checkpoint of a promotion that it has not seen`(isMissing: Bool) throws {
+        let (cluster, leader, _) = try calmCluster()
+        var machine = try #require(cluster[leader].machine)
+        var sample = try #require(machine.world.sample)
+        sample.lacksFirstCheckpoint = isMissing
+        sample.takenAt = machine.world.now + .milliseconds(1)
+        _ = machine.handle(.sample(sample), at: Moment(now: sample.takenAt, wall: machine.world.wall, random: 7))
+        #expect(machine.world.promotion.needsCheckpoint == isMissing)
+    }
+
     @Test(arguments: Leader.allCases, [true, false])
     func `a query that blocks replay is cancelled only if an election waits for this standby's WAL`(
         leader: Leader, hasReadOwnWAL: Bool

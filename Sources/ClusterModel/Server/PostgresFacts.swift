@@ -167,6 +167,8 @@ public struct PostgresSample: Hashable, Sendable {
     public var checkpoint: Checkpoint?
     /// Whether this is a standby whose `recovery_target_timeline` is not `latest`. Only a restart changes that.
     public var hasFixedTimeline = false
+    /// Whether it is a primary that has completed no checkpoint since its promotion.
+    package var lacksFirstCheckpoint = false
     public var hasRestoreCommand: Bool
     public var archiveMode = ArchiveMode.off
     /// Whether an agent has suspended `restore_command` for a switchover.
@@ -269,6 +271,8 @@ public struct PeerStatus: Hashable, Sendable {
     public var resumes = false
     /// Matriarch only: a client of a logical slot would lose its position if the member led now.
     public var hasUnprovenSlots = false
+    /// Matriarch only: it cannot follow a later timeline. If the cluster has one, it leads only on an operator's order.
+    package var keepsTimeline = false
     /// Matriarch only: the permanent and failover slots from which logical clients could continue on the member; nil if its release
     /// does not report them.
     public var readySlots: [String]?

@@ -88,6 +88,8 @@ public struct AgentStatus: Sendable {
     /// A copy of a logical slot is missing here, or is not known to be complete. Its client would lose its position if
     /// this member led.
     public var hasUnprovenSlots = false
+    /// See `PeerStatus.keepsTimeline`.
+    package var keepsTimeline = false
     package var logicalReplication = LogicalReplicationStatus()
     /// The permanent and failover slots from which logical clients could continue on this member.
     public var readySlots: [String] = []

@@ -180,6 +180,7 @@ extension MemberReport {
         if status.claimsRewind { own["claims_rewind"] = true }
         if let ballot = status.ballot { own["ballot"] = .string(ballot.description) }
         if let term = status.silentTerm { own["silent_term"] = .string(term.description) }
+        if status.keepsTimeline { own["keeps_timeline"] = true }
         if status.hasUnprovenSlots { own["unproven_slots"] = true }
         own["ready_slots"] = .array(status.readySlots.map(JSONValue.string))
         if let why = status.refusedSwitchover { own["refused_switchover"] = .string(why) }
@@ -273,6 +274,7 @@ extension PeerStatus {
             status.hasLetGo = own["let_go"]?.bool ?? false
             status.ballot = own["ballot"]?.string.flatMap { EntryVersion($0) }
             status.silentTerm = own["silent_term"]?.string.flatMap { Fence($0) }
+            status.keepsTimeline = own["keeps_timeline"]?.bool ?? false
             status.hasUnprovenSlots = own["unproven_slots"]?.bool ?? false
             status.readySlots = ReplicationSlot.names(in: own["ready_slots"])
             status.keptFromLeadingBy = own["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []

@@ -53,6 +53,9 @@ extension PostgresMonitor {
         sample.upstream = result["conninfo"].flatMap { ConnectionTarget.upstream(in: $0) }
         sample.isConnInfoEmpty = result["conninfo"]?.trimmed.isEmpty == true
         sample.timeline = timeline(result, sample)
+        if !sample.isInRecovery, let number = result["checkpoint_timeline"].flatMap({ UInt32($0) }) {
+            sample.lacksFirstCheckpoint = Timeline(number) < sample.timeline
+        }
         sample.slots = (json("slots")?.array ?? []).compactMap(slot)
         let use = json("slot_use")
         for (index, slot) in sample.slots.enumerated() {

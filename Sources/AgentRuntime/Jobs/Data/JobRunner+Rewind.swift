@@ -117,7 +117,7 @@ extension JobRunner {
     }
 
     /// Before PostgreSQL 16, pg_rewind takes the source's timeline from its last checkpoint. The leader's member key reports a
-    /// missing checkpoint too, but only a moment after the promotion, and not after a restart of its agent.
+    /// missing checkpoint too, but only a moment after the promotion.
     private func waitForCheckpoint(at endpoint: ServerEndpoint, on timeline: Timeline) async -> Bool {
         let source = RemoteServer(endpoint: endpoint, layout: layout)
         let deadline = SystemClock.now() + .seconds(10)

@@ -73,7 +73,9 @@ package struct Eligibility {
         if let trouble { found.append(.poorHost(trouble)) }
         if let objection = slotObjection(to: member) { found.append(objection) }
         if member.state != .running || member.isInRecovery != true { found.append(.notStandby) }
-        if let timeline, let own = member.timeline, own < timeline, checksTimeline || member.isInRecovery == false {
+        if let timeline, let own = member.timeline, own < timeline,
+            checksTimeline || member.keepsTimeline || member.isInRecovery == false
+        {
             found.append(.olderTimeline(own, than: timeline))
         }
         if let restored, let own = member.timeline, own < restored { found.append(.beforeRestore(restored)) }
@@ -108,6 +110,7 @@ package struct Eligibility {
         own.tags = world.settings.tags
         own.isInRecovery = world.sample?.isInRecovery
         own.timeline = world.sample?.timeline
+        own.keepsTimeline = world.keepsTimeline
         // WAL beyond the end of our timeline is not the cluster's, and makes up for nothing.
         own.position = world.sample.map { min($0.position, world.end(of: world.reachedTimeline($0)) ?? $0.position) }
         let requirements = ownRequirements(world)
@@ -139,11 +142,6 @@ package struct Eligibility {
         requirements.restored = nil
         requirements.sync = world.isOrderedToLead ? SyncState() : world.syncInForce
         if world.isOrderedToLead { requirements.awaited = nil }
-        // Its promotion would discard a later timeline that it cannot follow, with all commits of the last leader.
-        // After a revoked restore, that is what an operator has ordered.
-        if world.sample?.hasFixedTimeline == true, !world.isOrderedToLead, world.revokedRestore == nil {
-            requirements.checksTimeline = true
-        }
         return requirements
     }
 }
@@ -168,6 +166,10 @@ extension World {
     var successors: [String] { peers.all.filter(isEligible).map(\.name) }
 
     var likelySuccessor: String? { successors.min() }
+
+    /// Whether this standby cannot follow a later timeline, so that its promotion would discard all commits there. With an order,
+    /// or after a revoked restore, an operator has accepted that.
+    var keepsTimeline: Bool { sample?.hasFixedTimeline == true && !isOrderedToLead && revokedRestore == nil }
 
     /// Whether an operator has ordered a failover to this member, whatever is lost by it.
     var isOrderedToLead: Bool { view?.failover?.orders(me) == true }

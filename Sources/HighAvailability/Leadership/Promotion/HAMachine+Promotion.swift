@@ -116,6 +116,7 @@ extension HAMachine {
 
     /// Other members can rewind to this one only after its first checkpoint.
     mutating func keepCheckpoint() -> Instant? {
+        if let sample = world.sample { world.promotion.noteCheckpoint(in: sample) }
         guard world.promotion.needsCheckpoint, world.promotion.checkpoint == nil else { return nil }
         // The checkpoint that shows that commits wait for standbys comes first: a long one would hold it up.
         let first = world.promotion.since + .seconds(3)

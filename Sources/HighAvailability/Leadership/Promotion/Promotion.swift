@@ -46,6 +46,8 @@ package struct Promotion: Hashable, Sendable {
     /// Whether the checkpoint after the promotion is still to be done: members can rewind to this one only after it.
     package private(set) var needsCheckpoint = false
     private(set) var checkpoint: EffectID?
+    /// The last timeline on which a sample has shown that this checkpoint is missing.
+    private var uncheckpointed: Timeline?
     /// Since when the signalled standby has been waiting for more WAL. The crash of any process makes it forget the signal.
     private(set) var waitsForWALSince: Instant?
     /// When the standby was killed, to be promoted again; nil once that promotion has begun.
@@ -93,6 +95,13 @@ package struct Promotion: Hashable, Sendable {
         needsCheckpoint = true
         repetitions = 0
         restartedAt = nil
+    }
+
+    /// An operator, or an earlier instance of the agent, may have promoted the server.
+    mutating func noteCheckpoint(in sample: PostgresSample) {
+        guard phase == .none, sample.lacksFirstCheckpoint, uncheckpointed != sample.timeline else { return }
+        uncheckpointed = sample.timeline
+        needsCheckpoint = true
     }
 
     mutating func beginCheckpoint(_ id: EffectID) {
