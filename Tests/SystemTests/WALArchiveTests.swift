@@ -100,10 +100,17 @@ import Testing
         try await TestCluster.with(restored) { cluster in
             let count = try cluster.query(try cluster.leader(), "select count(*) from orders")
             try check(count == "1006", "the new cluster has \(count) orders")
+            try cluster.auditWithArchive(backups: archive)
+        }
+        // A cluster with another name, on the history in which the database was dropped.
+        try check(rename("\(archive)/demo", "\(archive)/original") == 0, "cannot rename the archive")
+        restored.bootstrapLines += [
+            "    scope: original", "    recovery_target_timeline: 2", "    recovery_target_inclusive: f",
+        ]
+        try await TestCluster.with(restored) { cluster in
             let limit = try cluster.query(
                 try cluster.leader(), "select datconnlimit from pg_database where datname = 'shop'")
             try check(limit == "-1", "the dropped database is not back: \(limit)")
-            try cluster.auditWithArchive(backups: archive)
         }
     }
 

@@ -36,8 +36,10 @@ struct RestoredCluster: SearchableBootstrap {
     /// Nil: the newest.
     let timeline: Timeline?
 
+    /// - Parameter archive: returns the archive of the cluster with a name.
     init(
-        _ archive: Archive, scope: String, _ section: ConfigurationNode?, fetchCommand: String
+        scope: String, _ section: ConfigurationNode?, fetchCommand: String,
+        archive: (String) throws(ConfigurationComplaints) -> Archive
     ) throws(ConfigurationComplaints) {
         let path = "bootstrap.wal_archive"
         let node = section ?? ConfigurationNode(.map([]), at: SourceMark(source: path))
@@ -86,10 +88,7 @@ struct RestoredCluster: SearchableBootstrap {
         if self.timeline == nil, timeline != "latest" {
             reader.complain("recovery_target_timeline", "expected 'latest' or a number")
         }
-        // The archive of that cluster, in the same place.
-        var archive = archive
-        archive.roots.scope = scope
-        self.archive = archive
+        self.archive = try archive(scope)
         recovery = .settings(settings)
         // A misspelt target would restore another state than the one that was asked for.
         let complaints = reader.finish()
@@ -108,9 +107,10 @@ struct RestoredCluster: SearchableBootstrap {
     func timedRecovery() async throws(PluginFailure) -> TimedRecovery? {
         guard case .time(var time) = target, case .settings(let settings) = recovery else { return nil }
         if let text = settings["recovery_target_inclusive"] {
-            // PostgreSQL judges any other spelling.
-            guard let isInclusive = JSONValue.string(text).flag else { return nil }
-            if !isInclusive { time.microseconds -= 1 }
+            // PostgreSQL accepts each unique prefix, and reports anything else.
+            let meant = ["on", "true", "yes", "1", "off", "false", "no", "0"].filter { $0.hasPrefix(text.lowercased()) }
+            guard meant.count == 1 else { return nil }
+            if ValueText.boolean(meant[0]) == false { time.microseconds -= 1 }
         }
         let backups = try await archive.content(of: systemIdentifier, on: timeline).backups
         let backup = try choose(backups, cluster: systemIdentifier)

@@ -21,7 +21,10 @@ package struct WALArchivePlugin: WALArchiveFactory {
     package func makeBootstrapMethod(
         _ archive: ConfigurationNode, scope: String, _ section: ConfigurationNode?, fetchCommand: String
     ) throws(ConfigurationComplaints) -> any BootstrapMethod {
-        try RestoredCluster(self.archive(archive, scope), scope: scope, section, fetchCommand: fetchCommand)
+        try RestoredCluster(scope: scope, section, fetchCommand: fetchCommand) {
+            scope throws(ConfigurationComplaints) in
+            try self.archive(archive, scope)
+        }
     }
 
     package func makeReplicaMethod(
