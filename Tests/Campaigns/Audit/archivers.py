@@ -154,7 +154,8 @@ class PgBackRest(BuiltIn):
         leader = self.settle()
         command = [*self.command(leader).split(), f"--pg1-socket-path={leader.disk}", f"--pg1-port={leader.port}",
                    "--pg1-user=postgres"]
-        leader.require(*command, "stanza-create")
+        # The asynchronous archiver may have the lock.
+        wait("the repository is created", lambda: leader.require(*command, "stanza-create") or True, 60, every=1)
         for repository in self.repositories:
             leader.require(*command, self.selection(repository), "backup")
 

@@ -19,7 +19,11 @@ PSQL=(psql -Xqw -v ON_ERROR_STOP=1 -o /dev/null)
 
 case ${1:-} in
 create)
-    "${BACKREST[@]}" --stanza=main stanza-create
+    # Status 50: the asynchronous archiver has the lock.
+    until "${BACKREST[@]}" --stanza=main stanza-create; do
+        (($? == 50 && SECONDS < 60)) || exit 1
+        sleep 0.5
+    done
     "${PSQL[@]}" -v "location=$3" -f "$HERE/create.sql" "$2"
     ;;
 alter-system) "${PSQL[@]}" -c "alter system set work_mem = '8MB'" -c 'select pg_reload_conf()' "$2" ;;
