@@ -234,7 +234,9 @@ class Campaign:
                 raise Failure("; ".join(warnings + [f"{name} is unconfirmed" for name in sorted(unconfirmed)]))
             return True
 
-        wait("no warning about the archive is left", none_left, 60 + self.cluster.pace * len(self.moved), every=1)
+        # A file that has failed before comes after all WAL that the leader has inherited.
+        limit = self.cluster.patience + self.cluster.pace * len(self.moved)
+        wait("no warning about the archive is left", none_left, limit, every=1)
 
     def audit(self, repository):
         try:
