@@ -31,8 +31,11 @@ struct HTTPListener: Sendable {
             .childChannelOption(ChannelOptions.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 512))
         var quiet = logger
         quiet.logLevel = max(quiet.logLevel, .warning)
-        let setup: @Sendable (any Channel) -> EventLoopFuture<RESTChannel.Value> = { [quiet] in
-            child.setup(channel: $0, logger: quiet)
+        let setup: @Sendable (any Channel) -> EventLoopFuture<RESTChannel.Value> = { [quiet] channel in
+            let connection = child.setup(channel: channel, logger: quiet)
+            // SwiftNIO would leave it open.
+            connection.whenFailure { _ in channel.close(promise: nil) }
+            return connection
         }
         if let inherited {
             listener = try await bootstrap.bind(inherited, childChannelInitializer: setup)
@@ -58,6 +61,8 @@ struct HTTPListener: Sendable {
                 if !Task.isCancelled { logger.error("restapi: cannot accept connections: \(error)") }
             }
         }
+        // These were accepted too late to be served.
+        for channel in child.connections.channels { channel.close(promise: nil) }
     }
 
     /// Closes the socket, and each connection after its current request.

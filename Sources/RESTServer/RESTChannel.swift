@@ -18,8 +18,8 @@ struct RESTChannel: ServerChildChannel {
     let handshakeTimeout: Duration
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Value> {
-        guard let ticket = connections.admit(channel) else {
-            return channel.eventLoop.makeFailedFuture(NoRoom())
+        guard channel.parent?.isActive == true, let ticket = connections.admit(channel) else {
+            return channel.eventLoop.makeFailedFuture(NotAdmitted())
         }
         channel.closeFuture.whenComplete { _ in connections.remove(ticket) }
         // Otherwise a vanished client would hold its connection, or a peer's stream, for 15 minutes.
@@ -35,6 +35,9 @@ struct RESTChannel: ServerChildChannel {
         }.flatMap {
             http.setup(channel: channel, logger: logger)
         }.flatMapThrowing { value in
+            // A listener that ends drops the connections that it has not delivered, and SwiftNIO traps if one of them is still
+            // open (its issue 2637).
+            channel.closeFuture.whenComplete { _ in withExtendedLifetime(value) {} }
             let pipeline = channel.pipeline.syncOperations
             let decoder = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
             try pipeline.addHandler(
@@ -43,7 +46,7 @@ struct RESTChannel: ServerChildChannel {
         }
     }
 
-    private struct NoRoom: Error {}
+    private struct NotAdmitted: Error {}
 
     func handle(value: Value, logger: Logger) async {
         await http.handle(value: value, logger: logger)

@@ -79,6 +79,31 @@ import Testing
         }
     }
 
+    @Test func `a server that ends while clients connect closes their connections`() async throws {
+        for _ in 0..<30 {
+            let (ports, listening) = AsyncStream.makeStream(of: Int.self)
+            let settings = RESTSettings(listenHost: "127.0.0.1", listenPort: 0)
+            let server = RESTServer(settings: settings, control: agent, logger: silentLogger) { listening.yield($0) }
+            let running = Task {
+                defer { listening.finish() }
+                try await server.run()
+            }
+            let port = try #require(await ports.first { _ in true })
+            // The kernel queues them, so that the server accepts them just as it ends.
+            let clients = await server.withSocket { _ in
+                var clients: [RawClient] = []
+                while clients.count < 5, let client = try? await RawClient.connected(to: port) {
+                    clients.append(client)
+                }
+                return clients
+            }
+            running.cancel()
+            try await running.value
+            #expect(clients?.count == 5)
+            for client in clients ?? [] { #expect(await client.readToEnd().isEmpty) }
+        }
+    }
+
     @Test func `every one of many pipelined requests is answered`() async throws {
         try await withServer(agent) { port, _ in
             let client = try await ask(port, "GET /liveness", times: 1000, closes: false)

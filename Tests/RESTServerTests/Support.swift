@@ -35,8 +35,7 @@ func withServer<Value: Sendable>(
                 do { result = .success(try await body(port, server)) } catch { result = .failure(error) }
                 break
             }
-            // As an agent ends it. If the server's task is cancelled while a client connects, SwiftNIO traps (its issue
-            // 2637).
+            // As an agent ends it.
             await services.triggerGracefulShutdown()
             return try result?.get()
         }
