@@ -170,7 +170,8 @@ class StepTests(unittest.TestCase):
                 self.assertTrue(inputs.contain(f"docs/any/{name}"), f"{script.name} reads {name}")
 
     def test_few_steps_depend_on_ansible_or_prose(self):
-        for path, names in (("examples/ansible/a.yml", ["short", "packages", "ansible"]), ("README.md", ["short"]),
+        for path, names in (("examples/ansible/a.yml", ["short", "packages", "ansible", "ansible-13"]),
+                            ("README.md", ["short"]),
                             ("docs/reference/performance.md", ["short", "manual", "site", "packages"]), (PAGE, [])):
             self.assertEqual([step.name for step in STEPS if step.inputs.contain(path)], names)
 
