@@ -12,7 +12,7 @@ package struct TimedRecovery: Sendable {
     package var time: WallTime
     package var archive: any WALArchive
     package var backup: BaseBackup
-    /// Those of the history that the recovery follows, from the backup on.
+    /// Those of the history that the recovery follows, from the backup to the first gap.
     package var segments: [WALSegment]
 
     package init(to time: WallTime, archive: any WALArchive, backup: BaseBackup, segments: [WALSegment]) {

@@ -115,8 +115,13 @@ struct RestoredCluster: SearchableBootstrap {
         let backups = try await archive.content(of: systemIdentifier, on: timeline).backups
         let backup = try choose(backups, cluster: systemIdentifier)
         let segments = try await archive.content(of: backup.systemIdentifier, on: timeline).segments
-        return TimedRecovery(
-            to: time, archive: archive, backup: backup, segments: segments.filter { $0.end > backup.start })
+        // A missing segment may have commits from before the target, so a later one proves nothing.
+        var unbroken: [WALSegment] = []
+        for segment in segments where segment.end > backup.end && segment.start <= unbroken.last?.end ?? backup.end {
+            unbroken.append(segment)
+        }
+        let during = segments.filter { $0.end > backup.start && $0.end <= backup.end }
+        return TimedRecovery(to: time, archive: archive, backup: backup, segments: during + unbroken)
     }
 
     /// The newest backup from which recovery can reach the target.

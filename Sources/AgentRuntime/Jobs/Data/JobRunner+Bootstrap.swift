@@ -91,7 +91,7 @@ extension JobRunner {
             settings["recovery_target_lsn"] = "\(stop)"
             settings["recovery_target_inclusive"] = "off"
         } catch {
-            logger.warning("cannot find recovery_target_time in the archived WAL, so PostgreSQL looks for it: \(error)")
+            logger.warning("cannot search the archived WAL, so recovery_target_time is used unchanged: \(error)")
         }
         return .settings(settings)
     }
