@@ -300,7 +300,7 @@ build_previous() {
         # The same versions of what it depends on, where they are known.
         if [[ -e Package.resolved ]]; then cp Package.resolved "$place/"; fi
         for product in matriarch matriarch-guard; do
-            heartbeat "building $product of $ref" "${SWIFT_BUILD[@]}" --package-path "$place" --product "$product" ||
+            ROOT=$place heartbeat "building $product of $ref" build_debug --product "$product" ||
                 fail_setup "$ref could not be built (see above)"
         done
         touch "$place/built"
