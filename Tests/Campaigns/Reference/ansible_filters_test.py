@@ -61,6 +61,11 @@ class Removals(unittest.TestCase):
         self.assertEqual(len(lost(MEMBER[1:], [])), 1)
         self.assertEqual(len(lost([*MEMBER, "host app bob 10.0.0.3/32 md5"], [])), 1)
 
+    def test_stores_with_ipv6(self):
+        present = {"store": {"etcd3": {"hosts": ["[fd00::1]:2379", "[fd00::2]:2379"]}}}
+        for url, expected in (("https://[fd00::2]:2479", []), ("https://[fd00::3]:2379", ["store:etcd3"])):
+            self.assertEqual(names(present, {"store": {"etcd3": {"url": url}}}), expected)
+
     def test_another_store(self):
         present = {"store": {"etcd3": {"hosts": ["a:2379", "10.0.0.2:2379"]}}}
         for store, expected in (({"etcd3": {"url": "https://a:2479"}}, []),

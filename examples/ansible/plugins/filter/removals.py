@@ -128,10 +128,17 @@ def certificate_names(text: str) -> set[str]:
     return found
 
 
+def hosts_in(text: str) -> list[str]:
+    """The hosts of a list of addresses or URLs, without their ports and paths."""
+    bracketed = r"\[[\da-fA-F]*:[\da-fA-F]*:[\w:.%]*\]"
+    rest = re.sub(rf"\w+://|{bracketed}|:\d+|/[\w/]*", "", text)
+    return re.findall(bracketed, text) + re.findall(r"[\w.-]+", rest)
+
+
 def servers_of(sections: Mapping[str, Any]) -> set[tuple[str, str]]:
     """The kind of store with each host that its section names."""
     return {(kind, host) for kind, section in sections.items() for key in ("host", "hosts", "url", "proxy", "srv")
-            for host in re.findall(r"[\w.-]+", re.sub(r"\w+://|:\d+|/[\w/]*", "", str((section or {}).get(key, ""))))}
+            for host in hosts_in(str((section or {}).get(key, "")))}
 
 
 def rules_of(host: Mapping[str, Any]) -> list[Rule]:
