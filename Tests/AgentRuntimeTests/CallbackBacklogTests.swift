@@ -117,10 +117,12 @@ struct CallbackBacklogTests {
         #expect(drain(&backlog) == (hasOnStop ? ["a", "c", "d"] : ["a", "d"]))
     }
 
-    @Test func `a script that has only on_role_change hears of a promotion that a stop has interrupted`() {
+    @Test(arguments: [false, true])
+    func `a script that has only on_role_change hears of a promotion that a stop has interrupted`(restarts: Bool) {
         var backlog = backlog(event("a", .onRoleChange, .primary))
         _ = backlog.add(event("b", .onStop, .primary), isWanted: false, at: Self.now)
         #expect(drain(&backlog) == [])
+        if restarts { backlog = restarted(backlog) }
         _ = backlog.add(event("c", .onStart, .primary), isWanted: false, at: Self.now)
         #expect(backlog.begin(.role, at: Self.now) == event("cp", .onRoleChange, .primary))
     }

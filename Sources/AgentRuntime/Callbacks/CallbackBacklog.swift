@@ -45,7 +45,9 @@ struct CallbackBacklog: Sendable {
     /// Whether this instance of the agent has said which role this member has.
     private(set) var knowsRole = false
     /// Whether scripts have missed a promotion because PostgreSQL stopped. It is reported if PostgreSQL starts as the leader again.
-    private var owesPromotion = false
+    private var owesPromotion = false {
+        didSet { if owesPromotion != oldValue { version += 1 } }
+    }
     /// Increases with each change of what is on disk.
     private(set) var version = 0
     private var last: [CallbackReport.Run] = []
@@ -100,10 +102,11 @@ struct CallbackBacklog: Sendable {
         return omitted
     }
 
+    private var hasPromotion: Bool { entries.contains { $0.event.saysLeader && $0.event.action == .onRoleChange } }
+
     /// Takes back all events that say that this member leads. A script that took the virtual address now would take it from the
     /// next leader.
     private mutating func endLeading(with event: CallbackEvent, at now: Instant) -> [Omission] {
-        let hasPromotion = entries.contains { $0.event.saysLeader && $0.event.action == .onRoleChange }
         owesPromotion = event.action == .onStop && (owesPromotion || hasPromotion)
         for index in entries.indices where entries[index].event.saysLeader { entries[index].isOutdated = true }
         return omit(.outdated, at: now) { backlog, index in backlog.entries[index].isOutdated }
@@ -202,6 +205,8 @@ struct CallbackBacklog: Sendable {
             told["told"] = true
             lines.insert(told, at: 0)
         }
+        // The next instance repeats a promotion that is still running.
+        if owesPromotion, !hasPromotion, !lines.isEmpty { lines[0]["owes_promotion"] = true }
         return Array(lines.map { JSONValue.object($0).serialized() + "\n" }.joined().utf8)
     }
 
@@ -218,6 +223,7 @@ struct CallbackBacklog: Sendable {
                 continue
             }
             if event.lane == .role { newest = event }
+            if value["owes_promotion"] == true { owesPromotion = true }
             if value["told"] != true { entries.append(Entry(event: event)) }
         }
         entries = entries.suffix(Self.limit)
