@@ -40,6 +40,15 @@ public struct BaseBackup: Hashable, Sendable {
         self.systemIdentifier = systemIdentifier
     }
 
+    /// Of the sorted segments of a history, those that follow the end of this backup without a gap.
+    package func continuation(in segments: [WALSegment]) -> [WALSegment] {
+        var unbroken: [WALSegment] = []
+        for segment in segments where segment.end > end && segment.start <= unbroken.last?.end ?? end {
+            unbroken.append(segment)
+        }
+        return unbroken
+    }
+
     public var isComplete: Bool { finishedAt != nil }
     /// By the data. Nothing is written between two backups of an idle cluster.
     var order: (Timeline, LSN, String) { (timeline, end, name) }

@@ -428,6 +428,16 @@ import Testing
         #expect(!BackupRetention(count: 1).expired(all, at: now).map(\.name).contains(all[4].name))
     }
 
+    @Test(
+        "The WAL of a backup ends at the first missing segment",
+        arguments: [([1, 2, 3, 5, 6], [2, 3]), ([1, 3], [])])
+    func continuation(archived: [UInt64], expected: [UInt64]) {
+        func segment(_ number: UInt64) -> WALSegment { WALSegment(LSN(number << 24), Timeline(1), size: 1 << 24) }
+        var backup = BaseBackup(name: "a", systemIdentifier: "77")
+        backup.end = LSN(2 << 24 + 100)
+        #expect(backup.continuation(in: archived.map(segment)) == expected.map(segment))
+    }
+
     @Test("The backup is the newest from before the target")
     func chosen() throws {
         let all = backups([1, 2, 3])

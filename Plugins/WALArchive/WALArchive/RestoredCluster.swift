@@ -116,10 +116,7 @@ struct RestoredCluster: SearchableBootstrap {
         let backup = try choose(backups, cluster: systemIdentifier)
         let segments = try await archive.content(of: backup.systemIdentifier, on: timeline).segments
         // A missing segment may have commits from before the target, so a later one proves nothing.
-        var unbroken: [WALSegment] = []
-        for segment in segments where segment.end > backup.end && segment.start <= unbroken.last?.end ?? backup.end {
-            unbroken.append(segment)
-        }
+        let unbroken = backup.continuation(in: segments)
         let during = segments.filter { $0.end > backup.start && $0.end <= backup.end }
         return TimedRecovery(to: time, archive: archive, backup: backup, segments: during + unbroken)
     }

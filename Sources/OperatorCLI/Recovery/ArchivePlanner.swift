@@ -117,8 +117,7 @@ struct ArchivePlanner: Sendable {
     /// Where the replay ends at the latest; nil if the WAL cannot be listed. Throws if it ends before the target.
     private func end(from backup: BaseBackup, _ target: RecoveryTarget?, _ position: LSN?) async throws -> LSN? {
         let later = content.segments.filter { $0.end > backup.end }
-        var unbroken: [WALSegment] = []
-        for segment in later where segment.start <= unbroken.last?.end ?? backup.end { unbroken.append(segment) }
+        let unbroken = backup.continuation(in: later)
         let end = unbroken.last?.end ?? backup.end
         // It may also belong to a later timeline than its neighbour before it, but that is rare.
         var gap = later.dropFirst(unbroken.count).first.map {
