@@ -23,6 +23,18 @@ struct GivingWayStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
+    @Test(arguments: [false, true])
+    func `the same with only the stopped former primary beside it`(hangs: Bool) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
+        cluster.killHost(cluster[others[0]])
+        let node = try heir(of: leader, in: cluster)
+        if hangs { node.postgres.startTakes = .seconds(3600) } else { node.postgres.startFailures = 1000 }
+        cluster.crashPostgres(node)
+        cluster.startHost(cluster[leader])
+        #expect(cluster.run(until: { $0.primary == leader }, within: .seconds(400)) != nil, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+
     @Test func `a new leader whose standby never finishes starting`() throws {
         let (cluster, leader, _) = try calmCluster(ttl: .seconds(6)) { settings, _ in
             settings.primaryStartTimeout = .seconds(40)

@@ -35,7 +35,7 @@ struct MissingPrimary: Hashable, Sendable {
         guard let since = world.missingPrimary.since, world.now - since >= limit(world), world.isPrimaryMissing,
             let term = world.term,
             let successor = world.isStandbyCluster
-                ? StandbyClusterRules.successor(world) : world.likelySuccessor
+                ? StandbyClusterRules.successor(world) : world.likelySuccessor ?? world.stoppedSuccessor
         else { return nil }
         let (rule, role): (RuleCode, String) =
             world.isStandbyCluster ? ("standbyLeader.giveWay", "a running standby") : ("primary.giveWay", "the primary")
@@ -73,6 +73,17 @@ extension World {
         case .start(.primary)?, .restart(.primary)?, .promote?, .prePromote?: return false
         default: return earliest(copyStallsAt) == nil
         }
+    }
+
+    /// A former primary does not start while this member holds the leader key. It may win the election if this member's standby
+    /// does not come up.
+    fileprivate var stoppedSuccessor: String? {
+        guard isServerUp ? sample == nil : control?.isStandby == true, !server.mayAcknowledge,
+            view?.promotions.restore?.isOpen != true
+        else { return nil }
+        return peers.all.filter {
+            [.stopped, .crashed].contains($0.state) && !$0.tags.isNoFailover && !peers.isUnreachable($0.name)
+        }.map(\.name).min()
     }
 
     /// A leader's copy or rewind takes as long as the data is large, so only the time without progress counts.
