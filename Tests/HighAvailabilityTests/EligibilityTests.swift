@@ -55,6 +55,10 @@ struct EligibilityTests {
         peer.keepsTimeline = keepsTimeline
         world.peers.heard(peer)
         #expect(world.successors.contains(peer.name) == !keepsTimeline)
+        let view = try #require(world.view)
+        var member = try #require(view.member(peer.name))
+        member.keepsTimeline = keepsTimeline
+        #expect(Eligibility(view: view).admits(member) == !keepsTimeline)
     }
 
     private static let lists: [(JSONValue, [String], [Objection])] = [

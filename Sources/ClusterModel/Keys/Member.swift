@@ -107,6 +107,8 @@ public struct Member: Hashable, Sendable {
     public var knowsRestore = false
     /// Matriarch only: the restored timeline toward which the member replays, with data that had not reached the restore's target.
     public var replaysToRestore: Timeline?
+    /// Matriarch only: see `PeerStatus.keepsTimeline`.
+    package var keepsTimeline = false
     /// Matriarch only: the settings that keep the member from leading because its release does not support them.
     public var keptFromLeadingBy: [String] = []
     /// Matriarch only: how far the new copy is, while the member is creating its replica.
@@ -179,6 +181,7 @@ public struct Member: Hashable, Sendable {
             own["restore_by_copy"] = true
         }
         if let replaysToRestore { own["replays_to_restore"] = .integer(Int64(replaysToRestore.number)) }
+        if keepsTimeline { own["keeps_timeline"] = true }
         if !keptFromLeadingBy.isEmpty {
             own["kept_from_leading_by"] = .array(keptFromLeadingBy.map(JSONValue.string))
         }
@@ -312,6 +315,7 @@ public struct Member: Hashable, Sendable {
         member.makesArchiveBackups = own?["archive_backups"]?.bool
         member.backup = own?["backup"].flatMap(BackupRun.init(json:))
         member.stall = own?["stall"]?.string.flatMap(Stall.init)
+        member.keepsTimeline = own?["keeps_timeline"]?.bool ?? false
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []
         return (member, problems)
     }

@@ -92,6 +92,7 @@ extension World {
         member.version = advertisedVersion
         member.tags = publishedTags
         member.knowsSite = settings.tags.zone != nil
+        member.keepsTimeline = keepsTimeline
         member.keptFromLeadingBy = obstacles.map(\.reason)
         // Operators stop the agent as soon as it reports the pause.
         member.isPaused = isPaused && !awaitsUnfencedRecord

@@ -186,6 +186,7 @@ extension PeerStatus {
         self.init(name: member.name, askedAt: .distantPast, state: member.state)
         tags = member.tags
         keptFromLeadingBy = member.keptFromLeadingBy
+        keepsTimeline = member.keepsTimeline
         isInRecovery = member.role != .primary
         timeline = member.timeline
         position = member.position ?? .zero
