@@ -42,7 +42,7 @@ extension HAMachine {
     }
 
     mutating func notePeerSilent(_ name: String, _ why: String) {
-        let isNews = world.peers.missed(name, at: world.now)
+        let isNews = world.peers.missed(name, why, at: world.now)
         // It was there until now.
         if isNews { world.memory.heardUnfenced(name, at: world.now) }
         lookAtStandbys()

@@ -7,6 +7,8 @@ package struct PeerTable: Hashable, Sendable {
     private var measured: [String: Instant] = [:]
     /// Since when each member that does not answer has not answered.
     private var unreachable: [String: Instant] = [:]
+    /// Why the last attempt to reach each of them failed.
+    private(set) var failures: [String: String] = [:]
     /// Since when the heartbeat of a member has been late, or its connection gone.
     private(set) var late: [String: Instant] = [:]
     /// The members whose connection has ended, and is not open again. They may answer a request, but send no heartbeats.
@@ -46,6 +48,7 @@ package struct PeerTable: Hashable, Sendable {
         }
         known[status.name] = status
         unreachable[status.name] = nil
+        failures[status.name] = nil
         late[status.name] = nil
         if status.isUnasked { disconnected.remove(status.name) }
     }
@@ -84,7 +87,8 @@ package struct PeerTable: Hashable, Sendable {
     func lateSince(_ name: String) -> Instant? { late[name] }
 
     /// Notes that a member does not answer. Returns whether that is news.
-    mutating func missed(_ name: String, at now: Instant) -> Bool {
+    mutating func missed(_ name: String, _ why: String? = nil, at now: Instant) -> Bool {
+        failures[name] = why
         defer { unreachable[name] = now }
         return unreachable[name] == nil
     }
@@ -103,6 +107,7 @@ package struct PeerTable: Hashable, Sendable {
         known = known.filter { names.contains($0.key) }
         measured = measured.filter { names.contains($0.key) }
         unreachable = unreachable.filter { names.contains($0.key) }
+        failures = failures.filter { names.contains($0.key) }
         late = late.filter { names.contains($0.key) }
         disconnected.formIntersection(names)
         return true

@@ -92,8 +92,12 @@ enum HandoverRules {
         if let verdict = awaitPositions(world, handover, since, facts) { return verdict }
         let (fit, reasons) = CandidateChoice.candidates(world, handover, since)
         facts.append(Fact("candidates", fit))
+        let told = reasons.map { name, objection in
+            let failure = objection == .unreachable ? world.peers.failures[name] : nil
+            return (name: name, text: objection.text + (failure.map { " (\($0))" } ?? ""))
+        }
         if !reasons.isEmpty {
-            facts.append(Fact("refused", .object(JSONObject(reasons.map { ($0.name, .string($0.objection.text)) }))))
+            facts.append(Fact("refused", .object(JSONObject(told.map { ($0.name, .string($0.text)) }))))
         }
         let mayCatchUp = reasons.contains(where: \.objection.mayPass)
         if fit.isEmpty, mayCatchUp, world.now - since < catchUpLimit {
@@ -111,7 +115,7 @@ enum HandoverRules {
                 "switchover.noCandidate", .warning, "switchover refused: no candidate can take over", facts,
                 .cancelHandover(
                     "no candidate can take over" + (reasons.isEmpty ? "" : ": ")
-                        + reasons.map { "\($0.name): \($0.objection.text)" }.joined(separator: "; ")))
+                        + told.map { "\($0.name): \($0.text)" }.joined(separator: "; ")))
         }
         if world.isRunningStandby {
             return Verdict(
