@@ -48,8 +48,10 @@ extension HAMachine {
     mutating func keepTimelineProof() -> Instant? {
         let receiving = world.server.receiving
         let proof = world.server.receiving.proof
-        // A new standby leader may still stream from a member while it compares its data with the remote cluster's.
-        guard receiving.notStreamingSince != nil || world.isStandbyLeader || world.unprovenTimelineEnd != nil,
+        // In a standby cluster, a member may still stream from its former upstream while it compares its data with the next one's.
+        guard
+            receiving.notStreamingSince != nil || world.isStandbyLeader || world.unverifiedTimeline != nil
+                || world.unprovenTimelineEnd != nil,
             proof.inFlight == nil,
             world.isRunningStandby, world.job == nil, !world.isPaused, !world.stopping.isAsked,
             let sample = world.sample

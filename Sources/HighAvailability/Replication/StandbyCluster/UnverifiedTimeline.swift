@@ -68,7 +68,13 @@ enum UnverifiedTimeline {
 
     /// Replaces a verdict that would rewind or copy the data too early.
     static func gate(_ verdict: Verdict, _ world: World) -> Verdict {
-        guard case .startJob(let job) = verdict.intention, job.isDataCopy, let timeline = world.unverifiedTimeline,
+        switch verdict.intention {
+        case .startJob(let job) where job.isDataCopy: break
+        // The turn is given up by a member that waits for anything else.
+        case .seekRewindTurn: break
+        default: return verdict
+        }
+        guard let timeline = world.unverifiedTimeline,
             let since = world.server.downSince, world.now - since < leavingTime(world)
         else { return verdict }
         return .wait(
