@@ -23,6 +23,7 @@ extension SimulatedCluster {
         let started = newBranch()
         var run = ModelPostgres.Run(isPrimary: isPrimary, isReady: false, started: started)
         run.isForeign = true
+        run.recoversFromCrash = control.state == .inProduction
         if !isPrimary {
             run.upstream = node.postgres.lastRun?.upstream
             run.slot = node.postgres.lastRun?.slot
