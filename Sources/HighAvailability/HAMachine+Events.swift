@@ -21,6 +21,9 @@ extension HAMachine {
         case .notPrepared: world.migrations.endPreparing()
 
         case .guardKnows(let fence): world.memory.heard(of: fence)
+        case .guardEnforces(let fence, let quit):
+            world.memory.heard(of: fence)
+            world.guardian.inherit(quit: quit)
         case .guardReady(let isAdopting, let isPaused, let armed, let isPromoting):
             guardReady(isAdopting: isAdopting, isPaused: isPaused, armed: armed, isPromoting: isPromoting)
         case .guardArmed(let fence):

@@ -135,6 +135,19 @@ struct SessionChangeStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test func `a session that a new instance resumes with a shorter lifetime reaches the guard at once`() throws {
+        let (cluster, leader, _) = try calm(.zooKeeper(tick: .milliseconds(500)), ttl: .seconds(30))
+        let node = cluster[leader]
+        cluster.killAgent(node)
+        cluster.store.longest = .seconds(10)
+        cluster.start(node, resume: true)
+        try #require(cluster.run(until: { _ in node.machine?.world.store.facts != nil }) != nil)
+        try #require(node.machine?.world.term == nil)
+        cluster.freeze(node)
+        #expect(cluster.run(until: { $0.primary.map { $0 != leader } ?? false }, within: .seconds(40)) != nil)
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `a lease that the store shortens and later allows to be longer is followed without a stop`() throws {
         let (cluster, leader, _) = try calm(.zooKeeper(tick: .milliseconds(500)), ttl: .seconds(30))
         let started = cluster[leader].postgres.run?.started

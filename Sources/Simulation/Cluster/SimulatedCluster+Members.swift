@@ -71,7 +71,11 @@ extension SimulatedCluster {
         let guardian = node.guardian
         guard guardian.isUp else { return }
         let armed = guardian.deadlines != nil && (node.postgres.run != nil || !guardian.isFrozen) ? guardian.term : nil
-        if let term = guardian.term { deliverInOrder(node, .guardKnows(term), after: .milliseconds(2)) }
+        if let term = guardian.term {
+            let quit = guardian.isFrozen ? nil : guardian.deadlines?.quit
+            deliverInOrder(
+                node, quit.map { .guardEnforces(term, until: $0) } ?? .guardKnows(term), after: .milliseconds(2))
+        }
         if let ended = guardian.endedTerm { deliverInOrder(node, .guardEnded(ended), after: .milliseconds(2)) }
         deliverInOrder(
             node,

@@ -70,6 +70,9 @@ extension HAMachine {
     /// A session is wanted from the start, and again whenever it was lost.
     mutating func keepSession() -> Instant? {
         noteLeaving()
+        if let deadlines = world.guardian.correction, let term = world.guardian.armedTerm {
+            emit(.shorten(term, deadlines))
+        }
         guard world.server.phase != .unknown, !world.stopping.isLeaving else { return nil }
         let deadlines = [keepFormerName(), keepOpen()]
         return world.earliest(deadlines)
@@ -106,6 +109,10 @@ extension HAMachine {
     }
 
     private mutating func opened(_ facts: SessionFacts) {
+        if facts.isResumed, case .opening(_, let sent) = world.store.session {
+            world.guardian.noteResumedSession(
+                LeaseDeadlines(reconnectedAfter: sent, at: world.now, granted: facts.granted))
+        }
         world.store.opened(facts, at: world.now)
         world.publication.outdate()
         world.publication.due(at: world.now)

@@ -12,6 +12,10 @@ package struct GuardState: Hashable, Sendable {
     private var latest: LeaseDeadlines?
     /// An earlier deadline that it has not confirmed yet, or a later one that it was told since.
     private var shortened: LeaseDeadlines?
+    /// When it stops PostgreSQL, according to what an earlier instance has told it.
+    private var inheritedQuit: Instant?
+    /// What the session of that instance allows since it was resumed.
+    private var resumed: LeaseDeadlines?
     /// The last term that it has ended. It enforces neither this one nor an earlier one again.
     private var endedTerm: Fence?
     /// Since when the lease has been held without a guard that enforces it.
@@ -74,6 +78,20 @@ package struct GuardState: Hashable, Sendable {
     /// The guard enforces the deadline of this term; nil: of none.
     mutating func arm(_ fence: Fence?) {
         armedTerm = fence
+    }
+
+    mutating func inherit(quit: Instant) {
+        inheritedQuit = quit
+    }
+
+    mutating func noteResumedSession(_ deadlines: LeaseDeadlines) {
+        resumed = deadlines
+    }
+
+    /// The deadlines that must replace those of an earlier instance, because the store has shortened its session.
+    var correction: LeaseDeadlines? {
+        guard latest == nil, let inheritedQuit, let resumed, resumed.quit < inheritedQuit else { return nil }
+        return resumed
     }
 
     mutating func tell(_ deadlines: LeaseDeadlines, isShorter: Bool) {

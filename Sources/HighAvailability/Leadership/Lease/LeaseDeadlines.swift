@@ -30,13 +30,15 @@ public struct LeaseDeadlines: Hashable, Sendable {
     }
 
     /// What is left of these deadlines when a server has given the session a shorter lifetime.
-    ///
-    /// The server has begun that lifetime at the reconnect, of which this member has just heard. Half of it makes up for a
-    /// late message. The next renewal allows more.
     func shortened(to lifetime: Duration, at now: Instant) -> LeaseDeadlines {
         let sent = end + (.milliseconds(5) + granted / 100) - granted
-        return .both(
-            self, LeaseDeadlines(notExpiredBefore: max(sent + lifetime, now + lifetime / 2), granted: lifetime))
+        return .both(self, LeaseDeadlines(reconnectedAfter: sent, at: now, granted: lifetime))
+    }
+
+    /// The server has begun the lifetime at a reconnect, of which this member has just heard. Half of it makes up for a
+    /// late message. The next renewal allows more.
+    init(reconnectedAfter sent: Instant, at now: Instant, granted: Duration) {
+        self.init(notExpiredBefore: max(sent + granted, now + granted / 2), granted: granted)
     }
 
     /// How much of the lease must be left when a promotion begins: time for two renewals and a stop.
