@@ -169,6 +169,7 @@ extension HAMachine {
     /// Something is on disk, or could not be written.
     private mutating func persisted(_ id: EffectID, _ succeeded: Bool) {
         world.stateDisk.end(id, succeeded: succeeded)
+        world.lineage.endWrite(id, succeeded: succeeded)
         persistedCanvass(id, succeeded)
         if persistedGrant(id, succeeded) { return }
         world.election.candidacy?.persisted(id, succeeded: succeeded)

@@ -76,6 +76,7 @@ public struct HAMachine: Sendable {
         Rule(ask: CutOverRules.steps),
 
         // These need no store, so they precede the rules that wait for it.
+        Rule(ask: Lineage.saving),
         Rule(ask: UnverifiedTimeline.upstream),
         Rule(ask: RecoveryRules.standstill),
         Rule(ask: ReloadRules.reload),

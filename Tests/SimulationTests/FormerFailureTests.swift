@@ -19,6 +19,22 @@ struct FormerFailureTests {
         #expect(violations(.handovers(seed: 36)) == [])
     }
 
+    @Test func `a promotion by hand is on disk before the server is a standby again`() {
+        #expect(violations(.make(seed: 10611)) == [])
+    }
+
+    @Test func `data from a promotion by hand waits for the history of an announced timeline`() {
+        #expect(violations(.make(seed: 13632)) == [])
+    }
+
+    @Test func `a diverged standby leaves a former standby leader that still streams`() {
+        #expect(violations(.make(seed: 19264)) == [])
+    }
+
+    @Test func `a member claims no rewind that it may not begin yet`() {
+        #expect(violations(.make(seed: 19267)) == [])
+    }
+
     @Test func `a marker that is cleared while it is written does not count`() {
         #expect(violations(.make(seed: 3485)) == [])
     }

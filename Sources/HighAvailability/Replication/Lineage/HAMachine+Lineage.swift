@@ -123,6 +123,12 @@ extension HAMachine {
             clearMarker()
         }
         if let marker = world.lineage.revised(by: view.promotions, me: world.me) { mark(marker) }
+        // A promotion of this agent's fails with its write. One by hand has happened.
+        if let marker = world.lineage.marker, marker.origin == .byHand, world.lineage.isSaved == false,
+            world.promotion.phase == .none, !world.stateDisk.hasFailed
+        {
+            mark(marker)
+        }
         guard world.isOnStrayTimeline, let timeline = world.dataTimeline else { return }
         // The leader has this timeline too, and no record of it: Patroni writes none.
         if !world.mayBeTwin, world.sample?.receiver?.status == "streaming", world.leaderTimeline == timeline,
@@ -147,6 +153,16 @@ extension HAMachine {
             view.promotions.records[timeline]?.leader != world.me
         else { return }
         notePromotionByHand(to: timeline)
+    }
+}
+
+extension Lineage {
+    /// The data directory shows a promotion by hand only until it is a standby's again, so the marker goes to disk first.
+    static func saving(_ world: World) -> Verdict? {
+        guard world.lineage.isSaved == nil, world.lineage.marker?.origin == .byHand, world.control?.isPrimary == true,
+            world.stateDisk.trouble(at: world.now) == nil
+        else { return nil }
+        return .wait("rejoin.wait", "recording in state_dir that another program has promoted PostgreSQL")
     }
 }
 

@@ -26,6 +26,8 @@ package struct Lineage: Hashable, Sendable {
     private var names: [Fence: Fence] = [:]
     /// Writes of the marker happen in order, so only this one stays on disk.
     private(set) var lastWrite: EffectID?
+    /// Whether that write has succeeded; nil until it ends.
+    private(set) var isSaved: Bool? = true
 
     package init() {}
 
@@ -45,6 +47,11 @@ package struct Lineage: Hashable, Sendable {
 
     mutating func beginWrite(_ id: EffectID) {
         lastWrite = id
+        isSaved = nil
+    }
+
+    mutating func endWrite(_ id: EffectID, succeeded: Bool) {
+        if id == lastWrite { isSaved = succeeded }
     }
 
     mutating func doubt() {
@@ -179,6 +186,15 @@ package struct Lineage: Hashable, Sendable {
         let theirs = cluster.leaderTimeline ?? timeline
         return theirs == timeline || theirs > timeline && cluster.view.currentTimeline != theirs
     }
+
+    /// Whether this timeline was created by hand, and an agent has announced one with the same number. Only the history of the
+    /// leader's timeline shows whether that promotion has happened.
+    func awaitsHistory(on timeline: Timeline, in cluster: Cluster) -> Bool {
+        guard isStray(timeline, in: cluster), case .term? = cluster.view.promotions.records[timeline]?.origin else {
+            return false
+        }
+        return cluster.leaderTimeline.map { cluster.view.currentTimeline ?? Timeline(1) < $0 } ?? true
+    }
 }
 
 extension World {
@@ -207,9 +223,11 @@ extension World {
     /// A new leader records its timeline within a moment, unless it is a Patroni. A view whose history lacks the leader's
     /// timeline may lack that record too.
     var mayBeTwin: Bool {
-        guard let timeline = dataTimeline, let cluster,
-            now < historyDueAt || cluster.view.currentTimeline ?? Timeline(1) < leaderTimeline ?? Timeline(1)
-        else { return false }
+        guard let timeline = dataTimeline, let cluster else { return false }
+        if lineage.awaitsHistory(on: timeline, in: cluster) { return true }
+        guard now < historyDueAt || cluster.view.currentTimeline ?? Timeline(1) < leaderTimeline ?? Timeline(1) else {
+            return false
+        }
         return lineage.mayBeTwin(on: timeline, in: cluster)
     }
 }
