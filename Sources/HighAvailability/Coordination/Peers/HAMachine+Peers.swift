@@ -61,7 +61,19 @@ extension HAMachine {
         guard let view = world.view else { return nil }
         // The members change with the view only.
         if world.peers.isNews(viewedAt: view.requestedAt) { watch(world.peerAddresses) }
-        return keepLeaderAsked()
+        let deadlines = [keepLeaderAsked(), keepMissedPeersAsked()]
+        return world.earliest(deadlines)
+    }
+
+    /// A member that has missed one question would count as unreachable until it has news, although its heartbeats arrive.
+    private mutating func keepMissedPeersAsked() -> Instant? {
+        let missed = world.peers.missedWithHeartbeats
+        guard let since = missed.values.min() else { return nil }
+        let due = max(since, world.peers.askedAgainAt) + .seconds(5)
+        guard world.now >= due else { return due }
+        world.peers.askedAgain(at: world.now)
+        askPeers(Array(missed.keys))
+        return nil
     }
 
     private mutating func watch(_ wanted: [PeerAddress]) {

@@ -19,6 +19,8 @@ package struct PeerTable: Hashable, Sendable {
     private var viewedAt: Instant?
     /// When a leader that this member does not stream from was last asked for its position.
     private(set) var leaderAskedAt: Instant = .distantPast
+    /// When the members of ``missedWithHeartbeats`` were last asked.
+    private(set) var askedAgainAt: Instant = .distantPast
 
     package init() {}
 
@@ -78,6 +80,15 @@ package struct PeerTable: Hashable, Sendable {
 
     /// The members of which no heartbeat shows that they can be reached.
     var unheard: Set<String> { disconnected.union(late.keys) }
+
+    /// When each member whose heartbeats arrive has failed to answer.
+    var missedWithHeartbeats: [String: Instant] {
+        unreachable.filter { isWatched($0.key) && late[$0.key] == nil && !disconnected.contains($0.key) }
+    }
+
+    mutating func askedAgain(at now: Instant) {
+        askedAgainAt = now
+    }
 
     mutating func notePunctual(_ name: String) {
         late[name] = nil
