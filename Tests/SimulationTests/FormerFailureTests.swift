@@ -35,6 +35,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 19267)) == [])
     }
 
+    @Test(arguments: [411, 1603]) func `a stopping agent does not wait for a successor that cannot lead`(seed: UInt64) {
+        #expect(violations(.lasting(seed: seed)) == [])
+    }
+
     @Test func `a marker that is cleared while it is written does not count`() {
         #expect(violations(.make(seed: 3485)) == [])
     }

@@ -84,6 +84,8 @@ enum StoppingRules {
     static func awaitSuccessor(_ world: World) -> Verdict? {
         let limit = world.succession.handedOverAt + successorLimit
         guard world.now < limit, !world.isLeaderKeyOurs, world.otherPrimary == nil else { return nil }
+        let isHopeless = world.peers.all.allSatisfy { $0.isStalled || $0.tags.isNoFailover }
+        if isHopeless, world.view?.leader == nil { return nil }
         return .wait("stop.successor", "waiting until another member is the primary before exiting", until: limit)
     }
 
