@@ -35,6 +35,18 @@ struct GivingWayStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
+    @Test func `but not for a stopped member on an older timeline`() throws {
+        let (cluster, first, _) = try calmCluster(ttl: .seconds(6))
+        let second = try heir(of: first, in: cluster)
+        cluster.run(for: .seconds(20))
+        let node = try heir(of: second.name, in: cluster)
+        node.postgres.startFailures = 1000
+        cluster.crashPostgres(node)
+        cluster.startHost(cluster[first])
+        cluster.run(for: .seconds(400))
+        #expect(cluster.leader == node.name && cluster.primary == nil, "\(cluster.story())")
+    }
+
     @Test func `a new leader whose standby never finishes starting`() throws {
         let (cluster, leader, _) = try calmCluster(ttl: .seconds(6)) { settings, _ in
             settings.primaryStartTimeout = .seconds(40)

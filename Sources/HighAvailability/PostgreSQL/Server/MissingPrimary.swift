@@ -76,13 +76,18 @@ extension World {
     }
 
     /// A former primary does not start while this member holds the leader key. It may win the election if this member's standby
-    /// does not come up.
+    /// does not come up. One on an older timeline would discard all commits since.
     fileprivate var stoppedSuccessor: String? {
         guard isServerUp ? sample == nil : control?.isStandby == true, !server.mayAcknowledge,
             view?.promotions.restore?.isOpen != true
         else { return nil }
-        return peers.all.filter {
-            [.stopped, .crashed].contains($0.state) && !$0.tags.isNoFailover && !peers.isUnreachable($0.name)
+        let timeline = [view?.currentTimeline, dataTimeline].compactMap(\.self).max() ?? Timeline(1)
+        return peers.all.filter { peer in
+            [.stopped, .crashed].contains(peer.state) && peer.timeline ?? Timeline(0) >= timeline
+                // These objections come from a stopped server, which reports no position.
+                && objections(to: peer).allSatisfy {
+                    $0.isPreference || [.notStandby, .noPosition, .lacksCommits].contains($0)
+                }
         }.map(\.name).min()
     }
 
