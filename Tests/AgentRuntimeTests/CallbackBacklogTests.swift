@@ -105,6 +105,8 @@ struct CallbackBacklogTests {
         var silent = restarted(left)
         #expect(silent.omitClaims(at: Self.now).count == 1)
         #expect(drain(&silent) == ["b"])
+        _ = silent.add(event("c", .onStart, .primary), isWanted: true, at: Self.now)
+        #expect(drain(&silent) == ["cp", "c"])
     }
 
     @Test(arguments: [true, false])

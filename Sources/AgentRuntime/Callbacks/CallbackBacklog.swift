@@ -124,7 +124,9 @@ struct CallbackBacklog: Sendable {
 
     /// Omits the inherited events that say that this member leads, if a later one takes that back.
     mutating func omitClaims(at now: Instant) -> [Omission] {
-        omit(.outdated, at: now) { backlog, index in
+        let hadPromotion = hasPromotion
+        defer { if hadPromotion, !hasPromotion, newest?.action == .onStop { owesPromotion = true } }
+        return omit(.outdated, at: now) { backlog, index in
             backlog.entries[index].isInherited && backlog.entries[index].event.saysLeader
                 && backlog.entries[index...].contains { !$0.event.saysLeader }
         }
