@@ -21,9 +21,9 @@ extension HAMachine {
         case .notPrepared: world.migrations.endPreparing()
 
         case .guardKnows(let fence): world.memory.heard(of: fence)
-        case .guardEnforces(let fence, let quit):
+        case .guardEnforces(let fence, let quit, let kill):
             world.memory.heard(of: fence)
-            world.guardian.inherit(quit: quit)
+            world.guardian.inherit(quit: quit, kill: kill)
         case .guardReady(let isAdopting, let isPaused, let armed, let isPromoting):
             guardReady(isAdopting: isAdopting, isPaused: isPaused, armed: armed, isPromoting: isPromoting)
         case .guardArmed(let fence):
@@ -169,7 +169,7 @@ extension HAMachine {
     /// Something is on disk, or could not be written.
     private mutating func persisted(_ id: EffectID, _ succeeded: Bool) {
         world.stateDisk.end(id, succeeded: succeeded)
-        world.lineage.endWrite(id, succeeded: succeeded)
+        world.lineage.endWrite(id, succeeded: succeeded, at: world.now)
         persistedCanvass(id, succeeded)
         if persistedGrant(id, succeeded) { return }
         world.election.candidacy?.persisted(id, succeeded: succeeded)

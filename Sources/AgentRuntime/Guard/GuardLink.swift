@@ -103,9 +103,10 @@ final class GuardLink: Sendable {
                 }
                 try await tellWatchdog(client)
                 let now = try await client.status()
-                if let term = now.term {
-                    let quit = now.isFrozen ? nil : now.quit
-                    events(quit.map { .guardEnforces(term, until: $0) } ?? .guardKnows(term))
+                if let term = now.term, let quit = now.quit, let kill = now.kill, !now.isFrozen {
+                    events(.guardEnforces(term, quit: quit, kill: kill))
+                } else if let term = now.term {
+                    events(.guardKnows(term))
                 }
                 if let ended = now.endedTerm { events(.guardEnded(ended)) }
                 // A term stays armed while the server is down, but no primary can start in a frozen one.

@@ -262,8 +262,8 @@ public enum Event: Hashable, Sendable {
     case guardReady(isAdopting: Bool, isPaused: Bool = false, armed: Fence? = nil, isPromoting: Bool = false)
     /// The last term that the guard was given. It refuses older ones, also if `state_dir` and the store have lost that one.
     case guardKnows(Fence)
-    /// The same for a term whose deadline can still be changed, with the time at which the guard stops PostgreSQL.
-    case guardEnforces(Fence, until: Instant)
+    /// The same for a term whose deadline can still be changed, with the times of the guard's signals.
+    case guardEnforces(Fence, quit: Instant, kill: Instant)
     /// The guard refused to change what it enforces, and why.
     case postureRefused(GuardPosture, String)
     /// The guard enforces what it was told.

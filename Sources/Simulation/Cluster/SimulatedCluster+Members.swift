@@ -72,9 +72,10 @@ extension SimulatedCluster {
         guard guardian.isUp else { return }
         let armed = guardian.deadlines != nil && (node.postgres.run != nil || !guardian.isFrozen) ? guardian.term : nil
         if let term = guardian.term {
-            let quit = guardian.isFrozen ? nil : guardian.deadlines?.quit
+            let open = guardian.isFrozen ? nil : guardian.deadlines
             deliverInOrder(
-                node, quit.map { .guardEnforces(term, until: $0) } ?? .guardKnows(term), after: .milliseconds(2))
+                node, open.map { .guardEnforces(term, quit: $0.quit, kill: $0.kill) } ?? .guardKnows(term),
+                after: .milliseconds(2))
         }
         if let ended = guardian.endedTerm { deliverInOrder(node, .guardEnded(ended), after: .milliseconds(2)) }
         deliverInOrder(

@@ -12,8 +12,8 @@ package struct GuardState: Hashable, Sendable {
     private var latest: LeaseDeadlines?
     /// An earlier deadline that it has not confirmed yet, or a later one that it was told since.
     private var shortened: LeaseDeadlines?
-    /// When it stops PostgreSQL, according to what an earlier instance has told it.
-    private var inheritedQuit: Instant?
+    /// From its SIGQUIT to its SIGKILL, according to what an earlier instance has told it.
+    private var inherited: ClosedRange<Instant>?
     /// What the session of that instance allows since it was resumed.
     private var resumed: LeaseDeadlines?
     /// The last term that it has ended. It enforces neither this one nor an earlier one again.
@@ -80,8 +80,8 @@ package struct GuardState: Hashable, Sendable {
         armedTerm = fence
     }
 
-    mutating func inherit(quit: Instant) {
-        inheritedQuit = quit
+    mutating func inherit(quit: Instant, kill: Instant) {
+        inherited = min(quit, kill)...kill
     }
 
     mutating func noteResumedSession(_ deadlines: LeaseDeadlines) {
@@ -90,8 +90,11 @@ package struct GuardState: Hashable, Sendable {
 
     /// The deadlines that must replace those of an earlier instance, because the store has shortened its session.
     var correction: LeaseDeadlines? {
-        guard latest == nil, let inheritedQuit, let resumed, resumed.quit < inheritedQuit else { return nil }
-        return resumed
+        guard latest == nil, let inherited, var deadlines = resumed, deadlines.kill < inherited.upperBound else {
+            return nil
+        }
+        deadlines.quit = min(deadlines.quit, inherited.lowerBound)
+        return deadlines
     }
 
     mutating func tell(_ deadlines: LeaseDeadlines, isShorter: Bool) {

@@ -124,8 +124,8 @@ extension HAMachine {
         }
         if let marker = world.lineage.revised(by: view.promotions, me: world.me) { mark(marker) }
         // A promotion of this agent's fails with its write. One by hand has happened.
-        if let marker = world.lineage.marker, marker.origin == .byHand, world.lineage.isSaved == false,
-            world.promotion.phase == .none, !world.stateDisk.hasFailed
+        if let marker = world.lineage.marker, marker.origin == .byHand, let failedAt = world.lineage.writeFailedAt,
+            world.promotion.phase == .none, !world.stateDisk.hasFailed, world.now >= failedAt + world.settings.loopWait
         {
             mark(marker)
         }
@@ -159,7 +159,7 @@ extension HAMachine {
 extension Lineage {
     /// The data directory shows a promotion by hand only until it is a standby's again, so the marker goes to disk first.
     static func saving(_ world: World) -> Verdict? {
-        guard world.lineage.isSaved == nil, world.lineage.marker?.origin == .byHand, world.control?.isPrimary == true,
+        guard world.lineage.isWriting, world.lineage.marker?.origin == .byHand, world.control?.isPrimary == true,
             world.stateDisk.trouble(at: world.now) == nil
         else { return nil }
         return .wait("rejoin.wait", "recording in state_dir that another program has promoted PostgreSQL")

@@ -26,8 +26,9 @@ package struct Lineage: Hashable, Sendable {
     private var names: [Fence: Fence] = [:]
     /// Writes of the marker happen in order, so only this one stays on disk.
     private(set) var lastWrite: EffectID?
-    /// Whether that write has succeeded; nil until it ends.
-    private(set) var isSaved: Bool? = true
+    private(set) var isWriting = false
+    /// When that write failed; nil if it has not.
+    private(set) var writeFailedAt: Instant?
 
     package init() {}
 
@@ -47,11 +48,14 @@ package struct Lineage: Hashable, Sendable {
 
     mutating func beginWrite(_ id: EffectID) {
         lastWrite = id
-        isSaved = nil
+        isWriting = true
+        writeFailedAt = nil
     }
 
-    mutating func endWrite(_ id: EffectID, succeeded: Bool) {
-        if id == lastWrite { isSaved = succeeded }
+    mutating func endWrite(_ id: EffectID, succeeded: Bool, at now: Instant) {
+        guard id == lastWrite else { return }
+        isWriting = false
+        if !succeeded { writeFailedAt = now }
     }
 
     mutating func doubt() {
