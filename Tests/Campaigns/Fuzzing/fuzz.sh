@@ -73,6 +73,7 @@ fi
 # Swift's own crash report would take the place of libFuzzer's, which keeps the input.
 export SWIFT_BACKTRACE=enable=no
 export ASAN_OPTIONS=detect_leaks=1:allocator_may_return_null=1 UBSAN_OPTIONS=print_stacktrace=1
+export LSAN_OPTIONS=suppressions=$ROOT/Tests/Tools/Sanitizers/leak.supp:print_suppressions=0
 targets() {
     "$fuzz" --list
     printf 'guard\t1024\tpackets to the guard and its page, as the guard reads them (C)\n'

@@ -96,7 +96,11 @@ enum start_result process_start(
 
 void process_signal_all(int number) {
     if (number == SIGQUIT) quit_sent = true;
-    if (number == SIGKILL) kill_sent = true;
+}
+
+bool process_kill_all(bool is_first) {
+    kill_sent = true;
+    return !is_first;
 }
 
 int process_signal_postmaster(int number) {

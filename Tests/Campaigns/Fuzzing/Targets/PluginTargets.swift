@@ -43,7 +43,8 @@ extension FuzzTarget {
         let (options, complaints) = CommandOptions.read(node, path: "p", tool: "initdb", forbidden: ["pgdata"])
         for complaint in complaints { try check(complaint) }
         try require(
-            !options.arguments.contains { $0.hasPrefix("--pgdata") }, "a forbidden option: \(options.arguments)")
+            !options.arguments.contains { $0 == "--pgdata" || $0.hasPrefix("--pgdata=") },
+            "a forbidden option: \(options.arguments)")
     }
 
     /// ZooKeeper's section, its servers' words, saved sessions.
