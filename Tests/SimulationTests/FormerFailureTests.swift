@@ -39,6 +39,10 @@ struct FormerFailureTests {
         #expect(violations(.lasting(seed: seed)) == [])
     }
 
+    @Test func `a candidate that knows no key sync does not lead past a new one`() {
+        #expect(violations(.handovers(seed: 492)) == [])
+    }
+
     @Test func `a marker that is cleared while it is written does not count`() {
         #expect(violations(.make(seed: 3485)) == [])
     }

@@ -111,6 +111,9 @@ extension Claim {
         change.writes.removeAll { if case .putSync = $0 { true } else { false } }
         if isAlone || view.syncVersion != nil {
             change.add(.putSync(isAlone ? SyncState(leader: world.me) : view.sync), if: .syncVersion(view.syncVersion))
+        } else if world.isSynchronous {
+            // The leader's first write of that key may have arrived late.
+            change.conditions.append(.syncVersion(nil))
         }
         if let marker {
             let former = isAlone ? view.sync : nil
