@@ -35,10 +35,6 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 19267)) == [])
     }
 
-    @Test(arguments: [411, 1603]) func `a stopping agent does not wait for a successor that cannot lead`(seed: UInt64) {
-        #expect(violations(.lasting(seed: seed)) == [])
-    }
-
     @Test func `a candidate that knows no key sync does not lead past a new one`() {
         #expect(violations(.handovers(seed: 492)) == [])
     }

@@ -12,8 +12,6 @@ enum StoppingRules {
     static let killingLimit: Duration = .seconds(10)
     /// How long the successor has to become the primary.
     static let successorLimit: Duration = .seconds(10)
-    /// How long a successor that may be unable to lead has to take the leader key.
-    static let claimLimit: Duration = .seconds(2)
 
     static func stopping(_ world: World) -> Verdict? {
         guard world.stopping.isAsked else { return nil }
@@ -84,9 +82,7 @@ enum StoppingRules {
 
     /// In a reboot, a server of the store on this host stops next, and the successor would have to wait for the store's election.
     static func awaitSuccessor(_ world: World) -> Verdict? {
-        let isDoubtful =
-            world.view?.leader == nil && world.peers.all.allSatisfy { $0.isStalled || $0.tags.isNoFailover }
-        let limit = world.succession.handedOverAt + (isDoubtful ? claimLimit : successorLimit)
+        let limit = world.succession.handedOverAt + successorLimit
         guard world.now < limit, !world.isLeaderKeyOurs, world.otherPrimary == nil else { return nil }
         return .wait("stop.successor", "waiting until another member is the primary before exiting", until: limit)
     }

@@ -268,9 +268,17 @@ extension SimulatedCluster {
     }
 
     /// An agent that is asked to stop must exit soon, even without the store and the other members.
-    private func watchEnd(of node: SimulatedMember, _ instance: Int, limit: Int, undisturbed: Int = 0) {
+    ///
+    /// - Parameter forSuccessor: the seconds that it may wait besides for the next primary, as the manual says.
+    private func watchEnd(
+        of node: SimulatedMember, _ instance: Int, limit: Int, undisturbed: Int = 0, forSuccessor: Int = 10
+    ) {
         after(.seconds(1)) { [unowned self, unowned node] in
             guard node.machine != nil, node.instance == instance else { return }
+            if node.machine?.lastVerdict?.rule == "stop.successor", forSuccessor > 0 {
+                return self.watchEnd(
+                    of: node, instance, limit: limit, undisturbed: undisturbed, forSuccessor: forSuccessor - 1)
+            }
             // The agent may wait for a cut-over that is in progress. The lease limits that time.
             let isDisturbed =
                 node.isFrozen || node.isGuardFrozen || node.isServerFrozen || node.isHostPaused || node.job != nil
@@ -279,7 +287,9 @@ extension SimulatedCluster {
                 self.complain("\(node.name): still running \(undisturbed) s after it was asked to stop")
                 return
             }
-            self.watchEnd(of: node, instance, limit: limit, undisturbed: isDisturbed ? 0 : undisturbed + 1)
+            self.watchEnd(
+                of: node, instance, limit: limit, undisturbed: isDisturbed ? 0 : undisturbed + 1,
+                forSuccessor: forSuccessor)
         }
     }
 
