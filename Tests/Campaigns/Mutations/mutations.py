@@ -1100,7 +1100,7 @@ MUTATIONS = [
     ("vote-with-former-timeline", "HighAvailability/Leadership/Election/VotingRules.swift",
      "unprovenTimelineEnd == nil", "@ || unprovenTimelineEnd == nil",
      "a standby whose control file names the former timeline votes for a member with less WAL",
-     Found("schedules --only 'a power cut follows'", by="lost in synchronous mode", at=0)),
+     Found("schedules --only 'a power cut follows'", by="lost in synchronous mode", at=3)),
     ("backup-outlives-the-store", BACKUPDUTY,
      "isWithdrawn || !isConfirmed ||", "isWithdrawn || !@ && !isConfirmed ||",
      "a member that has lost the store lets its backup command run on",
