@@ -12,7 +12,9 @@ import Testing
     private func files(in folders: [String], ending: String) throws -> [URL] {
         try folders.flatMap { name in
             let folder = Self.root.appending(path: name)
-            return try FileManager.default.subpathsOfDirectory(atPath: folder.path).filter { $0.hasSuffix(ending) }
+            return try FileManager.default.subpathsOfDirectory(atPath: folder.path)
+                // The fuzzers and the example plugins have builds of their own, with other projects' files.
+                .filter { $0.hasSuffix(ending) && !$0.contains(".build/") }
                 .map { folder.appending(path: $0) }
         }
     }
