@@ -35,6 +35,21 @@ struct GivingWayStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
+    @Test func `also if that primary returns under another name`() throws {
+        let (cluster, first, _) = try calmCluster(2, ttl: .seconds(6))
+        let former = try heir(of: first, in: cluster)
+        cluster.startHost(cluster[first])
+        try #require(cluster.run(until: { $0.isHealthy(2) }, within: .seconds(60)) != nil)
+        let node = try heir(of: former.name, in: cluster)
+        node.postgres.startFailures = 1000
+        cluster.crashPostgres(node)
+        former.name = "renamed"
+        cluster.members[former.name] = former
+        cluster.startHost(former)
+        #expect(cluster.run(until: { $0.primary == "renamed" }, within: .seconds(400)) != nil, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+    }
+
     @Test func `but not for a stopped member on an older timeline`() throws {
         let (cluster, first, _) = try calmCluster(ttl: .seconds(6))
         let second = try heir(of: first, in: cluster)

@@ -36,6 +36,13 @@ extension World {
         (view.status?.roster ?? memory.members.roster).updated(
             members: view.members, lastSeen: memory.members.lastSeen, removing: pendingRemovals.map(\.name), at: wall)
     }
+
+    /// Whether no member has this name now, although none with it is missing or was removed. A rename does that.
+    func isFormerName(_ name: String) -> Bool {
+        let roster = memory.members.roster
+        guard let view, view.member(name) == nil, !roster.entries.isEmpty else { return false }
+        return !roster.removed.contains(name) && !roster.missing(among: view.members).contains { $0.name == name }
+    }
 }
 
 /// An operator removes a missing member. The leader's regular write of the key `status` carries the change, so that no two
