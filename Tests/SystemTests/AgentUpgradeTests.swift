@@ -9,6 +9,7 @@ struct InstalledPrograms {
     let cluster: TestCluster
     var directory: String { "\(cluster.directory)/bin" }
     private static let names = ["matriarch", "matriarch-guard"]
+    static let slowWrite = "would hang at its start"
 
     /// Installs copies of the programs of a release.
     init(_ cluster: TestCluster, release: String) throws {
@@ -45,7 +46,15 @@ struct InstalledPrograms {
 
     /// Runs `matriarch upgrade agent`, and checks its exit status and output.
     func upgrade(_ member: TestCluster.Member, _ options: String..., status: Int32 = 0, prints text: String) throws {
-        let result = try cluster.matriarchWithoutURL(["upgrade", "agent", member.configuration] + options, within: 120)
+        func run() throws -> CommandResult {
+            try cluster.matriarchWithoutURL(["upgrade", "agent", member.configuration] + options, within: 120)
+        }
+        var result = try run()
+        // A busy machine can delay the test write like a disk that hangs. The command then asks to be repeated.
+        let deadline = clockNow() + 120
+        while text != Self.slowWrite, result.output.contains(Self.slowWrite), clockNow() < deadline {
+            result = try run()
+        }
         try check(result.status == status && result.output.contains(text), "status \(result.status): \(result.output)")
     }
 }
@@ -165,7 +174,7 @@ struct InstalledPrograms {
             let disk = try cluster.loopDisk(of: lender)
             try disk.freeze()
             defer { disk.thaw() }
-            try programs.upgrade(member, status: 1, prints: "a new agent would hang at its start")
+            try programs.upgrade(member, status: 1, prints: InstalledPrograms.slowWrite)
             try check(try leads(), "\(member.name) no longer leads")
 
             disk.thaw()

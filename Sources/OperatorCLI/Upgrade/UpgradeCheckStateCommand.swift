@@ -32,8 +32,8 @@ struct UpgradeCheckStateCommand: AsyncParsableCommand {
         let command = PluginCommand("/proc/\(getpid())/exe", ["upgrade", "check-state", "--", directory])
         guard let (end, output) = await withDeadline(limit, { await ChildProcess.runCollecting(command) }) else {
             throw CommandFailure(
-                "the disk of state_dir \(directory) has not completed a write within \(limit.components.seconds) s, so a "
-                    + "new agent would hang at its start: repair the disk, and repeat this command")
+                "a test write to state_dir \(directory) has not ended within \(limit.components.seconds) s, so a new agent "
+                    + "would hang at its start: check the disk and the load of this host, and repeat this command")
         }
         if end.isSuccess { return }
         throw CommandFailure(
