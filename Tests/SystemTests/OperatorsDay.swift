@@ -51,15 +51,38 @@ final class OperatorsDay {
         says promise: String, within seconds: Double = 20, _ hasHappened: () throws -> Bool
     ) {
         perform(name, "\(tool.rawValue) \(command)", status, promise, within: seconds, hasHappened) {
-            let result = try CommandResult.run(
-                [programs[tool] ?? ""] + command.split(separator: " ").map(String.init),
-                account: cluster.environment.account, directory: cluster.directory, within: patience(60),
-                environment: [
-                    "HOME": cluster.directory, "PATRONICTL_CONFIG_FILE": one.configuration, "PGUSER": "postgres",
-                    "PGPASSWORD": cluster.password,
-                ], input: input)
-            return (result.status, result.output)
+            try run(tool, command, input: input)
         }
+    }
+
+    /// A command of `matriarch` that is scheduled a few seconds ahead. On a busy machine that time can pass before the
+    /// command arrives, and the operator then names a later one.
+    ///
+    /// - Parameter hasHappened: gets the time that was accepted.
+    func schedule(_ name: String, _ command: String, says promise: String, _ hasHappened: (WallTime) throws -> Bool) {
+        var time = wallNow()
+        perform(name, "matriarch \(command) --scheduled", 0, promise, within: 60, { try hasHappened(time) }) {
+            var lead = 4
+            while true {
+                time = wallNow() + .seconds(lead)
+                let result = try run(.matriarch, "\(command) --scheduled \(time.iso8601(fractionDigits: 0)) --force")
+                // The fraction of a second is left out.
+                let wasTooLate = result.text.contains("in the past") && wallNow() + .seconds(1) >= time
+                if !wasTooLate || lead == 32 { return result }
+                lead *= 2
+            }
+        }
+    }
+
+    private func run(_ tool: Tool, _ command: String, input: String? = nil) throws -> (status: Int32, text: String) {
+        let result = try CommandResult.run(
+            [programs[tool] ?? ""] + command.split(separator: " ").map(String.init),
+            account: cluster.environment.account, directory: cluster.directory, within: patience(60),
+            environment: [
+                "HOME": cluster.directory, "PATRONICTL_CONFIG_FILE": one.configuration, "PGUSER": "postgres",
+                "PGPASSWORD": cluster.password,
+            ], input: input)
+        return (result.status, result.output)
     }
 
     /// A script's request to the agent on its own host.

@@ -123,19 +123,12 @@ extension OperatorsDay {
         ) {
             try isRestarted(one, two, three)
         }
-        func soon() -> WallTime { wallNow() + .seconds(4) }
-        act(
-            "a restart at a set time", .matriarch,
-            "restart demo \(three.name) --scheduled \(soon().iso8601(fractionDigits: 0)) --force", says: "scheduled at"
-        ) {
+        schedule("a restart at a set time", "restart demo \(three.name)", says: "scheduled at") { _ in
             try isRestarted(three)
         }
-        let time = soon()
-        act(
-            "a restart whose condition is not met", .matriarch,
-            "restart demo \(three.name) --pg-version 13.0 --scheduled \(time.iso8601(fractionDigits: 0)) --force",
-            says: "scheduled at"
-        ) {
+        schedule(
+            "a restart whose condition is not met", "restart demo \(three.name) --pg-version 13.0", says: "scheduled at"
+        ) { time in
             try wallNow() > time + .seconds(1) && isRestarted()
         }
         // Without --force, which would replace one that is left over. The condition counts when the time has come.
@@ -212,12 +205,9 @@ extension OperatorsDay {
         act("it is cancelled", .matriarch, "flush demo switchover", says: "scheduled switchover deleted") {
             try scheduled() == nil
         }
-        let soon = wallNow() + .seconds(4)
-        act(
-            "a switchover at a set time", .matriarch,
-            "switchover demo --candidate \(two.name) --scheduled \(soon.iso8601(fractionDigits: 0)) --force",
-            says: "Switchover scheduled"
-        ) {
+        schedule(
+            "a switchover at a set time", "switchover demo --candidate \(two.name)", says: "Switchover scheduled"
+        ) { _ in
             try isLeading(two)
         }
         act(

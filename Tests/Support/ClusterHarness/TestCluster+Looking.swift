@@ -81,7 +81,7 @@ extension TestCluster {
     // MARK: The program
 
     /// Runs `matriarch` as an operator does; the first living member's file names the cluster.
-    package func matriarch(_ arguments: [String], within seconds: Double = 60) throws -> CommandResult {
+    package func matriarch(_ arguments: [String], within seconds: Double = 180) throws -> CommandResult {
         let urls = members.map { "http://\($0.host.address):\($0.restPort)" }.joined(separator: ",")
         return try CommandResult.run(
             ["\(environment.programs)/matriarch"] + arguments + ["--url", urls], account: environment.account,

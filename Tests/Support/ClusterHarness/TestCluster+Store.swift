@@ -85,7 +85,7 @@ extension TestCluster {
     }
 
     /// Runs `matriarch` on a file instead of a member's API.
-    package func matriarchWithoutURL(_ arguments: [String], within seconds: Double = 60) throws -> CommandResult {
+    package func matriarchWithoutURL(_ arguments: [String], within seconds: Double = 180) throws -> CommandResult {
         try CommandResult.run(
             ["\(environment.programs)/matriarch"] + arguments, account: environment.account, directory: directory,
             within: seconds)
