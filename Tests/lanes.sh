@@ -5,14 +5,15 @@
 # Most tests wait for servers, so several parts run side by side. A part is a process with its own ports and directories:
 # a suite of tests, or a command. Each lane takes the next part from a queue. Parts that only compute have their own queue
 # and the lowest priority. Suites with `RealTime` in their name measure durations, and run last, with nothing beside them.
+# So does the short list of faults, whose lease of 4 s expires on an overloaded machine.
 
 # The system tests of the short selection. Each takes about a quarter of a minute of processor time for each cluster.
 SHORT_SYSTEM='Cluster|Diverged|Harness|InPlaceRestore|Stop|Switchover|Synchronous|VanishedData|Watchdog'
 # The other parts that only the long selection runs.
 LONG='faults|plugins-build|version-17|demo-zookeeper|.*\.(Range|Takeover)Tests|.*\.ClusterTests/(bootstrap|freezeEnsembleLeader|switchover)'
-LONG+='|StoreTests\..*(ZooKeeper(EncryptionConformance|RollingTests|LifetimeTests)|EtcdEnsembleConformance|Consul(Cluster|Reload)Tests)'
+LONG+='|StoreTests\..*(ZooKeeper(EncryptionConformance|RollingTests|LifetimeRealTimeTests)|EtcdEnsembleConformance|Consul(Cluster|Reload)Tests)'
 # The parts that take longest begin first.
-FIRST='faults|version-17|killEverything|StoreTests\.(Consul(Cluster|Failure)|Etcd(Proof|Security))Tests|SystemTests\.(Archive|BackupTool'
+FIRST='few-faults|version-17|killEverything|StoreTests\.(Consul(Cluster|Failure)|Etcd(Proof|Security))Tests|SystemTests\.(Archive|BackupTool'
 FIRST+='|Blocker|Copy|Diverged|InPlaceRestore|Migration|OperatorsDay|Patroni|Patronictl|RecoveryProof|Synchronous|WALArchive)Tests'
 # The modules that are one part each, because they have a hundred small suites.
 WHOLE='HighAvailabilityTests|ClusterModelTests'
@@ -49,7 +50,7 @@ run_part() {
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;
     demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
     # What PostgreSQL 15 does not have.
-    version-17) bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests|ownFailoverSlot' ;;
+    version-17) MATRIARCH_LANES=1 bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests|ownFailoverSlot' ;;
     tenant-3.9) (use_zookeeper_39 "$stage/$1" && suite StoreTests.ZooKeeperTenantTests) ;;
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
     lint) bash "$ROOT/Tests/Tools/Lint/lint.sh" ;;
@@ -132,7 +133,7 @@ run_in_lanes() {
         kind=short
         if [[ $name =~ ^($LONG)$ || ($name == SystemTests.* && ! $name =~ \.($SHORT_SYSTEM)Tests) ]]; then kind=long; fi
         [[ $1 == @(all|"$kind") && "$1 $name" != 'all few-faults' ]] || continue
-        if [[ $name == *RealTime* ]]; then
+        if [[ $name == @(*RealTime*|faults) ]]; then
             alone+=("$name")
         elif [[ " ${COMPUTING[*]} lint manual format seeds planted-fit plugins-build " == *" ${name%%.*} "* ]]; then
             computing+=("$name")
@@ -142,7 +143,10 @@ run_in_lanes() {
             waiting+=("$name")
         fi
     done
-    lane_count=${MATRIARCH_LANES:-$(($(nproc) < 4 ? 3 * $(nproc) : 12))}
+    # Nearly every part of the long selection has a cluster, so fewer of them fill the processors.
+    lane_count=$(nproc)
+    if [[ $1 == long ]]; then lane_count=$((2 * lane_count)); else lane_count=$((3 * lane_count)); fi
+    lane_count=${MATRIARCH_LANES:-$((lane_count < 12 ? lane_count : 12))}
     for ((; lane_count > 0; lane_count--)); do lane normal "${early[@]}" "${waiting[@]}"; done
     for ((lane_count = $(nproc); lane_count > 0; lane_count--)); do lane idle "${computing[@]}"; done
     follow_lanes

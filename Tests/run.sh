@@ -57,7 +57,7 @@
 # Environment: MATRIARCH_ROUNDS=N rounds of each fault (default 1); MATRIARCH_STORES=one for system tests as in `short`,
 # or the one store for them (zooKeeper); MATRIARCH_PG_BIN the directory with PostgreSQL's programs;
 # MATRIARCH_BIN a directory with another build of the agent and its guard to test;
-# MATRIARCH_LANES how many parts run side by side (three for each processor, at most 12);
+# MATRIARCH_LANES how many parts run side by side (three for each processor, or two with `long`; at most 12);
 # MATRIARCH_OVERLOAD_SECONDS how long the fault steady-overload lasts (600);
 # MATRIARCH_KEEP=1 keeps the directories of the system tests; MATRIARCH_ACCOUNT the account that runs PostgreSQL when this
 # runs as root (made if missing); MATRIARCH_PG_BIN_NEW the programs of a newer PostgreSQL. The test of `matriarch upgrade`

@@ -9,8 +9,9 @@
     @testable import ZooKeeperStore
 
     extension ZooKeeperInTurn {
-        /// What administrators change while a member leads: the servers' ticks, the `ttl`.
-        @Suite(.serialized) struct ZooKeeperLifetimeTests {
+        /// What administrators change while a member leads: the servers' ticks, the `ttl`. The lease runs down while a
+        /// server starts, so these tests need an idle machine.
+        @Suite(.serialized) struct ZooKeeperLifetimeRealTimeTests {
             private func commit(
                 _ store: any CoordinationStore, if compares: [StoreCompare] = [], _ writes: StoreWrite...
             ) async -> CommitOutcome {
