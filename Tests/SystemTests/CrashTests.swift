@@ -57,8 +57,12 @@ import Testing
             try cluster.start(new)
             let began = wallNow()
             try cluster.start(old)
+            try waitUntil("the member key makes it wait", within: 120, every: 0.5) {
+                try cluster.explain(since: began).contains { $0.rule == "rejoin.waitCheckpoint" }
+            }
             try waitUntil("the first attempt ends", within: 120, every: 0.5) {
-                try cluster.explain(since: began).contains {
+                try Self.claimCheckpoint(of: new, in: cluster)
+                return try cluster.explain(since: began).contains {
                     ["job.done", "job.failed"].contains($0.rule) && $0.text.contains("rewind")
                 }
             }
@@ -68,6 +72,23 @@ import Testing
                 try !cluster.explain(since: began).contains { $0.rule == "rejoin.clone" }, "the member was copied")
             try cluster.audit()
         }
+    }
+
+    /// Makes the member key say that the checkpoint has completed, as it does in the first moment after a promotion.
+    private static func claimCheckpoint(of member: TestCluster.Member, in cluster: TestCluster) throws {
+        let statements = """
+            begin immediate;
+            update meta set revision = revision + 1;
+            update entries set version = version + 1, modified = (select revision from meta),
+                value = cast(json_remove(cast(value as text), '$.checkpoint_after_promote') as blob)
+                where key like '%members/\(member.name)';
+            commit;
+            """
+        let script = "import sqlite3, sys; sqlite3.connect('store.db', timeout=30).executescript(sys.argv[1])"
+        let result = try CommandResult.run(
+            ["/usr/bin/python3", "-c", script, statements], account: cluster.environment.account,
+            directory: cluster.directory)
+        try check(result.status == 0, result.output)
     }
 
     @Test(.timeLimit(.minutes(30)))
