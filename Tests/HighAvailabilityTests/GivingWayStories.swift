@@ -62,7 +62,9 @@ struct GivingWayStories {
         #expect(cluster.leader == node.name && cluster.primary == nil, "\(cluster.story())")
     }
 
-    @Test func `nor for a stopped standby, which may lack commits`() throws {
+    /// - Parameter isRenamed: the former primary returns under another name, and may not be promoted.
+    @Test(arguments: [false, true])
+    func `nor for a stopped standby, which may lack commits`(isRenamed: Bool) throws {
         let (cluster, first, _) = try calmCluster(ttl: .seconds(6))
         let leader = try heir(of: first, in: cluster).name
         let stale = cluster[first]
@@ -74,6 +76,13 @@ struct GivingWayStories {
         let node = try heir(of: leader, in: cluster)
         node.postgres.startFailures = 1000
         cluster.crashPostgres(node)
+        if isRenamed {
+            let former = cluster[leader]
+            former.name = "renamed"
+            former.settings.tags = Tags(["nofailover": true])
+            cluster.members[former.name] = former
+            cluster.startHost(former)
+        }
         // Between two attempts to start it.
         for _ in 1...80 {
             cluster.run(for: .seconds(5))

@@ -42,9 +42,9 @@ extension World {
     /// The name that a member of the past has now: the one at its address.
     func presentName(of name: String) -> String {
         let recorded = memory.unfenced.flatMap { $0.name == name ? $0.leader.apiURL : nil }
-        guard view?.member(name) == nil, let url = recorded ?? memory.lastLedView?.member(name)?.apiURL else {
-            return name
-        }
+        guard view?.member(name) == nil,
+            let url = recorded ?? memory.lastLedView?.member(name)?.apiURL ?? memory.members.promotedAddresses[name]
+        else { return name }
         return identity.apiURL == url ? me : view?.members.first { $0.apiURL == url }?.name ?? name
     }
 

@@ -7,6 +7,8 @@ struct RosterMemory: Hashable, Sendable {
     /// When each member's key was last in the store.
     private(set) var lastSeen: [String: WallTime] = [:]
     private var present: [String] = []
+    /// The last address of each member that the store records as promoted. The roster forgets a name after a rename.
+    private(set) var promotedAddresses: [String: String] = [:]
     /// How many removals this agent has committed. ZooKeeper does not notify about the key `status`, so the other members
     /// read the store when this number changes.
     private(set) var removals: Int64 = 0
@@ -18,6 +20,11 @@ struct RosterMemory: Hashable, Sendable {
         // A key counts as present until the first view without it, because a healthy cluster is seldom read.
         for name in present + names { lastSeen[name] = now }
         present = names
+        let promoted = Set(view.promotions.records.values.map(\.leader))
+        promotedAddresses = promoted.reduce(into: [:]) { addresses, name in
+            addresses[name] =
+                view.member(name)?.apiURL ?? roster.entries.first { $0.name == name }?.apiURL ?? promotedAddresses[name]
+        }
     }
 
     mutating func noteRemoval() {
@@ -35,13 +42,6 @@ extension World {
     func describedRoster(_ view: ClusterView) -> Roster {
         (view.status?.roster ?? memory.members.roster).updated(
             members: view.members, lastSeen: memory.members.lastSeen, removing: pendingRemovals.map(\.name), at: wall)
-    }
-
-    /// Whether no member has this name now, although none with it is missing or was removed. A rename does that.
-    func isFormerName(_ name: String) -> Bool {
-        let roster = memory.members.roster
-        guard let view, view.member(name) == nil, !roster.entries.isEmpty else { return false }
-        return !roster.removed.contains(name) && !roster.missing(among: view.members).contains { $0.name == name }
     }
 }
 

@@ -77,7 +77,7 @@ extension World {
 
     /// A former primary does not start while this member holds the leader key. It may win the election if this member's standby
     /// does not come up. One on an older timeline would discard all commits since. A stopped standby may lack commits too, so
-    /// only the timeline's primary counts if the store has its present name.
+    /// only the timeline's primary counts if the store names it.
     fileprivate var stoppedSuccessor: String? {
         guard isServerUp ? sample == nil : control?.isStandby == true, !server.mayAcknowledge,
             view?.promotions.restore?.isOpen != true
@@ -85,7 +85,7 @@ extension World {
         // After a crash, `pg_control` may not show a timeline that this standby has streamed.
         let streamed = lineage.marker.flatMap { isStreamed($0) ? $0.timeline : nil }
         let timeline = [view?.currentTimeline, dataTimeline, streamed].compactMap(\.self).max() ?? Timeline(1)
-        let primary = (view?.promotions.records[timeline]?.leader).flatMap { isFormerName($0) ? nil : $0 }
+        let primary = view?.promotions.records[timeline].map { presentName(of: $0.leader) }
         return peers.all.filter { peer in
             [.stopped, .crashed].contains(peer.state) && peer.timeline ?? Timeline(0) >= timeline
                 && (primary == nil || primary == peer.name)
