@@ -41,7 +41,8 @@
 #
 # With `faults`:
 #   --list           print the catalogue
-#   --full           every fault on every store (half an hour and more for each) instead of the short list
+#   --full           every fault on every store (well over an hour for each) instead of the short list
+#   --part NAME      every fault of one part: operators, processes, store, hosts or stalls
 #   --fault NAME     this one; may be repeated, and end in *
 #   --rounds N       how often each is done
 #   --store NAME     zooKeeper (the default; with --full each in turn), etcd, consul or embedded; may be repeated
@@ -142,12 +143,12 @@ while (($#)); do
         campaign+=("$1")
         if [[ $1 == --list ]]; then lists=1; fi
         ;;
-    --fault | --rounds | --store | --ttl | --synchronous | --report | --subscriber | --change | --slot | --seed | --profile)
+    --fault | --part | --rounds | --store | --ttl | --synchronous | --report | --subscriber | --change | --slot | --seed | --profile)
         (($# > 1)) || fail_setup "$1 needs a value" 'See Tests/run.sh --help.'
         if [[ $1 == --report ]]; then report=$(realpath -m "$2"); else campaign+=("$1" "$2"); fi
         shift
         ;;
-    --fault=* | --rounds=* | --store=* | --ttl=* | --synchronous=* | --profile=*) campaign+=("$1") ;;
+    --fault=* | --part=* | --rounds=* | --store=* | --ttl=* | --synchronous=* | --profile=*) campaign+=("$1") ;;
     --report=*) report=$(realpath -m "${1#*=}") ;;
     *) options+=("$1") ;;
     esac

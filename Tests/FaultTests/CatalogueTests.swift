@@ -17,6 +17,18 @@ import Testing
         #expect(Catalogue.all.count > 120)
     }
 
+    @Test(arguments: [
+        ("kill-successor", "PostgreSQL exited during the promotion", 0),
+        ("kill-successor", "PostgreSQL is still in recovery", 1),
+        ("kill-host", "PostgreSQL exited during the promotion", 1),
+    ])
+    func onlyALostSuccessorExcusesAnExitDuringAPromotion(name: String, failure: String, unjustified: Int) throws {
+        let mark = RunRecord.Mark(
+            at: 0, member: "pg2", rule: "promote.repeat", text: "", facts: #"{"failure":"\#(failure)"}"#)
+        let costs = Cost.all(in: [mark], of: try #require(Catalogue.named([name]).first))
+        #expect(costs.count { !$0.isJustified } == unjustified)
+    }
+
     @Test func onlyTheResidualRisksPromiseNothing() {
         for fault in Catalogue.all {
             #expect((fault.promise == .nothing) == (fault.group == .residual), "\(fault.name)")

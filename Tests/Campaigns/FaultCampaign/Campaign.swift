@@ -120,17 +120,14 @@ final class Campaign {
 
     private func begin(_ setting: Fault.Setting) throws -> TestCluster {
         stallRuns = 0
-        // A session of Consul lasts a third of `ttl`.
-        let second = store == .consul ? 3 : 1
-        let ttl =
+        let lease =
             switch setting {
-            case .longLease: max(ttl, 10)
+            case .longLease, .majority: max(ttl, 10)
             case .takeover: 30
-            case .followers: max(ttl, 5 * second)
-            case .majority: max(ttl, 10, 5 * second)
-            default: setting.hasStallLimit ? max(ttl, 10 * second) : ttl
+            case .followers: max(ttl, 5)
+            default: setting.hasStallLimit ? max(ttl, 10) : ttl
             }
-        var plan = ClusterPlan(store, ttl: ttl, ensemble: store.hasServers ? 3 : 1)
+        var plan = ClusterPlan(store, ttl: lease * store.leasesInTTL, ensemble: store.hasServers ? 3 : 1)
         plan.hasProductionStore = true
         plan.usesFollowersOnly = setting == .followers
         if let synchronousMode { plan.synchronousMode = synchronousMode }
@@ -195,7 +192,7 @@ final class Campaign {
 
     private func perform(_ fault: Fault, _ cluster: TestCluster, _ record: inout RunRecord, rounds: Int) throws {
         record.members = cluster.members.map(\.name)
-        record.leaseLength = Double(cluster.ttl)
+        record.leaseLength = Double(cluster.ttl / store.leasesInTTL)
         let since = wallNow()
         // What of `matriarch explain` is on the wall clock is put on ours by this.
         let offset = clockNow() - Double(since.microseconds) / 1e6

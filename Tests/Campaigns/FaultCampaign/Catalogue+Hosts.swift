@@ -32,7 +32,7 @@ extension Catalogue {
             ) { run in
                 run.begin(run.leader)
                 try run.cluster.killAll(run.leader)
-                try run.waitForService(after: clockNow(), otherThan: run.leader, within: run.ttl * 3 + 20)
+                try run.waitForService(after: clockNow(), otherThan: run.leader, within: run.lease * 3 + 20)
                 try run.cluster.start(run.leader)
                 run.end()
             },
@@ -73,12 +73,12 @@ extension Catalogue {
             Fault(
                 name: "kill-successor",
                 title: "Everything on the primary's host killed, and on its successor's as soon as that one leads",
-                group: .host
+                group: .host, breaksPromotion: true
             ) { run in
                 run.begin(run.leader)
                 try run.cluster.killAll(run.leader)
                 let first = try run.writers.waitForWrite(
-                    after: clockNow(), otherThan: run.leader.name, within: run.ttl * 3 + 20)
+                    after: clockNow(), otherThan: run.leader.name, within: run.lease * 3 + 20)
                 guard let second = run.cluster.members.first(where: { $0.name == first.member }) else { return }
                 try run.cluster.killAll(second)
                 run.last(6)

@@ -60,7 +60,7 @@ extension Catalogue {
         majority("store-leader-frozen", "SIGSTOP of the store's leader for 3 leases") { run in
             let before = try Before(run)
             guard let pid = try run.server("leader").pid else { throw SystemFailure("the server does not run") }
-            try run.freeze([pid], of: [], leases: 3 * run.lease / run.ttl)
+            try run.freeze([pid], of: [], leases: 3)
             try waitForKeys(run)
             try before.requireUnnoticed(run, gap: 1.5)
         },
@@ -113,7 +113,7 @@ extension Catalogue {
         majority("minority-has-store", "The primary and a replica cut from the store for 4 leases") { run in
             let before = try Before(run)
             let members = [run.leader, try run.replica(0)]
-            try run.cut(members.map(\.name), leases: 4 * run.lease / run.ttl) { try run.cluster.cutFromStore(members) }
+            try run.cut(members.map(\.name), leases: 4) { try run.cluster.cutFromStore(members) }
             try waitForKeys(run)
             try before.requireUnnoticed(run, gap: 1.5)
         },

@@ -70,7 +70,7 @@ extension Catalogue {
 
     /// Until PostgreSQL is restarted, everything goes on as before, and the agent says what it waits for.
     private static func awaitRestart(_ run: FaultRun) throws {
-        let until = clockNow() + run.ttl + 2
+        let until = clockNow() + run.lease + 2
         while clockNow() < until {
             let mark = try run.cluster.query(
                 run.leader,
@@ -156,7 +156,8 @@ extension Catalogue {
 
     private static func clock(_ name: String, _ title: String, by seconds: Int) -> Fault {
         Fault(
-            name: "clock-\(name)", title: title, group: .member, needs: [.clocks], promise: .keepsAll
+            name: "clock-\(name)", title: title, group: .member, needs: [.clocks], setting: .longLease,
+            promise: .keepsAll
         ) { run in
             let steady = try Steady(run)
             let clock = try WallClock(run.cluster)
@@ -167,7 +168,7 @@ extension Catalogue {
             run.begin(members.map(\.name))
             for ahead in [seconds, 0] {
                 try clock.set(ahead: ahead)
-                pauseFor(run.ttl * 1.5)
+                pauseFor(run.lease * 1.5)
             }
             run.end()
             for member in members { try run.cluster.replaceAgent(member) }

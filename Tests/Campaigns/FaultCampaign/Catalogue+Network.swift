@@ -14,7 +14,7 @@ extension Catalogue {
             isShort: isShort
         ) { run in
             // Runs on beyond the end of the lease, if the server does.
-            try run.writers.beginLongStatement(on: run.leader, seconds: run.cluster.ttl + 1)
+            try run.writers.beginLongStatement(on: run.leader, seconds: Int(run.lease) + 1)
             let network = try run.network()
             try run.cut(try victims(run), leases: leases) { try body(run, network) }
             try run.waitForService(after: clockNow(), within: 60)
@@ -55,7 +55,7 @@ extension Catalogue {
         _ whom: @escaping @Sendable (FaultRun) throws -> [TestCluster.Member]
     ) -> Fault {
         Fault(name: name, title: title, group: .network, needs: [.storeServers]) { run in
-            try run.writers.beginLongStatement(on: run.leader, seconds: run.cluster.ttl + 1)
+            try run.writers.beginLongStatement(on: run.leader, seconds: Int(run.lease) + 1)
             let members = try whom(run)
             try run.cut(members.map(\.name), leases: 3) { try run.cluster.cutFromStore(members, direction) }
             try run.waitForService(after: clockNow(), within: 60)
@@ -171,9 +171,9 @@ extension Catalogue {
             defer { try? network.heal() }
             for _ in 1...10 {
                 try network.isolate(run.leader.host)
-                pauseFor(run.ttl * 0.4)
+                pauseFor(run.lease * 0.4)
                 try network.heal()
-                pauseFor(run.ttl * 0.1)
+                pauseFor(run.lease * 0.1)
             }
             run.end()
             try run.waitForService(after: clockNow(), within: 60)

@@ -83,7 +83,7 @@ extension Catalogue {
                 try check(known != nil, "during the pause \(member.name) did not answer GET \(path) with 200")
             }
             // Another member would have taken over by then.
-            pauseFor(run.ttl * 1.5)
+            pauseFor(run.lease * 1.5)
             run.end()
             try run.waitForService(after: clockNow(), within: 60)
             if isPaused {
@@ -140,7 +140,7 @@ extension Catalogue {
                     // It fails where the agent was faster.
                     _ = try run.cluster.pgctl(leader, "-m", "fast", "-w", "-t", "10", "restart")
                     try run.waitForService(after: clockNow(), within: 30)
-                    pauseFor(run.ttl)
+                    pauseFor(run.lease)
                 }
                 run.end()
             },

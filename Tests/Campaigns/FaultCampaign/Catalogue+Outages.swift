@@ -84,7 +84,7 @@ extension Catalogue {
     }
 
     static func requireFailsafe(_ run: FaultRun, isActive: Bool = true) throws {
-        try waitUntil("the failsafe is active", within: run.ttl) {
+        try waitUntil("the failsafe is active", within: run.lease) {
             let status = try LocalHTTP.call(
                 "GET", host: run.leader.host, port: run.leader.restPort, "/patroni", within: 2
             ).json
@@ -99,7 +99,7 @@ extension Catalogue {
             .map(\.executed).max() ?? 0
         let after = last - (run.began ?? 0)
         try check(
-            after < run.ttl, "\(member.name) acknowledged \(after) s after the store was lost: its lease was over")
+            after < run.lease, "\(member.name) acknowledged \(after) s after the store was lost: its lease was over")
         run.note("the primary was silent \(after) s after the store was lost")
     }
 
@@ -114,7 +114,7 @@ extension Catalogue {
             run.begin([])
             try killStore(run)
             try requireFailsafe(run)
-            run.last(seconds.map { $0 / run.ttl } ?? 5)
+            run.last(seconds.map { $0 / run.lease } ?? 5)
             try startStore(run)
             run.end()
             try run.waitForService(after: clockNow(), within: 10)

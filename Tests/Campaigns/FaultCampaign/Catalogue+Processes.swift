@@ -70,7 +70,7 @@ extension Catalogue {
             group: .kill, isShort: isShort
         ) { run in
             let member = try target.member(run)
-            try run.writers.beginLongStatement(on: run.leader, seconds: run.cluster.ttl + 1)
+            try run.writers.beginLongStatement(on: run.leader, seconds: Int(run.lease) + 1)
             run.killProcesses(try target.pids(run.cluster, member), of: [member.name])
             run.last(3)
             try run.restartAgent(member, after: 0)

@@ -18,12 +18,18 @@ extension Catalogue {
             let before = try run.cluster.configuration()
             run.begin([])
             for step in 0...steps.count {
-                if step < steps.count { try run.cluster.set(steps[step]) } else { try run.cluster.replace(before) }
+                if step < steps.count {
+                    var change = steps[step]
+                    if let lease = change["ttl"]?.integer { change["ttl"] = run.ttl(lease: lease) }
+                    try run.cluster.set(change)
+                } else {
+                    try run.cluster.replace(before)
+                }
                 pauseFor(1.5)
                 for member in [run.leader, try run.replica(0)] { try run.cluster.replaceAgent(member) }
                 try run.cluster.waitUntilHealthy(within: 60)
             }
-            pauseFor(run.ttl)
+            pauseFor(run.lease)
             run.end()
             try steady.require(run)
         }
@@ -111,11 +117,11 @@ extension Catalogue {
                 var settings = StoreSettings()
                 change(&settings)
                 try run.cluster.restartStore(with: settings)
-                pauseFor(run.ttl * 1.5)
+                pauseFor(run.lease * 1.5)
             }
             if changes.count > 1 || name != "restarted" {
                 try run.cluster.restartStore(with: StoreSettings())
-                pauseFor(run.ttl * 1.5)
+                pauseFor(run.lease * 1.5)
             }
             run.end()
             try steady.require(run)
@@ -181,10 +187,10 @@ extension Catalogue {
                 }
             ]),
         lost("ttl-raised-host-lost", "ttl raised, the agent started again, then its host lost", stores: nil) { run in
-            try run.cluster.set(["ttl": 9])
+            try run.cluster.set(["ttl": run.ttl(lease: 9)])
             pauseFor(2)
             try run.cluster.replaceAgent(run.leader)
-            pauseFor(run.ttl)
+            pauseFor(run.lease)
             try run.cluster.waitUntilHealthy()
         },
         lost("session-shortened-host-lost", "maxSessionTimeout lowered, then a host lost", stores: [.zooKeeper]) {

@@ -77,7 +77,7 @@ extension Catalogue {
                 name: "kill-store", title: "SIGKILL of every server of the store, started again after 3 leases",
                 group: .ensemble, needs: [.storeServers], isShort: true
             ) { run in
-                try run.writers.beginLongStatement(on: run.leader, seconds: run.cluster.ttl + 1)
+                try run.writers.beginLongStatement(on: run.leader, seconds: Int(run.lease) + 1)
                 run.begin([])
                 for server in run.cluster.storeServers { server.kill() }
                 run.last(3)

@@ -10,7 +10,8 @@ extension Catalogue {
         lose: @escaping @Sendable (FaultRun) throws -> Void, bringBack: @escaping @Sendable (FaultRun) throws -> Void
     ) -> Fault {
         Fault(
-            name: "takeover-" + name, title: title + ", at ttl 30", group: .takeover, needs: needs, setting: .takeover,
+            name: "takeover-" + name, title: title + ", with a lease of 30 s", group: .takeover, needs: needs,
+            setting: .takeover,
             promise: .keepsAll, isShort: isShort
         ) { run in
             try forgetTakeovers(run)
@@ -51,7 +52,7 @@ extension Catalogue {
         _ name: String, _ title: String, stopsPrimary: Bool, isolating hosts: @escaping @Sendable (FaultRun) -> [Host]
     ) -> Fault {
         Fault(
-            name: "takeover-" + name, title: title + " for 10 s, at ttl 30", group: .takeover,
+            name: "takeover-" + name, title: title + " for 10 s, with a lease of 30 s", group: .takeover,
             needs: [.networks, .storeServers],
             setting: .takeover, promise: .keepsAll
         ) { run in
@@ -71,7 +72,7 @@ extension Catalogue {
     /// Stops hosts for half a second again and again: one, some, or all at once. Such a pause is no reason to replace a leader.
     private static let shortPauses = Fault(
         name: "takeover-short-pauses",
-        title: "All hosts stopped for half a second again and again, for a minute, at ttl 30",
+        title: "All hosts stopped for half a second again and again, for a minute, with a lease of 30 s",
         group: .takeover, setting: .takeover, promise: .keepsAll
     ) { run in
         let hosts = try run.cluster.members.map { ($0.name, try run.cluster.everything($0)) }

@@ -14,6 +14,8 @@ enum Catalogue {
 
     static let short: [Fault] = all.filter(\.isShort)
 
+    static func faults(of part: Fault.Part) -> [Fault] { all.filter { $0.group.part == part } }
+
     /// The faults of these names (a name may end in `*`), in the catalogue's order; throws for a name that nothing has.
     static func named(_ names: [String]) throws -> [Fault] {
         for name in names where !all.contains(where: { matches($0.name, name) }) {

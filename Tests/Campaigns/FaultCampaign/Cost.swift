@@ -24,6 +24,7 @@ struct Cost: Sendable {
         var kills = 0
         return marks.compactMap { mark in
             guard let kind = rules[mark.rule] else { return nil }
+            if fault.breaksPromotion, mark.facts.contains("PostgreSQL exited during the promotion") { return nil }
             if kind == .kill { kills += 1 }
             // Any failover may leave a standby that has seen a lost commit.
             let isJustified =

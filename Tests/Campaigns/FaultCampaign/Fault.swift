@@ -21,6 +21,21 @@ struct Fault: Sendable {
         case settings = "settings changed"
         case member = "members and their hosts changed"
         case residual = "measured, not promised"
+
+        var part: Part {
+            switch self {
+            case .planned, .hand, .settings, .member: .operators
+            case .kill, .freeze, .archive, .recovery, .residual: .processes
+            case .ensemble, .outage, .majority: .store
+            case .network, .host, .takeover: .hosts
+            case .disk, .stall, .steady: .stalls
+            }
+        }
+    }
+
+    /// The whole catalogue takes well over an hour, so a release runs it in these parts.
+    enum Part: String, CaseIterable, Sendable {
+        case operators, processes, store, hosts, stalls
     }
 
     /// What the machine must support.
@@ -45,7 +60,7 @@ struct Fault: Sendable {
         case majority
         /// The members know only the followers among the store's servers, and the lease lasts 5 s or more.
         case followers
-        /// `ttl` is 30 s, and the standbys replace a leader that has been silent for a second.
+        /// The lease lasts 30 s, and the standbys replace a leader that has been silent for a second.
         case takeover
         /// `primary_stall_timeout` is 3 s, and the lease is much longer.
         case stall
@@ -98,6 +113,8 @@ struct Fault: Sendable {
     var patience = 120.0
     /// How many servers the agents may end for taking too long, in a fault that is not about a stall or a full disk.
     var kills = 0
+    /// Whether it can cut off the first segment of a new timeline. PostgreSQL then exits when that standby is promoted.
+    var breaksPromotion = false
     /// Whether it leaves a member with data that cannot be rewound, or without the WAL that it needs.
     var needsCopy = false
     var act: @Sendable (FaultRun) throws -> Void

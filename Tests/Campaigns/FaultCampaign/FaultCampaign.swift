@@ -19,6 +19,9 @@ struct FaultCampaign: AsyncParsableCommand {
     @Option(name: .customLong("fault"), help: "This fault; may be repeated, and end in * for all that begin so.")
     var names: [String] = []
 
+    @Option(help: "Every fault of this part of the catalogue.")
+    var part: Fault.Part?
+
     @Flag(help: "Print the catalogue and end.")
     var list = false
 
@@ -50,6 +53,9 @@ struct FaultCampaign: AsyncParsableCommand {
     var subscriber: SubscriberOptions
 
     func validate() throws {
+        if part != nil, full || !names.isEmpty {
+            throw ValidationError("--part cannot be combined with --full or --fault")
+        }
         if let changes = subscriber.changes {
             if changes < 1 { throw ValidationError("--subscriber must be at least 1") }
             if store.count > 1 || store == ["embedded"] || loopback {
@@ -68,9 +74,10 @@ struct FaultCampaign: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let faults = names.isEmpty ? (full ? Catalogue.all : Catalogue.short) : try Catalogue.named(names)
+        let chosen = try part.map(Catalogue.faults(of:)) ?? (names.isEmpty ? nil : Catalogue.named(names))
+        let faults = chosen ?? (full ? Catalogue.all : Catalogue.short)
         if list {
-            for fault in names.isEmpty ? Catalogue.all : faults {
+            for fault in chosen ?? Catalogue.all {
                 print("\(fault.isShort ? "*" : " ") \(fault.name): \(fault.title)")
             }
             print("* in the short list")
@@ -148,3 +155,5 @@ struct FaultCampaign: AsyncParsableCommand {
 
     private func currentDirectory() -> String { linkTarget("/proc/self/cwd") ?? "." }
 }
+
+extension Fault.Part: ExpressibleByArgument {}

@@ -31,9 +31,10 @@ final class FaultRun {
         try writers.waitForWrite(after: clockNow() + 1, within: 20)
     }
 
-    var ttl: Double { Double(cluster.ttl) }
-    /// How long a lease really lasts.
-    var lease: Double { cluster.plan.store == .consul ? ttl / 3 : ttl }
+    /// How long a lease lasts, in seconds.
+    var lease: Double { Double(cluster.ttl / cluster.plan.store.leasesInTTL) }
+    /// The value of `ttl` for a lease of this many seconds.
+    func ttl(lease: Int64) -> JSONValue { .integer(lease * Int64(cluster.plan.store.leasesInTTL)) }
     var replicas: [TestCluster.Member] { cluster.members.filter { $0 !== leader } }
 
     func replica(_ index: Int) throws -> TestCluster.Member {
@@ -56,11 +57,11 @@ final class FaultRun {
 
     /// Lets the fault last until this many leases after its beginning. The test is about this duration, so there is no
     /// condition to wait for.
-    func last(_ leases: Double) { pauseFor(max(0, (began ?? clockNow()) + leases * ttl - clockNow())) }
+    func last(_ leases: Double) { pauseFor(max(0, (began ?? clockNow()) + leases * lease - clockNow())) }
 
     /// Stops processes for this many leases while a statement runs on the primary.
     func freeze(_ pids: [pid_t], of names: [String], leases: Double) throws {
-        try writers.beginLongStatement(on: leader, seconds: cluster.ttl + 1)
+        try writers.beginLongStatement(on: leader, seconds: Int(lease) + 1)
         pauseFor(0.2)
         defer { for pid in pids { kill(pid, SIGCONT) } }
         begin(names)
@@ -132,4 +133,9 @@ final class FaultRun {
     {
         try writers.waitForWrite(after: instant, otherThan: old?.name, from: .outside, within: seconds)
     }
+}
+
+extension StoreKind {
+    /// A session of Consul lasts a third of `ttl`.
+    var leasesInTTL: Int { self == .consul ? 3 : 1 }
 }

@@ -14,7 +14,7 @@ import unittest
 import results
 from evidence import ROOT, Evidence
 from inputs import PAGE, RESULTS, VERSION_FILES, git, head, without_version
-from steps import ANSIBLE, CORE, CORE_MODULES, HOSTS, RECIPES, SOAK, STEPS, Step, figures
+from steps import ANSIBLE, CORE, CORE_MODULES, FAULT_PARTS, HOSTS, RECIPES, SOAK, STEPS, Step, figures
 
 OUTPUT = """PostgreSQL 17.6 (/opt/17/bin)
 Tested: few-faults
@@ -159,6 +159,10 @@ class StepTests(unittest.TestCase):
                 if file.is_file() and ".docc/" not in str(file):
                     self.assertTrue(CORE.contain(str(file.relative_to(ROOT))), file)
         self.assertFalse(CORE.contain("Sources/AgentRuntime/Agent.swift"))
+
+    def test_the_parts_are_those_of_the_fault_campaign(self):
+        source = (ROOT / "Tests/Campaigns/FaultCampaign/Fault.swift").read_text()
+        self.assertEqual(re.search(r"enum Part:.*\s+case (.*)\s+}", source)[1], ", ".join(FAULT_PARTS))
 
     def test_the_pages_that_the_hosts_read_are_inputs(self):
         special = {"ansible": ANSIBLE, "bounds": SOAK, "check_recipes": RECIPES}

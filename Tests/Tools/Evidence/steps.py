@@ -8,6 +8,8 @@ from inputs import Inputs
 VERSIONS = range(13, 20)
 # The names that the tests use, and those for people.
 STORES = {"zooKeeper": "ZooKeeper", "etcd": "etcd", "consul": "Consul"}
+# `Fault.Part` of the fault campaign. evidence_test.py compares the two.
+FAULT_PARTS = ("operators", "processes", "store", "hosts", "stalls")
 SEEDS = 20000
 # A run with two sites takes ten times as long as the others.
 SEEDS_OF_MODES = {
@@ -114,8 +116,9 @@ STEPS = [
                f"hosts --soak 1800 --profile production --seed {seed}", SOAK) for seed in range(1, 5)),
     on_hosts("planned", "100 planned operations behind pgbouncer", "hosts --planned 100"),
     on_hosts("benchmark", "Seconds without a write, beside Patroni", "hosts --benchmark"),
-    *(Step(f"faults-{store.lower()}", f"Every fault on {title}", f"Tests/run.sh faults --full --store {store}", FAULTS,
-           measures_time=True) for store, title in STORES.items()),
+    *(Step(f"faults-{store.lower()}-{part}", f"Faults on {title}: {part}",
+           f"Tests/run.sh faults --part {part} --store {store}", FAULTS, measures_time=True)
+      for store, title in STORES.items() for part in FAULT_PARTS),
     Step("fuzz", "Fuzzing of every decoder", "Tests/run.sh fuzz --seconds 60", LOCAL.without("Tests/*Tests/*.swift")),
     # Some of these tests compare the manual with the code. The short suite repeats them when the manual changes.
     *(Step(f"sanitize-{kind}", f"The tests without {left_out}, under the {kind} sanitizer",
