@@ -155,6 +155,10 @@ extension TestCluster {
             let stack = lines.drop { !($0.hasPrefix("Thread ") && $0.contains("crashed")) }.prefix(25)
             if !crash.isEmpty { text += "\n--- it crashed:\n" + (crash + stack).joined(separator: "\n") }
         }
+        for server in storeServers {
+            let lines = server.log.split(separator: "\n").suffix(20).map { $0.prefix(300) }
+            text += "\n--- \(server.name), its last lines:\n" + lines.joined(separator: "\n")
+        }
         if let told = try? matriarch(["explain", "--all", "--last", "30"], within: 10).output {
             text += "\n--- matriarch explain --all --last 30:\n\(told)"
         }
