@@ -148,12 +148,20 @@ class Evidence:
         else:
             has_passed = False
         outcome, seconds = PASSED if has_passed else FAILED, round(time.monotonic() - began)
+        if not has_passed:
+            self.keep_fault_report(log, since=time.time() - seconds - 1)
         if not self.is_unchanged(step, inputs):
             print(f"    {outcome}, but not recorded, because its inputs changed while it ran", flush=True)
             return False
         self.record(step, outcome, commit, seconds, output=log.read_text(errors="replace"))
         print(f"    {verdict(self.result(step)).replace('*', '')} after {seconds} s", flush=True)
         return has_passed
+
+    def keep_fault_report(self, log, since):
+        """The next fault campaign replaces the report, which has the logs of the failed faults."""
+        report = self.root / ".build" / "fault-report"
+        if report.exists() and report.stat().st_mtime >= since:
+            print(f"    report: {shutil.copytree(report, log.with_suffix('.report'))}", flush=True)
 
     def run_all(self, steps):
         """Runs each step once, unless another process does. Returns the names of those that have not passed."""

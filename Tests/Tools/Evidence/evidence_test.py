@@ -76,6 +76,12 @@ class EvidenceTests(unittest.TestCase):
         self.assertEqual(self.evidence.run_all([FLAKY]), [])
         self.assertIn("| passed **in attempt 2** |", self.page())
 
+    def test_the_fault_report_of_a_failed_step_is_kept(self):
+        command = "mkdir .build/fault-report && echo why >.build/fault-report/cut.log && false"
+        self.assertFalse(self.evidence.run(FLAKY._replace(command=command)))
+        kept = self.evidence.place.glob("logs/flaky-*.report/cut.log")
+        self.assertEqual([file.read_text() for file in kept], ["why\n"])
+
     def test_an_interruption_keeps_the_earlier_results(self):
         with self.assertRaises(SystemExit):
             self.evidence.run_all([GOOD, Step("slow", "", f"kill -INT {os.getpid()}; sleep 600")])
