@@ -63,6 +63,8 @@ extension Catalogue {
                 if stopsPrimary { try waitUntilLeaderLetsGo(run) }
             }
             try run.waitForService(after: clockNow(), within: 60)
+            // After a takeover, `explain` omits the old leader until it has rejoined.
+            try run.cluster.waitUntilHealthy()
             let hasStopped = try run.cluster.explain(since: began).contains { $0.rule == "takeover.isolated" }
             try check(
                 hasStopped == stopsPrimary, "the leader has \(hasStopped ? "" : "not ")stopped as an isolated one")
