@@ -212,7 +212,7 @@ extension JobRunner {
         }
         let server = postmaster(.promoting, fence)
         let process = server.running()
-        async let mark = markLog()
+        let log = await markLog()
         do throws(GuardError) {
             try await client.promote(dataDirectory: layout.dataDirectory, term: fence)
         } catch {
@@ -229,7 +229,6 @@ extension JobRunner {
             return .done
         }
         if process.isRunning { return .failed("PostgreSQL is still in recovery") }
-        let log = await mark
         let errors = log.errors(in: await lastLines(of: log))
         await explainExit(promotingTo: target)
         return .failed("PostgreSQL exited during the promotion\(errors)")
