@@ -154,6 +154,8 @@ final class Campaign {
             plan.hasNetwork = false
             plan.hasStoreLinks = store.hasServers
         case .bigLog:
+            // Three members that write a gigabyte each can delay a flush on their disk for longer than the lease.
+            plan.hasStoreApart = SmallDisk.obstacle() == nil
             plan.parameters = [
                 "max_wal_size": "8GB", "checkpoint_timeout": "1h", "full_page_writes": "'on'",
             ]
