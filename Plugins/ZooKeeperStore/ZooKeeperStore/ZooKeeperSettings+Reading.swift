@@ -102,7 +102,8 @@
         private mutating func readCredentials(_ reader: ConfigurationReader) {
             for (scheme, secret) in reader.stringMap("auth_data") ?? [] {
                 let path = reader.path(of: "auth_data") + "." + scheme
-                let mark = reader.node("auth_data")?[scheme]?.mark ?? reader.node.mark
+                // A search of the mapping, so only for a complaint.
+                var mark: SourceMark { reader.node("auth_data")?[scheme]?.mark ?? reader.node.mark }
                 switch scheme {
                 case "digest" where !secret.contains(":"):
                     reader.complain(at: mark, path: path, "must have the form user:password")
