@@ -288,13 +288,28 @@
             await store.close()
         }
 
+        /// The library knows of an expiry a moment before the connection does.
+        @Test func aTransactionOfAnExpiredSessionIsNotTakenForABadName() async throws {
+            let server = try await SharedZooKeeper.shared.server()
+            let expiry = PendingReply<Bool>()
+            let handle = try #require(
+                ZooKeeperHandle(
+                    servers: [try #require(ZooKeeperSettings.server(server.address))], lifetime: .seconds(60),
+                    resume: ClientIdentity(number: 1, password: [UInt8](repeating: 0, count: 16)), credentials: [],
+                    accessList: [.world], events: { if case .expired = $0 { expiry.finish(.success(true)) } }))
+            defer { handle.close(abandon: false) }
+            _ = try await expiry.wait(until: SystemClock.now() + patience).get()
+            let reply = handle.multi([.check(path: "/zookeeper", version: -1)])
+            #expect(await reply.wait(until: SystemClock.now() + patience) == .failure(.init(.invalidState, .notSent)))
+        }
+
         @Test func namesThatZooKeeperDoesNotTakeAreRefusedInWords() async throws {
             let server = try await SharedZooKeeper.shared.server()
             let store = openZooKeeper([server.address], root: root())
             for name in ["members/a b", "members/größe", "members/日本", "members/x%2Fy", "members/'--;"] {
                 #expect(await commit(store, .create(name, bytes("{}"), .permanent)).isCommitted, "\(name)")
             }
-            for name in ["members/🐘", "members/..", "members//x", "members/\u{1}"] {
+            for name in ["members/🐘", "members/..", "members//x", "members/\u{1}", "members/x\0y"] {
                 guard case .notSent(let error) = await commit(store, .create(name, bytes("{}"), .permanent)) else {
                     throw CaseFailure("\(name) was taken")
                 }

@@ -23,6 +23,15 @@
 
         func contains(_ path: String) -> Bool { path == base || path.hasPrefix(base + "/") }
 
+        /// Whether the C client takes this for the path of a node below the root. The server refuses some more characters.
+        static func isWellFormed(_ path: String) -> Bool {
+            let names = path.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
+            guard names.count > 1, names[0].isEmpty else { return false }
+            return names.dropFirst().allSatisfy { name in
+                !["", ".", ".."].contains { $0.utf8.elementsEqual(name) } && name.allSatisfy { $0 >= 0x20 }
+            }
+        }
+
         /// The parents of a node, from the top.
         static func ancestors(_ path: String) -> [String] {
             var result: [String] = []

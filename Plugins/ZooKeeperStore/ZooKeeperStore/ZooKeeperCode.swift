@@ -11,10 +11,10 @@
         /// The code of the other operations in a failed transaction.
         static let runtimeInconsistency = ZooKeeperCode(-2)
         static let connectionLoss = ZooKeeperCode(-4)
-        /// The library does not accept this path.
+        /// The library could not build the request.
         static let marshallingError = ZooKeeperCode(-5)
         static let operationTimeout = ZooKeeperCode(-7)
-        /// The server does not accept this name.
+        /// The library or the server does not accept this name.
         static let badArguments = ZooKeeperCode(-8)
         static let invalidState = ZooKeeperCode(-9)
         static let noNode = ZooKeeperCode(-101)

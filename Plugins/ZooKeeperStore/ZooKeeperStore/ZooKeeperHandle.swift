@@ -163,8 +163,14 @@
         ) -> PendingReply<[NodeStat?]> {
             let reply = TransactionReply(operations, accessList: accessList, observe: observe)
             submit(reply) { handle, data in
-                zoo_amulti(
+                // The library loses the memory of a transaction that it refuses, and has only one code for all reasons.
+                guard operations.allSatisfy({ KeyPaths.isWellFormed($0.path) }) else {
+                    return ZooKeeperCode.badArguments.rawValue
+                }
+                let code = zoo_amulti(
                     handle, Int32(operations.count), reply.operations, reply.results, Self.transactionCompletion, data)
+                let hasEnded = code == ZooKeeperCode.marshallingError.rawValue && is_unrecoverable(handle) != 0
+                return hasEnded ? ZooKeeperCode.invalidState.rawValue : code
             }
             if let refused = reply.refused { observe?(.failure(refused)) }
             return reply
