@@ -9,7 +9,9 @@ import Testing
     @Test func `relative directories are below the agent's working directory`() throws {
         let text = Samples.minimal.replacing("data_dir: /srv/pg1", "data_dir: data/postgresql0")
         let settings = try #require(Samples.load(text).settings)
-        let here = try #require(getcwd(nil, 0).map { String(cString: $0) })
+        let directory = try #require(getcwd(nil, 0))
+        defer { free(directory) }
+        let here = String(cString: directory)
         #expect(settings.postgresql.dataDirectory == here + "/data/postgresql0")
         #expect(settings.postgresql.configDirectory == here + "/data/postgresql0")
         #expect(settings.stateDirectory == here + "/data/postgresql0.matriarch")

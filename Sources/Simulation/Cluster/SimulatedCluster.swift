@@ -230,6 +230,7 @@ package final class SimulatedCluster {
         onLine = nil
         onBackupEffect = nil
         aliens = [:]
+        for node in all { node.wal.command = nil }
     }
 
     package func run(for duration: Duration) {
