@@ -291,12 +291,13 @@
         /// The library knows of an expiry a moment before the connection does.
         @Test func aTransactionOfAnExpiredSessionIsNotTakenForABadName() async throws {
             let server = try await SharedZooKeeper.shared.server()
+            let address = try #require(ZooKeeperSettings.server(server.address))
             let expiry = PendingReply<Bool>()
-            let handle = try #require(
-                ZooKeeperHandle(
-                    servers: [try #require(ZooKeeperSettings.server(server.address))], lifetime: .seconds(60),
-                    resume: ClientIdentity(number: 1, password: [UInt8](repeating: 0, count: 16)), credentials: [],
-                    accessList: [.world], events: { if case .expired = $0 { expiry.finish(.success(true)) } }))
+            let opened = ZooKeeperHandle(
+                servers: [address], lifetime: .seconds(60),
+                resume: ClientIdentity(number: 1, password: [UInt8](repeating: 0, count: 16)), credentials: [],
+                accessList: [.world], events: { if case .expired = $0 { expiry.finish(.success(true)) } })
+            let handle = try #require(opened)
             defer { handle.close(abandon: false) }
             _ = try await expiry.wait(until: SystemClock.now() + patience).get()
             let reply = handle.multi([.check(path: "/zookeeper", version: -1)])
