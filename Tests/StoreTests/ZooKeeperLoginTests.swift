@@ -35,8 +35,14 @@
             }
 
             private func refusal(_ store: ZooKeeperClusterStore) async -> String {
-                let error = await #expect(throws: StoreError.self) {
-                    try await store.read(.all, .linearizable, within: patience)
+                // The server closes the connection with its answer, which the library may then lose. The commands read
+                // again in that case too.
+                var error: StoreError?
+                for _ in 1...3 {
+                    error = await #expect(throws: StoreError.self) {
+                        try await store.read(.all, .linearizable, within: patience)
+                    }
+                    if error?.description.contains("connection lost") != true { break }
                 }
                 await store.close()
                 return error?.description ?? ""
