@@ -167,8 +167,10 @@
                 guard operations.allSatisfy({ KeyPaths.isWellFormed($0.path) }) else {
                     return ZooKeeperCode.badArguments.rawValue
                 }
+                guard is_unrecoverable(handle) == 0 else { return ZooKeeperCode.invalidState.rawValue }
                 let code = zoo_amulti(
                     handle, Int32(operations.count), reply.operations, reply.results, Self.transactionCompletion, data)
+                // The library's thread may have ended the session since.
                 let hasEnded = code == ZooKeeperCode.marshallingError.rawValue && is_unrecoverable(handle) != 0
                 return hasEnded ? ZooKeeperCode.invalidState.rawValue : code
             }
