@@ -35,14 +35,8 @@
             }
 
             private func refusal(_ store: ZooKeeperClusterStore) async -> String {
-                // The server closes the connection with its answer, which the library may then lose. The commands read
-                // again in that case too.
-                var error: StoreError?
-                for _ in 1...3 {
-                    error = await #expect(throws: StoreError.self) {
-                        try await store.read(.all, .linearizable, within: patience)
-                    }
-                    if error?.description.contains("connection lost") != true { break }
+                let error = await #expect(throws: StoreError.self) {
+                    try await store.read(.all, .linearizable, within: patience)
                 }
                 await store.close()
                 return error?.description ?? ""
@@ -77,8 +71,21 @@
                 #expect(await refusal(open(address, root, as: "solr", "other")).contains("must list the SASL identity"))
                 let wrong = await refusal(open(address, root, as: "pg", "guessed"))
                 #expect(wrong.contains("refused the login as 'pg'") && !wrong.contains("guessed"), "\(wrong)")
-                let without = await refusal(open(address, root, as: nil))
-                #expect(without.contains("requires a login with SASL"), "\(without)")
+            }
+
+            /// Only a connection's first request is answered, and that need not be the caller's.
+            @Test func `every read without a login hears that one is required`() async throws {
+                let address = try await Self.server.value.address
+                for _ in 1...20 {
+                    let store = open(address, "/service/none/", as: nil)
+                    for _ in 1...3 {
+                        let error = await #expect(throws: StoreError.self) {
+                            try await store.read(.all, .linearizable, within: patience)
+                        }
+                        #expect(error?.description.contains("requires a login with SASL") == true)
+                    }
+                    await store.close()
+                }
             }
 
             @Test func `a server without SASL is named`() async throws {

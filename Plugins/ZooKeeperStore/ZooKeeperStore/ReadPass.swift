@@ -47,17 +47,9 @@
         func pass(_ selection: KeySelection, sync: Bool) async throws(CallFailure) -> ReadPass {
             let synced = sync ? handle.sync(paths.base) : nil
             let result: ReadPass
-            do throws(CallFailure) {
-                switch selection {
-                case .all: result = try await all()
-                case .keys(let keys): result = try await only(keys)
-                }
-            } catch {
-                // Such a server answers the first request, and closes the connection.
-                if case .failure(let first)? = await synced?.wait(until: deadline), first.code == .loginRequired {
-                    throw first
-                }
-                throw error
+            switch selection {
+            case .all: result = try await all()
+            case .keys(let keys): result = try await only(keys)
             }
             if let synced {
                 // If the sync failed, the age of the data is unknown. (It is not an error if the cluster's node is

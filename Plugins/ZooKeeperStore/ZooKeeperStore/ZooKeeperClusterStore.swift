@@ -300,8 +300,9 @@
                     .misconfigured,
                     "cannot \(attempt): ZooKeeper does not accept this name (control characters, characters above "
                         + "U+FFFF, '.', '..' and empty names are not allowed)")
-            case .loginRequired:
-                return StoreError(.notAuthorized, "cannot \(attempt): \(failure.code)")
+            case .loginRequired,
+                .connectionLoss where connection.lacksLogin:
+                return StoreError(.notAuthorized, "cannot \(attempt): \(ZooKeeperCode.loginRequired)")
             case .quotaExceeded:
                 return StoreError(.noSpace, "cannot \(attempt): \(failure.code); \(Quota.remedy)")
             case .invalidACL:

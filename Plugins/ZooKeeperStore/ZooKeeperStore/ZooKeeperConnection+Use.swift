@@ -195,11 +195,22 @@
             }
         }
 
+        /// Whether the last answer was that a login is required, and none is configured.
+        var lacksLogin: Bool { state.withLock { lacksLogin($0) } }
+
+        private func lacksLogin(_ state: borrowing State) -> Bool {
+            state.handle?.admission.verdict == .loginRequired && route.login == nil
+        }
+
         private func unreachable(_ state: borrowing State) -> StoreError {
             let obstacles = route.loginObstacles
             let refusal = obstacles.compactMap(\.self).first
             if let refusal, !obstacles.contains(nil) {
                 return StoreError(.unreachable, "cannot authenticate to ZooKeeper at \(route.hosts): \(refusal)")
+            }
+            if lacksLogin(state) {
+                return StoreError(
+                    .notAuthorized, "cannot use ZooKeeper at \(route.hosts): \(ZooKeeperCode.loginRequired)")
             }
             let why =
                 state.trouble ?? route.trouble ?? (refusal == nil ? "no server answers" : "a server does not answer")

@@ -46,10 +46,23 @@
         private let pointer = Mutex<CHandle?>(nil)
         private let token: UInt
         private let lastRequest = Mutex(Request(isAnswered: { true }))
+        let admission = Admission()
 
         private struct Request {
             var isAnswered: @Sendable () -> Bool
         }
+
+        /// What the library holds for a request until its callback.
+        private final class Submitted {
+            let reply: AnyObject
+            let admission: Admission
+
+            init(reply: AnyObject, admission: Admission) {
+                self.reply = reply
+                self.admission = admission
+            }
+        }
+
         // Allocated once and never changed; freed with the last reference, after the C handle.
         private let accessList: AccessListMemory
 
@@ -184,7 +197,7 @@
         private func submit<Value>(
             _ reply: PendingReply<Value> = PendingReply(), _ call: (OpaquePointer, UnsafeMutableRawPointer) -> Int32
         ) -> PendingReply<Value> {
-            let box = Unmanaged.passRetained(reply)
+            let box = Unmanaged.passRetained(Submitted(reply: reply, admission: admission))
             let code = pointer.withLock { handle -> Int32? in
                 guard let handle else { return nil }
                 lastRequest.withLock { $0 = Request(isAnswered: { reply.isFinished }) }
@@ -340,7 +353,7 @@
         }
 
         private static let transactionCompletion: void_completion_t = { code, data in
-            ZooKeeperHandle.taken(data, as: TransactionReply.self)?.complete(code)
+            ZooKeeperHandle.taken(data, as: TransactionReply.self, code)?.complete(code)
         }
 
         /// Completes a request's reply. `read` copies the library's result, which is valid only if the code is 0.
@@ -348,11 +361,15 @@
             _ data: UnsafeRawPointer?, as type: Value.Type, _ code: Int32, read: () -> Value?
         ) {
             let value = code == 0 ? read() : nil
-            taken(data, as: PendingReply<Value>.self)?.finish(value.map { .success($0) } ?? .failure(failure(code)))
+            let reply = taken(data, as: PendingReply<Value>.self, code)
+            reply?.finish(value.map { .success($0) } ?? .failure(failure(code)))
         }
 
-        private static func taken<Reply: AnyObject>(_ data: UnsafeRawPointer?, as type: Reply.Type) -> Reply? {
-            data.map { Unmanaged<Reply>.fromOpaque($0).takeRetainedValue() }
+        /// Takes a request back from the library, which has ended it with this code.
+        private static func taken<Reply>(_ data: UnsafeRawPointer?, as type: Reply.Type, _ code: Int32) -> Reply? {
+            let request = data.map { Unmanaged<Submitted>.fromOpaque($0).takeRetainedValue() }
+            request?.admission.note(ZooKeeperCode(code))
+            return request?.reply as? Reply
         }
 
         static func failure(_ code: Int32) -> CallFailure {
