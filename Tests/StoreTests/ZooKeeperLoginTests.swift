@@ -3,6 +3,7 @@
     import ConfigurationTree
     import PluginInterfaces
     import StoreConformance
+    import SystemServices
     import TestServers
     import Testing
 
@@ -86,6 +87,18 @@
                     }
                     await store.close()
                 }
+            }
+
+            @Test func `a refusal explains lost connections until it is old, or another answer comes`() {
+                let (admission, start) = (Admission(), SystemClock.now())
+                admission.note(.connectionLoss, at: start)
+                #expect(!admission.hasAnswer)
+                admission.note(.loginRequired, at: start)
+                admission.note(.connectionLoss, at: start)
+                #expect(admission.isLoginRequired(at: start + .seconds(1)))
+                #expect(!admission.isLoginRequired(at: start + Admission.refusalLifetime))
+                admission.note(.noNode, at: start + .seconds(1))
+                #expect(!admission.isLoginRequired(at: start + .seconds(1)))
             }
 
             @Test func `a server without SASL is named`() async throws {

@@ -1,4 +1,5 @@
 #if ZooKeeper
+    import ClusterModel
     import Synchronization
 
     /// Whether the servers serve a handle's requests, going by their last answer.
@@ -6,21 +7,21 @@
     /// A server that requires a login accepts the connection, refuses whichever request comes first, and closes the
     /// connection. All other requests see only the loss, and find its reason here.
     final class Admission: Sendable {
-        enum Verdict: Sendable {
-            /// No request has been answered yet.
-            case unknown
-            case admitted
-            case loginRequired
+        /// How long a refusal explains a lost connection. A server that still runs repeats it after each connect.
+        static let refusalLifetime = Duration.seconds(10)
+
+        private let last = Mutex<(code: ZooKeeperCode, at: Instant)?>(nil)
+
+        var hasAnswer: Bool { last.withLock { $0 != nil } }
+
+        func isLoginRequired(at now: Instant) -> Bool {
+            guard let last = last.withLock({ $0 }) else { return false }
+            return last.code == .loginRequired && now - last.at < Self.refusalLifetime
         }
 
-        private let last = Mutex(Verdict.unknown)
-
-        var verdict: Verdict { last.withLock { $0 } }
-
-        /// Call it on the library's thread, so that the verdict is known before the loss of the connection is.
-        func note(_ code: ZooKeeperCode) {
-            guard code.isAnswer else { return }
-            last.withLock { $0 = code == .loginRequired ? .loginRequired : .admitted }
+        /// Call it on the library's thread, so that the answer is known before the loss of the connection is.
+        func note(_ code: ZooKeeperCode, at now: Instant) {
+            if code.isAnswer { last.withLock { $0 = (code, now) } }
         }
     }
 #endif

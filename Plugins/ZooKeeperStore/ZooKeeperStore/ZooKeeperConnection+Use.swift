@@ -195,11 +195,11 @@
             }
         }
 
-        /// Whether the last answer was that a login is required, and none is configured.
+        /// Whether a server has just answered that a login is required, and none is configured.
         var lacksLogin: Bool { state.withLock { lacksLogin($0) } }
 
         private func lacksLogin(_ state: borrowing State) -> Bool {
-            state.handle?.admission.verdict == .loginRequired && route.login == nil
+            state.handle?.admission.isLoginRequired(at: SystemClock.now()) == true && route.login == nil
         }
 
         private func unreachable(_ state: borrowing State) -> StoreError {

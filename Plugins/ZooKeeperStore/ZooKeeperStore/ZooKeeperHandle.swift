@@ -230,7 +230,8 @@
                 guard let handle, !onlyIfIdle || lastRequest.withLock({ $0.isAnswered() }) else { return false }
                 handle.setServers(Self.nobody, hosts)
                 // The library's thread is waiting for the closed socket; a request wakes it.
-                _ = zoo_aexists(handle.raw, "/", 0, { _, _, _ in }, nil)
+                let request = Unmanaged.passRetained(Submitted(reply: PendingReply<NodeStat>(), admission: admission))
+                if zoo_aexists(handle.raw, "/", 0, Self.statCompletion, request.toOpaque()) != 0 { request.release() }
                 return true
             }
         }
@@ -368,7 +369,7 @@
         /// Takes a request back from the library, which has ended it with this code.
         private static func taken<Reply>(_ data: UnsafeRawPointer?, as type: Reply.Type, _ code: Int32) -> Reply? {
             let request = data.map { Unmanaged<Submitted>.fromOpaque($0).takeRetainedValue() }
-            request?.admission.note(ZooKeeperCode(code))
+            request?.admission.note(ZooKeeperCode(code), at: SystemClock.now())
             return request?.reply as? Reply
         }
 
