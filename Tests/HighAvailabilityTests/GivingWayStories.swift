@@ -62,9 +62,16 @@ struct GivingWayStories {
         #expect(cluster.leader == node.name && cluster.primary == nil, "\(cluster.story())")
     }
 
-    /// - Parameter isRenamed: the former primary returns under another name, and may not be promoted.
-    @Test(arguments: [false, true])
-    func `nor for a stopped standby, which may lack commits`(isRenamed: Bool) throws {
+    enum FormerPrimary: CaseIterable {
+        case isGone
+        /// It returns under another name, and may not be promoted.
+        case isRenamed
+        /// It is gone, and the standby starts again at its address.
+        case leavesAddress
+    }
+
+    @Test(arguments: FormerPrimary.allCases)
+    func `nor for a stopped standby, which may lack commits`(fate: FormerPrimary) throws {
         let (cluster, first, _) = try calmCluster(ttl: .seconds(6))
         let leader = try heir(of: first, in: cluster).name
         let stale = cluster[first]
@@ -76,7 +83,12 @@ struct GivingWayStories {
         let node = try heir(of: leader, in: cluster)
         node.postgres.startFailures = 1000
         cluster.crashPostgres(node)
-        if isRenamed {
+        if fate == .leavesAddress {
+            cluster.killHost(stale)
+            swap(&stale.apiURL, &cluster[leader].apiURL)
+            cluster.startHost(stale)
+        }
+        if fate == .isRenamed {
             let former = cluster[leader]
             former.name = "renamed"
             former.settings.tags = Tags(["nofailover": true])
