@@ -163,7 +163,8 @@ package struct ExplainCommand: AsyncParsableCommand {
             }
         }
         if decisions.isEmpty, chosen.count == silent.count, !follow {
-            throw CommandFailure("no member returned its decisions: \(silent.joined(separator: "; "))")
+            let why = chosen.isEmpty ? "none has a key in the store; try again" : silent.joined(separator: "; ")
+            throw CommandFailure("no member returned its decisions: \(why)")
         }
         let wanted = decisions.filter { decision in
             (all || decision.weight != "routine")
