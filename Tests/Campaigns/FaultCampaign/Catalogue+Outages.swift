@@ -219,6 +219,9 @@ extension Catalogue {
             guard leaders == [leader.name], known == mark else {
                 throw SystemFailure("leaders \(leaders), configuration \(known ?? 0)")
             }
+            // Until its session expires, the backup's leader key may have the same name.
+            let status = try LocalHTTP.call("GET", host: leader.host, port: leader.restPort, "/patroni", within: 3).json
+            try check(status?["failsafe_mode_is_active"] == nil, "\(leader.name) is still in failsafe mode")
             return true
         }
         try check(
