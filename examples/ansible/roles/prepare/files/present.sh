@@ -22,12 +22,10 @@ fi
 if [ -n "$address" ]; then
     ip -4 route show match "$address" scope link | sed -n '$s/.* dev \([^ ]*\).*/interface=\1/p'
     if ! grep -qsF " $address/32" /etc/keepalived/keepalived.conf; then
+        # The kernel keeps an answer for up to 45 s after a host has given up the address.
+        ip -4 neighbour flush to "$address"
         # Any packet makes the kernel ask for the address, which a host answers even behind its firewall.
         timeout 2 bash -c ": </dev/tcp/\$1/5000" - "$address" 2>/dev/null
-        # An old entry is verified only after some seconds.
-        for _ in $(seq 10); do
-            if ip -4 neighbour show to "$address" | grep -qE 'DELAY|PROBE'; then sleep 1; fi
-        done
         if ip -4 neighbour show to "$address" | grep -q REACHABLE || ip -4 address show to "$address" | grep -q .; then
             echo address_responds=yes
         fi
