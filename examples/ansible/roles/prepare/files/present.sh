@@ -1,6 +1,7 @@
 #!/bin/sh
 # present.sh VIRTUAL_ADDRESS VERSION
-# Prints what this host has, as lines of NAME=VALUE, and changes nothing. VERSION is the one to be installed.
+# Prints what this host has, as lines of NAME=VALUE. VERSION is the one to be installed.
+# It changes no file and no service; it only makes the kernel ask again who has VIRTUAL_ADDRESS.
 address=$1 wanted=$2
 
 runs_ours() { grep -qs 'collection matriarch.postgresql' "$2" && systemctl --quiet is-enabled "$1"; }
