@@ -92,13 +92,13 @@
             @Test func `a refusal explains lost connections until it is old, or another answer comes`() {
                 let (admission, start) = (Admission(), SystemClock.now())
                 admission.note(.connectionLoss, at: start)
-                #expect(!admission.hasAnswer)
+                #expect(admission.answer(at: start) == nil)
                 admission.note(.loginRequired, at: start)
                 admission.note(.connectionLoss, at: start)
-                #expect(admission.isLoginRequired(at: start + .seconds(1)))
-                #expect(!admission.isLoginRequired(at: start + Admission.refusalLifetime))
+                #expect(admission.answer(at: start + .seconds(1)) == .loginRequired)
+                #expect(admission.answer(at: start + Admission.refusalLifetime) == nil)
                 admission.note(.noNode, at: start + .seconds(1))
-                #expect(!admission.isLoginRequired(at: start + .seconds(1)))
+                #expect(admission.answer(at: start + .seconds(60)) == .noNode)
             }
 
             @Test func `a server without SASL is named`() async throws {

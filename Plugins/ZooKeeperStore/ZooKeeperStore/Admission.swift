@@ -12,11 +12,10 @@
 
         private let last = Mutex<(code: ZooKeeperCode, at: Instant)?>(nil)
 
-        var hasAnswer: Bool { last.withLock { $0 != nil } }
-
-        func isLoginRequired(at now: Instant) -> Bool {
-            guard let last = last.withLock({ $0 }) else { return false }
-            return last.code == .loginRequired && now - last.at < Self.refusalLifetime
+        /// The last answer; nil if there is none, or if it is a refusal that has expired.
+        func answer(at now: Instant) -> ZooKeeperCode? {
+            guard let last = last.withLock({ $0 }) else { return nil }
+            return last.code == .loginRequired && now - last.at >= Self.refusalLifetime ? nil : last.code
         }
 
         /// Call it on the library's thread, so that the answer is known before the loss of the connection is.

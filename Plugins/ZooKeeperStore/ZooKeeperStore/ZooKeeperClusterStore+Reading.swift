@@ -66,7 +66,8 @@
             } catch {
                 // The client has changed the connection on purpose in the meantime. Or the server has closed it before
                 // its first answer was read: the library drops that answer if it fails to send another request.
-                let isUnexplained = error.code == .connectionLoss && !live.handle.admission.hasAnswer
+                let isUnexplained =
+                    error.code == .connectionLoss && live.handle.admission.answer(at: SystemClock.now()) == nil
                 if error.code == .runtimeInconsistency || isUnexplained, SystemClock.now() < deadline {
                     _ = try await connection.ready(until: deadline, patient: true)
                     return try await read(keys, consistency, on: connection, until: deadline)

@@ -199,7 +199,7 @@
         var lacksLogin: Bool { state.withLock { lacksLogin($0) } }
 
         private func lacksLogin(_ state: borrowing State) -> Bool {
-            state.handle?.admission.isLoginRequired(at: SystemClock.now()) == true && route.login == nil
+            state.handle?.admission.answer(at: SystemClock.now()) == .loginRequired && route.login == nil
         }
 
         private func unreachable(_ state: borrowing State) -> StoreError {
