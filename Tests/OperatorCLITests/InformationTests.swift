@@ -47,6 +47,16 @@ import Testing
         #expect(rows.compactMap { $0["member"]?.string } == members)
     }
 
+    @Test(arguments: [
+        ([], "no member returned its decisions: none has a key in the store; try again"),
+        (["pg1"], "the cluster 'demo' has no member 'pg1'; no member has a key in the store"),
+    ]) func explainWithoutMembers(arguments: [String], complaint: String) async {
+        let fake = FakeCluster()
+        fake.answer("GET /cluster", #"{"members":[],"scope":"demo"}"#)
+        #expect(await fake.run(["explain", url] + arguments) == 1)
+        #expect(fake.complaints == "error: \(complaint)\n")
+    }
+
     @Test func explainFollowsWithoutRepeating() async {
         let fake = withDecisions()
         #expect(await fake.run("explain", "--follow", url) == 130)

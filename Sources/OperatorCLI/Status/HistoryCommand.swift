@@ -60,8 +60,8 @@ extension ClusterReport {
 
     /// The failure for a name that no member has.
     func unknown(_ name: String) -> CommandFailure {
-        CommandFailure(
-            "the cluster '\(scope ?? "?")' has no member '\(name)'; its members are "
-                + members.map(\.name).joined(separator: ", "))
+        let names = members.map(\.name).joined(separator: ", ")
+        let others = members.isEmpty ? "no member has a key in the store" : "its members are \(names)"
+        return CommandFailure("the cluster '\(scope ?? "?")' has no member '\(name)'; \(others)")
     }
 }
