@@ -47,6 +47,29 @@ struct UnfencedStories {
         #expect(cluster.storeCopy.status?.value.unfenced == nil)
     }
 
+    /// - Parameter isKnown: otherwise the standby has a new name too, so that it looks like the old primary after a rename.
+    @Test(arguments: [true, false])
+    func `a standby at the REST address of the old primary does not speak for it`(isKnown: Bool) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(5))
+        pause(cluster, true)
+        cluster.killAgent(cluster[leader])
+        let standby = cluster[others[0]]
+        cluster.killAgent(standby)
+        cluster.run(for: .seconds(10))
+        swap(&standby.apiURL, &cluster[leader].apiURL)
+        if !isKnown {
+            standby.name = "new"
+            cluster.members[standby.name] = standby
+        }
+        cluster.start(standby, resume: false)
+        cluster.run(for: .seconds(2))
+        pause(cluster, false)
+        cluster.run(for: .seconds(30))
+        #expect(cluster.leader == nil, "\(cluster.story())")
+        cluster.killHost(cluster[leader])
+        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
+    }
+
     @Test(arguments: [(true, false, true), (true, true, false), (false, false, false)])
     func `an agent that knows no leader waits while its upstream answers as a primary`(
         answers: Bool, isInRecovery: Bool, waits: Bool

@@ -146,6 +146,42 @@ import Testing
         }
     }
 
+    @Test(
+        "A standby that gets the REST address of an unfenced primary does not speak for it", .timeLimit(.minutes(30)))
+    func addressOfUnfenced() async throws {
+        try await TestCluster.with(.zooKeeper) { cluster in
+            let old = try cluster.leader()
+            let others = cluster.members.filter { $0 !== old }
+            let (own, taken) = (":\(others[0].restPort)\n", ":\(old.restPort)\n")
+            try Self.matriarch(cluster, "pause")
+            try cluster.killAgent(old)
+            try waitUntil("the keys of \(old.name) expire", within: 60, every: 0.2) {
+                try !cluster.list().contains { $0["name"]?.string == old.name }
+            }
+            try cluster.edit(others[0], [(own, taken)])
+            try cluster.killAgent(others[0])
+            try cluster.start(others[0])
+            try waitUntil("\(others[0].name) publishes its new address", within: 60, every: 0.2) {
+                try cluster.list().contains { $0["api_url"]?.string?.contains(":\(old.restPort)/") == true }
+            }
+            let began = wallNow()
+            try Self.matriarch(cluster, "resume")
+            for member in others { try cluster.requireExplained(member, ["race.unfencedHolder"], since: began) }
+            let end = clockNow() + Double(2 * cluster.ttl)
+            try waitUntil("two leases have passed, or a standby is promoted", within: 120, every: 0.2) {
+                try clockNow() > end || others.contains(where: cluster.isWritable)
+            }
+            try check(try cluster.members.filter(cluster.isWritable).map(\.name) == [old.name], "two primaries")
+
+            try check(try Self.control(cluster, old, ["-m", "fast", "stop"]), "pg_ctl did not stop \(old.name)")
+            try waitUntil("a standby is promoted", within: 60) { try others.contains(where: cluster.isWritable) }
+            try cluster.edit(others[0], [(taken, own)])
+            try cluster.replaceAgent(others[0])
+            try cluster.start(old)
+            try cluster.waitUntilHealthy()
+        }
+    }
+
     private static func matriarch(_ cluster: TestCluster, _ command: String) throws {
         let result = try cluster.matriarch([command, "--wait"])
         try check(result.status == 0, "matriarch \(command): \(result.output)")

@@ -282,7 +282,7 @@ extension SimulatedCluster {
     /// - Parameter failed: the event for a member that does not answer. A watch reports that as the end of its connection.
     private func query(
         _ node: SimulatedMember, _ peers: [PeerAddress], _ within: Duration,
-        failed: (String, String) -> Event = Event.peerSilent
+        failed: @escaping (String, String) -> Event = Event.peerSilent
     ) {
         let asked = node.local(now)
         for peer in peers {
@@ -306,6 +306,10 @@ extension SimulatedCluster {
             after(.milliseconds(1)) { [unowned self, unowned node, unowned other] in
                 guard !other.isFrozen, var status = other.status(askedAt: asked) else {
                     self.deliver(node, .peerSilent(peer.name, "connection refused"), after: .milliseconds(1))
+                    return
+                }
+                guard status.name == peer.name else {
+                    self.deliver(node, failed(peer.name, "responds as another member"), after: .milliseconds(1))
                     return
                 }
                 // The API asks PostgreSQL for its current state.

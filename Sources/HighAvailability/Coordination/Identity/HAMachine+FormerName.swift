@@ -45,11 +45,10 @@ extension World {
         guard view?.member(name) == nil,
             let url = recorded ?? memory.lastLedView?.member(name)?.apiURL ?? memory.members.promotedAddresses[name]
         else { return name }
-        if identity.apiURL == url { return me }
         // The roster tells a rename from a known member that has moved to this address.
         let members = view?.members ?? []
         if memory.members.roster.missing(among: members).contains(where: { $0.name == name }) { return name }
-        return members.first { $0.apiURL == url }?.name ?? name
+        return identity.apiURL == url ? me : members.first { $0.apiURL == url }?.name ?? name
     }
 
     /// The leader key, if our session owns it under another name.

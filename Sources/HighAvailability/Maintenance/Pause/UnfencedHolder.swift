@@ -66,6 +66,8 @@ extension World {
     var awaitedUnfencedHolder: String? {
         guard let holder = memory.unfenced, !isStandbyCluster, !isSynchronous || syncInForce.isEmpty else { return nil }
         let name = presentName(of: holder.name)
+        // A new member at its REST address looks like a rename, so only the server can tell.
+        if name != holder.name, mayUnfencedServerBePrimary { return holder.name }
         guard name != me else { return nil }
         let asked = election.askedAt ?? .distantPast
         if let peer = peers[name], isHarmless(peer), peer.askedAt >= asked { return nil }
@@ -83,6 +85,14 @@ extension World {
         if holder.isOnlyUpstream { return nil }
         let isAgentGone = peers.isUnreachable(name) || holder.leader.apiURL == nil
         return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: name) ? nil : name
+    }
+
+    /// Whether the former leader's PostgreSQL responds to this standby as a primary of this cluster, or is yet to be asked.
+    private var mayUnfencedServerBePrimary: Bool {
+        guard isRunningStandby, let target = unfencedServer else { return false }
+        guard let answer = server.receiving.check.answer(of: target) else { return true }
+        guard case .facts(let facts) = answer else { return false }
+        return facts.isInRecovery != true && !isForeign(answer)
     }
 
     /// The members that stream from this member's PostgreSQL.
