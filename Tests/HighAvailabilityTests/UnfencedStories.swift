@@ -70,6 +70,40 @@ struct UnfencedStories {
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
     }
 
+    enum Server { case unasked, silent, refusing, primary, standby }
+
+    /// - Parameter isRenamed: this member seems to be the old primary under a new name. Otherwise it is a known member, and
+    ///   has got the address of the old primary's PostgreSQL.
+    @Test(arguments: [
+        (true, Server.unasked, true), (true, .refusing, true), (true, .primary, true), (true, .silent, false),
+        (true, .standby, false), (false, .unasked, true), (false, .refusing, true), (false, .primary, true),
+        (false, .silent, true), (false, .standby, false),
+    ])
+    func `a member at an address of the old primary is believed only if the server agrees`(
+        isRenamed: Bool, server: Server, waits: Bool
+    ) throws {
+        let (cluster, _, others) = try calmCluster()
+        var machine = try #require(cluster[others[0]].machine)
+        let (own, sample) = (machine.world.identity, try #require(machine.world.sample))
+        machine.world.changeView { $0.leader = nil }
+        let old = UnfencedLeader(
+            name: "old", connURL: isRenamed ? "postgres://old/postgres" : own.connURL,
+            apiURL: isRenamed ? own.apiURL : "http://old:8008/patroni")
+        machine.world.memory.noteUnfenced(UnfencedHolder(old, at: machine.world.now))
+        let facts = UpstreamFacts(
+            systemIdentifier: try #require(sample.systemIdentifier), timeline: sample.timeline,
+            position: sample.position, isInRecovery: server == .standby)
+        machine.world.server.receiving.check.begin(try #require(machine.world.unfencedServer))
+        machine.world.server.receiving.check.ask(EffectID(0), at: sample)
+        switch server {
+        case .unasked: break
+        case .silent: machine.upstreamExamined(EffectID(0), .silent("connection refused"))
+        case .refusing: machine.upstreamExamined(EffectID(0), .refuses("no pg_hba.conf entry"))
+        case .primary, .standby: machine.upstreamExamined(EffectID(0), .facts(facts))
+        }
+        #expect(machine.world.awaitedUnfencedHolder == (waits ? "old" : nil))
+    }
+
     @Test(arguments: [(true, false, true), (true, true, false), (false, false, false)])
     func `an agent that knows no leader waits while its upstream answers as a primary`(
         answers: Bool, isInRecovery: Bool, waits: Bool

@@ -44,8 +44,7 @@ extension HAMachine {
     mutating func noteUnknownUpstream(_ sample: PostgresSample) {
         guard world.memory.lastHolder == nil, world.memory.unfenced == nil, !world.isStandbyCluster,
             let view = world.view, view.leader == nil, view.status?.unfenced == nil, sample.isInRecovery,
-            let address = sample.upstreamAddress,
-            !view.members.contains(where: { $0.connURL.flatMap { ServiceURL($0) }?.address == address })
+            let address = sample.upstreamAddress, world.member(serving: address) == nil
         else { return }
         let server = UnfencedLeader(name: "\(address)", connURL: "postgres://\(address)/postgres", apiURL: nil)
         world.memory.noteUnfenced(UnfencedHolder(server, isOnlyUpstream: true, at: world.now))

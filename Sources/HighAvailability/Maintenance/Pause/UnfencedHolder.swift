@@ -65,9 +65,7 @@ extension World {
     /// waited for until neither its agent nor its PostgreSQL has answered for a whole lease.
     var awaitedUnfencedHolder: String? {
         guard let holder = memory.unfenced, !isStandbyCluster, !isSynchronous || syncInForce.isEmpty else { return nil }
-        let name = presentName(of: holder.name)
-        // A new member at its REST address looks like a rename, so only the server can tell.
-        if name != holder.name, mayUnfencedServerBePrimary { return holder.name }
+        let name = memberInCharge(of: holder)
         guard name != me else { return nil }
         let asked = election.askedAt ?? .distantPast
         if let peer = peers[name], isHarmless(peer), peer.askedAt >= asked { return nil }
@@ -81,18 +79,30 @@ extension World {
             return nil
         }
         // It has been asked, and was silent.
-        guard case .silent? = answer else { return name }
+        guard case .silent? = answer else { return holder.name }
         if holder.isOnlyUpstream { return nil }
         let isAgentGone = peers.isUnreachable(name) || holder.leader.apiURL == nil
-        return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: name) ? nil : name
+        return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: name) ? nil : holder.name
     }
 
-    /// Whether the former leader's PostgreSQL responds to this standby as a primary of this cluster, or is yet to be asked.
-    private var mayUnfencedServerBePrimary: Bool {
-        guard isRunningStandby, let target = unfencedServer else { return false }
-        guard let answer = server.receiving.check.answer(of: target) else { return true }
-        guard case .facts(let facts) = answer else { return false }
-        return facts.isInRecovery != true && !isForeign(answer)
+    /// The member whose word counts for the former leader's PostgreSQL.
+    ///
+    /// Addresses can be reused, and a new member at its REST address looks like a rename. So a standby believes a member
+    /// with another name only if that PostgreSQL does not respond, or responds as a standby.
+    private func memberInCharge(of holder: UnfencedHolder) -> String {
+        let renamed = presentName(of: holder.name)
+        guard isRunningStandby, view?.member(holder.name) == nil, let target = unfencedServer else { return renamed }
+        switch server.receiving.check.answer(of: target) {
+        case .silent?: return renamed
+        case .facts(let facts)? where facts.isInRecovery == true:
+            return ServiceURL(target.connURL).flatMap { member(serving: $0.address) }?.name ?? renamed
+        case .facts?, .refuses?, nil: return holder.name
+        }
+    }
+
+    /// The member whose key gives this address for its PostgreSQL.
+    func member(serving address: HostAddress) -> Member? {
+        view?.members.first { $0.connURL.flatMap { ServiceURL($0) }?.address == address }
     }
 
     /// The members that stream from this member's PostgreSQL.
@@ -104,9 +114,7 @@ extension World {
     /// Whether a standby may still stream from this member. A stream that is known to have another source does not count.
     private func mayStream(from name: String) -> Bool {
         if let sample, sample.receiver?.status == "streaming", settings.tags.replicateFrom == nil {
-            let found = sample.upstreamAddress.flatMap { address in
-                view?.members.first { $0.connURL.flatMap { ServiceURL($0) }?.address == address }
-            }
+            let found = sample.upstreamAddress.flatMap(member(serving:))
             let source = found?.name ?? server.receiving.upstream.flatMap { $0?.name }
             if source ?? name == name { return true }
         }
