@@ -66,7 +66,7 @@ package final class PeerClient: Sendable {
             guard let document = (try? JSONValue.parse(answer.body))?.object else {
                 throw .badAnswer("\(url.whole) answered \(answer.status) without a status document")
             }
-            return .success(try PeerStatus(of: name, answer: document, from: url.whole, askedAt: askedAt))
+            return .success(PeerStatus.read(name: name, document: document, askedAt: askedAt))
         } catch {
             return .failure(error)
         }

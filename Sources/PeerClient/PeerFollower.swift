@@ -104,7 +104,7 @@ struct PeerFollower: Sendable {
                     if object["heartbeat"] != nil {
                         say(.heartbeat, object)
                     } else {
-                        var status = try PeerStatus(of: name, answer: object, from: url, askedAt: SystemClock.now())
+                        var status = PeerStatus.read(name: name, document: object, askedAt: SystemClock.now())
                         status.isUnasked = true
                         say(.status(status), nil)
                     }

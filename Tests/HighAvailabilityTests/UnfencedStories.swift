@@ -70,26 +70,36 @@ struct UnfencedStories {
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
     }
 
-    enum Server { case unasked, silent, refusing, primary, standby }
+    enum Server: CaseIterable { case unasked, silent, refusing, primary, standby }
 
-    /// - Parameter isRenamed: this member seems to be the old primary under a new name. Otherwise it is a known member, and
-    ///   has got the address of the old primary's PostgreSQL.
-    @Test(arguments: [
-        (true, Server.unasked, true), (true, .refusing, true), (true, .primary, true), (true, .silent, false),
-        (true, .standby, false), (false, .unasked, true), (false, .refusing, true), (false, .primary, true),
-        (false, .silent, true), (false, .standby, false),
-    ])
-    func `a member at an address of the old primary is believed only if the server agrees`(
-        isRenamed: Bool, server: Server, waits: Bool
-    ) throws {
+    /// What a running standby has in common with the old primary.
+    enum Shared { case everything, name, restAddress, serverAddress }
+
+    /// A standby's machine without a leader, and the status of the other standby.
+    private func standbys() throws -> (HAMachine, PeerStatus) {
         let (cluster, _, others) = try calmCluster()
         var machine = try #require(cluster[others[0]].machine)
-        let (own, sample) = (machine.world.identity, try #require(machine.world.sample))
         machine.world.changeView { $0.leader = nil }
-        let old = UnfencedLeader(
-            name: "old", connURL: isRenamed ? "postgres://old/postgres" : own.connURL,
-            apiURL: isRenamed ? own.apiURL : "http://old:8008/patroni")
+        return (machine, try #require(cluster[others[1]].status(askedAt: machine.world.now)))
+    }
+
+    @Test(
+        arguments: [
+            (Shared.everything, Server.allCases), (.name, [.silent, .refusing, .standby]),
+            (.serverAddress, [.silent, .refusing, .standby]), (.restAddress, [.standby]),
+        ], Server.allCases)
+    func `a member that may be the old primary is believed only if the server agrees`(
+        rule: (shared: Shared, believed: [Server]), server: Server
+    ) throws {
+        var (machine, status) = try standbys()
+        let other = try #require(machine.world.view?.member(status.name))
+        var old = UnfencedLeader(name: "old", connURL: "postgres://old/postgres", apiURL: "http://old:8008/patroni")
+        if [.everything, .name].contains(rule.shared) { old.name = other.name }
+        if [.everything, .serverAddress].contains(rule.shared) { old.connURL = other.connURL }
+        if [.everything, .restAddress].contains(rule.shared) { old.apiURL = other.apiURL }
         machine.world.memory.noteUnfenced(UnfencedHolder(old, at: machine.world.now))
+        machine.world.peers.heard(status)
+        let sample = try #require(machine.world.sample)
         let facts = UpstreamFacts(
             systemIdentifier: try #require(sample.systemIdentifier), timeline: sample.timeline,
             position: sample.position, isInRecovery: server == .standby)
@@ -101,7 +111,19 @@ struct UnfencedStories {
         case .refusing: machine.upstreamExamined(EffectID(0), .refuses("no pg_hba.conf entry"))
         case .primary, .standby: machine.upstreamExamined(EffectID(0), .facts(facts))
         }
-        #expect(machine.world.awaitedUnfencedHolder == (waits ? "old" : nil))
+        #expect(machine.world.awaitedUnfencedHolder == (rule.believed.contains(server) ? nil : old.name))
+    }
+
+    @Test(arguments: [false, true])
+    func `an answer under another name counts only as a sign of another cluster`(isForeign: Bool) throws {
+        var (machine, status) = try standbys()
+        let old = UnfencedLeader(name: "old", connURL: "postgres://old/postgres", apiURL: "http://old:8008/patroni")
+        machine.world.memory.noteUnfenced(UnfencedHolder(old, at: machine.world.now))
+        (status.name, status.otherName) = (old.name, "other")
+        if isForeign { status.systemIdentifier = "42" }
+        machine.handle(status)
+        #expect(machine.world.peers.isUnreachable(old.name) == !isForeign)
+        #expect(machine.world.awaitedUnfencedHolder == (isForeign ? nil : old.name))
     }
 
     @Test(arguments: [(true, false, true), (true, true, false), (false, false, false)])

@@ -10,6 +10,11 @@ import Testing
         return PeerStatus.read(name: "x", document: object, askedAt: Instant(nanoseconds: 1))
     }
 
+    @Test(arguments: [(#"{"name":"x"}"#, nil), (#"{"name":"y"}"#, "y"), (#"{"name":1}"#, nil), ("{}", nil)])
+    func anotherName(patroni: String, other: String?) throws {
+        #expect(try read(#"{"patroni":\#(patroni)}"#).otherName == other)
+    }
+
     @Test func aPatroniPrimary() throws {
         let status = try read(
             """

@@ -46,22 +46,6 @@ import Testing
         }
     }
 
-    @Test func anotherMemberAtTheAddressDoesNotAnswerForAPeer() async throws {
-        try await withServer(FakeAgent(Sample.live(Sample.replica()))) { _ in
-        } body: { port, _ in
-            let client = try PeerClient(logger: silentLogger)
-            let base = "http://127.0.0.1:\(port)/patroni"
-            let result = await client.status(of: "pg1", apiURL: base, within: .seconds(60))
-            #expect(throws: PeerError.badAnswer(#"\#(base) responds as the member "pg2""#)) { try result.get() }
-            let heard = Heard(client.follow(name: "pg1", apiURL: base))
-            defer { heard.stop() }
-            try await waitUntil("the end") { !heard.ends.isEmpty }
-            #expect(heard.statuses.isEmpty)
-            #expect(heard.ends.first?.hasSuffix(#"responds as the member "pg2""#) == true)
-            await client.shutdown()
-        }
-    }
-
     @Test func theEndOfTheServerIsHeardAtOnceAndItsReturnToo() async throws {
         let agent = FakeAgent(Sample.live(Sample.replica()))
         let client = try PeerClient(logger: silentLogger)

@@ -282,7 +282,7 @@ extension SimulatedCluster {
     /// - Parameter failed: the event for a member that does not answer. A watch reports that as the end of its connection.
     private func query(
         _ node: SimulatedMember, _ peers: [PeerAddress], _ within: Duration,
-        failed: @escaping (String, String) -> Event = Event.peerSilent
+        failed: (String, String) -> Event = Event.peerSilent
     ) {
         let asked = node.local(now)
         for peer in peers {
@@ -308,10 +308,7 @@ extension SimulatedCluster {
                     self.deliver(node, .peerSilent(peer.name, "connection refused"), after: .milliseconds(1))
                     return
                 }
-                guard status.name == peer.name else {
-                    self.deliver(node, failed(peer.name, "responds as another member"), after: .milliseconds(1))
-                    return
-                }
+                if status.name != peer.name { (status.name, status.otherName) = (peer.name, status.name) }
                 // The API asks PostgreSQL for its current state.
                 if let sample = other.isServerFrozen ? nil : other.postgres.sample(at: self.now, upstream: nil) {
                     status.isInRecovery = sample.isInRecovery

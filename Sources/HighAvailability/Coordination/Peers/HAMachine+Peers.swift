@@ -3,6 +3,11 @@ import ClusterModel
 /// What the other members report, and when they are asked.
 extension HAMachine {
     mutating func handle(_ status: PeerStatus) {
+        // What another member says of itself is no vote of this one, and no proof that its server accepts no writes.
+        // Another cluster's data at its address does show that it has gone.
+        if let other = status.otherName, !world.isForeign(status) {
+            return notePeerSilent(status.name, "the member \(JSONValue.string(other).excerpt) responds at its address")
+        }
         if let known = world.peers[status.name] {
             if known.askedAt > status.askedAt { return world.peers.heardLate(status) }
             if known.state != status.state || known.role != status.role || known.tags != status.tags {

@@ -30,8 +30,10 @@ extension HAMachine {
     mutating func noteUnfenced(_ status: PeerStatus) {
         let isHarmless = world.isHarmless(status)
         // It may have another name by now.
-        for former in Set([world.memory.unfenced?.name, world.memory.leftBehind].compactMap(\.self))
-        where former == status.name || world.presentName(of: former) == status.name {
+        if let holder = world.memory.unfenced, world.memberInCharge(of: holder) == status.name {
+            world.memory.heardUnfenced(holder.name, isHarmless: isHarmless, at: world.now)
+        }
+        if let former = world.memory.leftBehind, former == status.name || world.presentName(of: former) == status.name {
             world.memory.heardUnfenced(former, isHarmless: isHarmless, at: world.now)
         }
     }
@@ -40,8 +42,13 @@ extension HAMachine {
 extension World {
     /// Whether a former leader can accept no write of this cluster.
     fileprivate func isHarmless(_ status: PeerStatus) -> Bool {
-        if let theirs = status.systemIdentifier, let ours = systemIdentifier, theirs != ours { return true }
-        return status.isInRecovery == true || status.acceptsNoWrites
+        isForeign(status) || status.isInRecovery == true || status.acceptsNoWrites
+    }
+
+    /// Whether an agent has the data of another cluster.
+    func isForeign(_ status: PeerStatus) -> Bool {
+        guard let theirs = status.systemIdentifier, let ours = systemIdentifier else { return false }
+        return theirs != ours
     }
 
     /// Whether a server has the data of another cluster by now.
@@ -68,41 +75,49 @@ extension World {
         let name = memberInCharge(of: holder)
         guard name != me else { return nil }
         let asked = election.askedAt ?? .distantPast
-        if let peer = peers[name], isHarmless(peer), peer.askedAt >= asked { return nil }
+        if let name, let peer = peers[name], isHarmless(peer), peer.askedAt >= asked { return nil }
         let answer = unfencedServer.flatMap { server.receiving.check.answer(of: $0) }
         if let answer, isForeign(answer) { return nil }
         // A server in recovery may be in the middle of its promotion, unless it streams. The name of a stream alone proves
         // nothing, because a standby of another cluster may use it.
         if case .facts(let facts)? = answer, facts.isInRecovery == true,
-            holder.isOnlyUpstream || attachedStandbys.contains(name)
+            holder.isOnlyUpstream || attachedStandbys.contains(name ?? holder.name)
         {
             return nil
         }
         // It has been asked, and was silent.
         guard case .silent? = answer else { return holder.name }
         if holder.isOnlyUpstream { return nil }
-        let isAgentGone = peers.isUnreachable(name) || holder.leader.apiURL == nil
-        return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: name) ? nil : holder.name
+        let isAgentGone = name.map(peers.isUnreachable) ?? true || holder.leader.apiURL == nil
+        return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: name ?? holder.name)
+            ? nil : holder.name
     }
 
-    /// The member whose word counts for the former leader's PostgreSQL.
+    /// The member whose word counts for the former leader's PostgreSQL; nil if there is none.
     ///
-    /// Addresses can be reused, and a new member at its REST address looks like a rename. So a standby believes a member
-    /// with another name only if that PostgreSQL does not respond, or responds as a standby.
-    private func memberInCharge(of holder: UnfencedHolder) -> String {
+    /// Names and addresses can be reused. If one of them has changed, a standby asks that PostgreSQL before it believes an
+    /// agent.
+    fileprivate func memberInCharge(of holder: UnfencedHolder) -> String? {
         let renamed = presentName(of: holder.name)
-        guard isRunningStandby, view?.member(holder.name) == nil, let target = unfencedServer else { return renamed }
+        guard isRunningStandby, let target = unfencedServer, let address = ServiceURL(target.connURL)?.address
+        else { return renamed }
+        let namesake = view?.member(holder.name)
+        if namesake?.serverAddress == address { return holder.name }
+        let claimant = (namesake ?? member(serving: address))?.name
+        if claimant == nil, renamed == holder.name { return holder.name }
         switch server.receiving.check.answer(of: target) {
-        case .silent?: return renamed
-        case .facts(let facts)? where facts.isInRecovery == true:
-            return ServiceURL(target.connURL).flatMap { member(serving: $0.address) }?.name ?? renamed
-        case .facts?, .refuses?, nil: return holder.name
+        case nil: return nil
+        case .silent?: return claimant
+        case .facts(let facts)?: return facts.isInRecovery == true ? claimant ?? renamed : nil
+        case .refuses?:
+            // A member whose server does not run may be waiting for the port of the one that refuses.
+            return claimant.flatMap { namesake != nil || $0 == me || peers[$0]?.state == .running ? $0 : nil }
         }
     }
 
     /// The member whose key gives this address for its PostgreSQL.
     func member(serving address: HostAddress) -> Member? {
-        view?.members.first { $0.connURL.flatMap { ServiceURL($0) }?.address == address }
+        view?.members.first { $0.serverAddress == address }
     }
 
     /// The members that stream from this member's PostgreSQL.
@@ -140,6 +155,10 @@ extension World {
             "\($0) lost the leader key during a pause, and has not responded since. If its PostgreSQL is still running, it accepts writes too (split brain): stop it there"
         }
     }
+}
+
+extension Member {
+    fileprivate var serverAddress: HostAddress? { connURL.flatMap { ServiceURL($0) }?.address }
 }
 
 extension PostgresSample {
