@@ -73,7 +73,7 @@ struct UnfencedStories {
     enum Server: CaseIterable { case unasked, silent, refusing, primary, standby }
 
     /// What a running standby has in common with the old primary.
-    enum Shared { case everything, name, restAddress, serverAddress }
+    enum Shared { case everything, name, bothAddresses, restAddress, serverAddress }
 
     /// A standby's machine without a leader, and the status of the other standby.
     private func standbys() throws -> (HAMachine, PeerStatus) {
@@ -86,7 +86,7 @@ struct UnfencedStories {
     @Test(
         arguments: [
             (Shared.everything, Server.allCases), (.name, [.silent, .refusing, .standby]),
-            (.serverAddress, [.silent, .refusing, .standby]), (.restAddress, [.standby]),
+            (.bothAddresses, [.silent, .refusing, .standby]), (.serverAddress, [.standby]), (.restAddress, [.standby]),
         ], Server.allCases)
     func `a member that may be the old primary is believed only if the server agrees`(
         rule: (shared: Shared, believed: [Server]), server: Server
@@ -95,8 +95,8 @@ struct UnfencedStories {
         let other = try #require(machine.world.view?.member(status.name))
         var old = UnfencedLeader(name: "old", connURL: "postgres://old/postgres", apiURL: "http://old:8008/patroni")
         if [.everything, .name].contains(rule.shared) { old.name = other.name }
-        if [.everything, .serverAddress].contains(rule.shared) { old.connURL = other.connURL }
-        if [.everything, .restAddress].contains(rule.shared) { old.apiURL = other.apiURL }
+        if [.everything, .bothAddresses, .serverAddress].contains(rule.shared) { old.connURL = other.connURL }
+        if [.everything, .bothAddresses, .restAddress].contains(rule.shared) { old.apiURL = other.apiURL }
         machine.world.memory.noteUnfenced(UnfencedHolder(old, at: machine.world.now))
         machine.world.peers.heard(status)
         let sample = try #require(machine.world.sample)

@@ -103,15 +103,18 @@ extension World {
         else { return renamed }
         let namesake = view?.member(holder.name)
         if namesake?.serverAddress == address { return holder.name }
-        let claimant = (namesake ?? member(serving: address))?.name
-        if claimant == nil, renamed == holder.name { return holder.name }
+        let serving = member(serving: address)
+        if namesake == nil, serving == nil, renamed == holder.name { return holder.name }
+        // The server's address alone proves nothing: it may come from a copied configuration file.
+        let successor = namesake ?? serving.flatMap { $0.apiURL == holder.leader.apiURL ? $0 : nil }
         switch server.receiving.check.answer(of: target) {
         case nil: return nil
-        case .silent?: return claimant
-        case .facts(let facts)?: return facts.isInRecovery == true ? claimant ?? renamed : nil
+        case .silent?: return successor?.name
+        case .facts(let facts)?: return facts.isInRecovery == true ? (namesake ?? serving)?.name ?? renamed : nil
         case .refuses?:
+            guard let name = successor?.name else { return nil }
             // A member whose server does not run may be waiting for the port of the one that refuses.
-            return claimant.flatMap { namesake != nil || $0 == me || peers[$0]?.state == .running ? $0 : nil }
+            return name == holder.name || name == me || peers[name]?.state == .running ? name : nil
         }
     }
 
