@@ -147,7 +147,7 @@ package enum Objection: Hashable, Comparable, Sendable {
                 world.memory.unfenced?.isOnlyUpstream == true
                     ? "this standby was streaming from \(holder), which may still accept writes: waiting until it does not "
                         + "respond as a primary, or an operator orders a failover"
-                    : "\(holder) lost the leader key during a pause and may still accept writes: waiting until it is known not to, "
+                    : "\(holder) lost the leader key during a pause and may still accept writes: waiting until it is known to be stopped or a standby, "
                         + "or neither it nor its PostgreSQL has responded for \(world.settings.ttl.milliseconds / 1000) s, or an operator "
                         + "orders a failover",
                 [Fact("holder", holder)]
