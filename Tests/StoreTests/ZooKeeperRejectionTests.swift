@@ -41,5 +41,34 @@
             let one = [server, Self.electing, nil]
             #expect(verdicts((0, one), (1, one), (3600, one)) == [nil, nil, nil])
         }
+
+        /// Each word is an address: the letter of its name, its family, and whether it serves (+), elects (~) or is silent (-).
+        @Test(arguments: [
+            ("a4+ b4+ c4-", 2, 3), ("a4+ a6- b4+ b6- c4+ c6-", 3, 3), ("a4- a6+ b4+ b6- c4- c6-", 2, 3),
+            ("a4+ a6+ b4- c4-", 1, 3), ("a4+ a4- a4-", 1, 3), ("a4+ a4+ a4- a6- a6- a6-", 2, 3),
+            ("a4- a4- a4- a6+", 1, 3), ("a6+ b4- c4-", 1, 3), ("a4~ a6+ b4~ b6-", 1, 2),
+        ])
+        func aServerCountsOnceWhateverItsAddresses(_ addresses: String, serving: Int, all: Int) {
+            let survey = survey(addresses)
+            #expect(survey.ofEachServer.count { $0?.role != nil } == serving)
+            #expect(survey.ofEachServer.count == all)
+        }
+
+        @Test func anElectionShowsInOneFamily() {
+            #expect(survey("a4~ a6- b4~ b6- c4- c6-").showsElection)
+            #expect(!survey("a4~ a6~ b4- c4-").showsElection)
+        }
+
+        private func survey(_ addresses: String) -> ServerSurvey {
+            let words = addresses.split(separator: " ")
+            let entrances = words.indices.map { ServerAddress(host: "127.0.0.1", port: $0 + 1) }
+            let targets = words.enumerated().map { number, word in
+                let host = word.contains("6") ? "2001:db8::\(number)" : "192.0.2.\(number)"
+                return Forwarder.Target(server: ServerAddress(host: host, port: 2181), name: String(word.prefix(1)))
+            }
+            return ServerSurvey(
+                servers: entrances, answers: words.map { ["+": Self.level, "~": Self.electing][$0.suffix(1)] },
+                fastest: nil, origins: Dictionary(uniqueKeysWithValues: zip(entrances, targets)))
+        }
     }
 #endif

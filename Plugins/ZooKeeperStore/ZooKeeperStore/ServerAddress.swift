@@ -16,6 +16,8 @@
         /// The format of the C client: the last colon precedes the port, even after an IPv6 address.
         var description: String { "\(host):\(port)" }
 
+        var isIPv6: Bool { host.contains(":") }
+
         /// The numeric addresses of the name, in the resolver's order. Blocks.
         func resolved() -> [ServerAddress] {
             ((try? HostLookup.addresses(of: host)) ?? []).map { ServerAddress(host: $0, port: port) }

@@ -19,6 +19,8 @@
             var forwarder: Forwarder?
             /// The servers behind the forwarder.
             var targets: [Forwarder.Target] = []
+            /// The server behind each address to connect to.
+            var origins: [ServerAddress: Forwarder.Target] = [:]
             var followsReconfig = true
             var announcement: EnsembleAnnouncement?
             /// The addresses to connect to for the announced servers.
@@ -178,7 +180,9 @@
             }
             let reserve = announced.compactMap(entrance)
             let addresses = configured.compactMap(entrance)
+            let origins = targets.compactMap { target in entrance(to: target).map { ($0, target) } }
             state.withLock { state in
+                state.origins = Dictionary(origins) { first, _ in first }
                 // A failure of DNS does not make a retired host a member again.
                 guard state.forwarder === forwarder, !reserve.isEmpty || state.announcement == nil else { return }
                 state.reserve = reserve
@@ -229,8 +233,9 @@
                     configured: configured.filter { !state.retired.contains($0) }, announced: state.reserve.shuffled(),
                     retired: configured.filter(state.retired.contains), announcedBy: state.announcement?.version ?? 0)
             }
-            let survey = choice.best { ServerSurvey($0, within: usual, orUpTo: longest) }
+            var survey = choice.best { ServerSurvey($0, within: usual, orUpTo: longest) }
             state.withLock { state in
+                survey.origins = state.origins
                 if let fastest = survey.fastest {
                     state.surveyLimit.succeeded(after: fastest)
                 } else if SystemClock.now() - began >= longest {

@@ -11,6 +11,8 @@
         let answers: [ServerProbe?]
         /// How long the first answer took; nil if there was none.
         let fastest: Duration?
+        /// The name and the real address behind each of ``servers``, as far as they are known.
+        var origins: [ServerAddress: Forwarder.Target] = [:]
     }
 
     extension ServerSurvey {
@@ -50,7 +52,32 @@
         /// What the library should try.
         var offer: [ServerAddress] { alive.isEmpty ? ordered : alive }
         /// Whether most servers run, but none has a leader.
-        var showsElection: Bool { serving.isEmpty && alive.count * 2 > servers.count }
+        var showsElection: Bool {
+            let all = ofEachServer
+            return serving.isEmpty && all.count { $0 != nil } * 2 > all.count
+        }
+
+        /// One answer for each server, in no order, for counting a majority.
+        ///
+        /// A name may stand for several servers, and each may have an address of IPv4 and one of IPv6, whether or not it listens
+        /// on both. So a name counts with one family: that in which more servers serve, or else answer.
+        var ofEachServer: [ServerProbe?] {
+            let probed = zip(servers, answers).map {
+                (origin: origins[$0] ?? Forwarder.Target(server: $0, name: $0.host), answer: $1)
+            }
+            func rank(_ answers: [ServerProbe?]) -> (Int, Int) {
+                (answers.count { $0?.role != nil }, answers.count { $0 != nil })
+            }
+            let names = Dictionary(grouping: probed) {
+                ServerAddress(host: $0.origin.name, port: $0.origin.server.port)
+            }
+            return names.values.flatMap { ofName -> [ServerProbe?] in
+                let four = ofName.filter { !$0.origin.server.isIPv6 }.map(\.answer)
+                let six = ofName.filter(\.origin.server.isIPv6).map(\.answer)
+                let better = rank(four) < rank(six) ? six : four
+                return better + Array(repeating: nil, count: max(four.count, six.count) - better.count)
+            }
+        }
 
         func servers(as role: ServerRole) -> [ServerAddress] {
             zip(servers, answers).filter { $0.1?.role == role }.map(\.0)

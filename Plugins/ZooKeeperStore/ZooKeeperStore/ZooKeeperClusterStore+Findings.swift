@@ -31,10 +31,14 @@
             let share = min(limit, .seconds(2))
             let answers = await blocking {
                 servers.map { server in
-                    let place = server.resolved().first
-                    return ServerAnswer(
-                        name: server.description,
-                        probe: place.flatMap { ServerProbe.ask($0, within: share, tick: true) }, isKnown: place != nil)
+                    // A server may listen on only one of the two families.
+                    let all = server.resolved()
+                    let places = [all.first, all.first { $0.isIPv6 != all[0].isIPv6 }].compactMap(\.self)
+                    var probe: ServerProbe?
+                    for place in places where probe == nil {
+                        probe = ServerProbe.ask(place, within: share / places.count, tick: true)
+                    }
+                    return ServerAnswer(name: server.description, probe: probe, isKnown: !all.isEmpty)
                 }
             }
             let isAlone = answers.contains { $0.probe?.role == .standalone }

@@ -52,7 +52,7 @@
             let survey = route.survey(now.servers.shuffled(), within: route.probeLimit)
             guard let target = survey.servers(as: wanted).first(where: route.admits) else {
                 // A silent server may be the better one.
-                if survey.serving.count < survey.servers.count { planMove(afterConnecting: false) }
+                if survey.ofEachServer.contains(where: { $0?.role == nil }) { planMove(afterConnecting: false) }
                 return
             }
             let isWanted = state.withLock { state in

@@ -198,7 +198,8 @@
                 guard let self else { return }
                 guard state.withLock({ $0.isWaiting(after: generation) }) else { return }
                 let survey = offerServers() ?? route.survey(state.withLock { $0.servers })
-                if noteRejection(survey.answers, after: generation) || waitsForElection(survey, after: generation) {
+                if noteRejection(survey.ofEachServer, after: generation) || waitsForElection(survey, after: generation)
+                {
                     return
                 }
                 let isWorking = !survey.serving.isEmpty
