@@ -173,7 +173,7 @@ public enum StoreSignal: Hashable, Sendable {
     case connected
     /// No server can be reached, and why. The session may still exist.
     case disconnected(String)
-    /// The store reported that the session has ended.
+    /// The store reported that the session has ended, or will not accept it again.
     case sessionLost
 }
 

@@ -322,7 +322,7 @@ extension Agent {
         case .changed: .changed
         case .connected: .connected
         case .disconnected(let why): .disconnected(why)
-        case .sessionLost: .sessionLost("reported by the store")
+        case .sessionLost: .sessionLost("the store no longer accepts it")
         }
     }
 
