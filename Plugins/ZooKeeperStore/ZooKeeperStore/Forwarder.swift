@@ -32,6 +32,9 @@
         struct Target: Hashable, Sendable {
             var server: ServerAddress
             var name: String
+
+            /// By its name.
+            var configured: ServerAddress { ServerAddress(host: name, port: server.port) }
         }
 
         private struct State {
@@ -178,8 +181,9 @@
                     return true
                 }
                 if mayTell {
+                    // The owner of a closed socket is unknown.
                     logger.warning(
-                        "zookeeper: rejected a connection from another process on this host that tried to use the agent's connection to \(target.server)"
+                        "zookeeper: rejected a connection to the agent's local port for \(target.server): it was already closed, or came from another process on this host"
                     )
                 }
                 return nil

@@ -68,9 +68,7 @@
             func rank(_ answers: [ServerProbe?]) -> (Int, Int) {
                 (answers.count { $0?.role != nil }, answers.count { $0 != nil })
             }
-            let names = Dictionary(grouping: probed) {
-                ServerAddress(host: $0.origin.name, port: $0.origin.server.port)
-            }
+            let names = Dictionary(grouping: probed, by: \.origin.configured)
             return names.values.flatMap { ofName -> [ServerProbe?] in
                 let four = ofName.filter { !$0.origin.server.isIPv6 }.map(\.answer)
                 let six = ofName.filter(\.origin.server.isIPv6).map(\.answer)

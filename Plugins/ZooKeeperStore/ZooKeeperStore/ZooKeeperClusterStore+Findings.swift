@@ -36,7 +36,7 @@
                     let places = [all.first, all.first { $0.isIPv6 != all[0].isIPv6 }].compactMap(\.self)
                     var probe: ServerProbe?
                     for place in places where probe == nil {
-                        probe = ServerProbe.ask(place, within: share / places.count, tick: true)
+                        probe = ServerProbe.ask(place, within: share, tick: true)
                     }
                     return ServerAnswer(name: server.description, probe: probe, isKnown: !all.isEmpty)
                 }

@@ -11,9 +11,11 @@
             return await blocking { [route] in
                 let configured = route.addresses()
                 let addresses = route.outdatedHosts() == nil ? configured : route.reserve
+                let names = addresses.compactMap(route.target(behind:)).map(\.configured)
                 return addresses.compactMap { address -> StoreFinding? in
                     guard let target = route.target(behind: address) else { return nil }
-                    let server = "\(target.name):\(target.server.port)"
+                    let hasSeveral = names.count { $0 == target.configured } > 1
+                    let server = "\(target.configured)" + (hasSeveral ? " (\(target.server.host))" : "")
                     if ServerProbe.lifetime(asking: .seconds(4), at: address, within: limit / addresses.count) != nil {
                         return StoreFinding(.fine, "authenticated to \(server) as \(login.name ?? "?")")
                     }
