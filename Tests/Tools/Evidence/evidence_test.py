@@ -146,6 +146,15 @@ class EvidenceTests(unittest.TestCase):
         self.assertTrue(self.evidence.cannot_run(FLAKY))
         self.assertIn("**cannot run** on its machine: no containers; failed attempts: 1", self.page())
 
+    def test_machines_are_numbered_only_if_they_differ(self):
+        self.evidence.run(GOOD)
+        self.assertIn("| Minutes |\n", self.page())
+        self.assertIn("All machines had ", self.page())
+        other = results.read(self.root / RESULTS)[0]._replace(step=FLAKY.name, machine="Zinc 1")
+        results.append(self.root / RESULTS, other)
+        for text in ("| Minutes | Machine |\n", "| 1 |\n", "| 2 |\n", "Machine 2 has Zinc 1."):
+            self.assertIn(text, self.page())
+
     def test_a_step_gets_the_package_of_its_inputs(self):
         step = Step("hosts", "", "cmp $MATRIARCH_PACKAGE Sources/a.swift", HOSTS, needs_packages=True)
         self.assertFalse(Evidence(self.root, [], "touch $PACKAGES/a.deb; false").run(step._replace(command="true")))
