@@ -153,4 +153,15 @@ struct AcknowledgedStories {
         #expect(record?.position == LSN(published))
         #expect(record?.confirmed == ["a": LSN(0x300_4008), "b": LSN(published)])
     }
+
+    @Test(arguments: [SynchronousNames.blocking, .noStandby, SynchronousNames(1, of: ["b"])])
+    func `a standby's checkpoint proves only the setting for which it was requested`(next: SynchronousNames) {
+        let moment = Moment(now: Instant(nanoseconds: 1), wall: WallTime(microseconds: 0))
+        var synchrony = Synchrony()
+        synchrony.beginBlocking(EffectID(1))
+        synchrony.write(next, isStart: false, at: moment.now)
+        _ = synchrony.endBlocking(EffectID(1), succeeded: true, moment)
+        #expect(synchrony.written == next)
+        #expect(synchrony.acknowledgement.isBlocked == (next == .blocking))
+    }
 }

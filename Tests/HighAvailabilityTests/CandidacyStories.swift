@@ -52,6 +52,17 @@ struct CandidacyStories {
         #expect(cluster.tally["promotions without the archive"] == 4, "\(cluster.story())")
     }
 
+    /// A restartpoint can take seconds, and the promotion and the first commits would wait for it.
+    @Test(arguments: Mode.allCases)
+    func `a candidate requests no restartpoint`(mode: Mode) throws {
+        let (cluster, old, candidate) = try cluster(mode)
+        cluster[candidate].counts = [:]
+        _ = switchOver(cluster, old, to: candidate)
+        try #require(cluster.run(until: { $0.leader == candidate }, within: .seconds(10)) != nil, "\(cluster.story())")
+        #expect(cluster[candidate].counts["checkpoint"] == nil, "\(cluster.story())")
+        settle(cluster)
+    }
+
     /// Notes what a member does between the old primary's stop and its own promote signal, and waits for that signal.
     private func steps(of name: String, _ cluster: SimulatedCluster) -> [String] {
         var steps: [String] = []

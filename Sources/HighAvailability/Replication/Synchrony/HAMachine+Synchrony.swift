@@ -77,9 +77,11 @@ extension HAMachine {
 
     /// Makes sure that a standby acknowledges nothing when it is promoted: its checkpointer has taken up the setting once a
     /// checkpoint has ended that was asked for later.
+    ///
+    /// The sample alone does not decide: it still shows that setting while a candidate writes another one.
     private mutating func keepBlocked() -> Instant? {
         guard world.mayTakeOver, world.term == nil, world.isRunningStandby, !world.election.isUnderWay,
-            world.sample?.synchronousNames == SynchronousNames.blocking.text,
+            world.standbyNames == .blocking, world.sample?.synchronousNames == SynchronousNames.blocking.text,
             !world.synchrony.acknowledgement.isBlocked,
             world.synchrony.blocking == nil
         else { return nil }

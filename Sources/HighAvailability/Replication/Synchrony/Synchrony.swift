@@ -103,6 +103,8 @@ package struct Synchrony: Hashable, Sendable {
             isKnown = true
             isWritten = true
         }
+        // A checkpoint that is under way says nothing about the next value.
+        if names != .blocking { blocking = nil }
         if isStart {
             acknowledgement = Acknowledgement(names ?? .noStandby)
         } else if names != written || !isKnown || !isWritten {
