@@ -111,6 +111,8 @@ final class Campaign {
         // Each failover leaves a segment, and pg_rewind copies them all. Large ones would make each round slower.
         plan.initdbLines = ["    - wal-segsize: '1'"]
         plan.hasLoopDisks = setting.hasLoopDisks
+        // A flush that waits for the overloaded members' writes holds up the whole store, which is another fault.
+        plan.hasStoreApart = setting == .stall && SmallDisk.obstacle() == nil
         plan.hasStateApart = setting == .stallDiskApart
         if plan.hasLoopDisks, !plan.hasStateApart { plan.topLines = ["log:", "  dir: @DIR@/volume"] }
         if setting == .ownCheck { plan.topLines = Catalogue.ownCheckLines }
