@@ -154,6 +154,23 @@ extension Catalogue {
         }
     }
 
+    /// With Consul's default an election takes 5 to 10 s, so the lease may or may not expire. Either way there is one writer,
+    /// and the cluster recovers by itself.
+    private static let defaultElections = Fault(
+        name: "store-default-elections", title: "Consul's servers restarted with the default raft_multiplier of 5",
+        group: .settings, needs: [.storeServers], stores: [.consul], setting: .longLease
+    ) { run in
+        var settings = StoreSettings()
+        settings.raftMultiplier = 5
+        run.begin([])
+        try run.cluster.restartStore(with: settings)
+        try run.waitForService(after: clockNow(), within: 60)
+        pauseFor(run.lease * 1.5)
+        try run.cluster.restartStore(with: StoreSettings())
+        run.end()
+        try run.waitForService(after: clockNow(), within: 60)
+    }
+
     static let storeSettings: [Fault] = [
         store(
             "restarted", "The store's servers restarted quickly one after another", [{ _ in }]),
@@ -164,9 +181,11 @@ extension Catalogue {
                     $0.tick = 1000
                     $0.heartbeat = 200
                     $0.election = 2000
-                    $0.raftMultiplier = 5
+                    // The highest value that `doctor` accepts.
+                    $0.raftMultiplier = 2
                 }
             ]),
+        defaultElections,
         store(
             "tick", "tickTime lowered, so that sessions are shorter than ttl", stores: [.zooKeeper], [{ $0.tick = 300 }]
         ),
