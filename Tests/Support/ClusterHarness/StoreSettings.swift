@@ -29,7 +29,8 @@ extension TestCluster {
             storeServers[index] = try remade(old, settings)
             let new = storeServers[index]
             try new.start()
-            try waitUntil("\(new.name) serves again", within: 60) { new.mode != nil }
+            // Consul removes a dead server from Raft. If adding it again fails, the leader retries once a minute.
+            try waitUntil("\(new.name) serves again", within: 150) { new.mode != nil }
             pauseFor(pause)
         }
         try waitUntil("the store has a leader", within: 60) {
