@@ -254,8 +254,10 @@ def main():
             result = evidence.result(step)
             time_mark, hosts_mark = "time" if step.measures_time else "", "hosts" if step.needs_hosts else ""
             commit = result.attempt.commit[:8] if result else ""
-            print(f"{step.name:17} {time_mark:4} {hosts_mark:5} {commit:8} {verdict(result).replace('*', ''):20}",
-                  step.title)
+            state = verdict(result).replace("*", "")
+            if result and not result.is_current:
+                state += "; inputs changed since"
+            print(f"{step.name:17} {time_mark:4} {hosts_mark:5} {commit:8} {state:20}", step.title)
     elif options.page:
         evidence.write_page()
     elif options.cannot_run:

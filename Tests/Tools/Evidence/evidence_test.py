@@ -76,6 +76,14 @@ class EvidenceTests(unittest.TestCase):
         self.assertEqual(self.evidence.run_all([FLAKY]), [])
         self.assertIn("| passed **in attempt 2** |", self.page())
 
+    def test_changed_inputs_do_not_hide_a_failure(self):
+        self.assertFalse(self.evidence.run(FLAKY))
+        for text in ("2", "3"):
+            self.commit({"Sources/a.swift": text})
+            self.assertTrue(self.evidence.run(FLAKY))
+            self.assertIn("| passed; earlier failures: 1 |", self.page())
+            self.assertIn("passed after earlier failures: 1", self.page())
+
     def test_the_fault_report_of_a_failed_step_is_kept(self):
         command = "mkdir .build/fault-report && echo why >.build/fault-report/cut.log && false"
         self.assertFalse(self.evidence.run(FLAKY._replace(command=command)))
@@ -115,7 +123,7 @@ class EvidenceTests(unittest.TestCase):
             self.write({name: "changed"})
             self.assertFalse(self.evidence.run(GOOD))
             self.commit({})
-            self.assertIn(f"| passed; inputs changed since | `{tested[:8]}` |", self.page())
+            self.assertIn(f"| passed | `{tested[:8]}`† |", self.page())
             self.assertFalse(self.evidence.has_passed(GOOD))
             self.assertTrue(self.evidence.has_passed(GOOD, since=tested))
             self.assertFalse(self.evidence.has_passed(GOOD, since="HEAD"))

@@ -36,7 +36,7 @@ def verdict(result):
         text = f"passed **in attempt {failures + 1}**" if failures else "passed"
         if omitted := attempt.figures.get("faults not run"):
             text += f", without {omitted} faults"
-    return text if result.is_current else f"{text}; inputs changed since"
+    return f"{text}; earlier failures: {result.earlier_failures}" if result.earlier_failures else text
 
 
 def totals(steps, results):
@@ -44,6 +44,7 @@ def totals(steps, results):
     passed = [result for result in results if result.attempt.outcome == PASSED]
     counts = {
         "Steps that passed only when repeated": sum(result.failures > 0 for result in passed),
+        "Steps that passed after earlier failures": sum(result.earlier_failures > 0 for result in passed),
         "Steps that passed, and whose inputs have changed since": sum(not result.is_current for result in passed),
         "Steps that failed": outcomes.count(FAILED),
         "Steps that their machine cannot run": outcomes.count(CANNOT_RUN),
@@ -60,10 +61,10 @@ def row(step, result, machines):
         return [step.title, f"`{step.command}`", verdict(None), "", "", "", ""]
     attempt = result.attempt
     release = attempt.figures.get("release") if step.name.startswith("version-") else None
+    commit = f"`{attempt.commit[:8]}`" + ("" if result.is_current else "†")
     return [
         f"{step.title} ({release})" if release else step.title, f"`{attempt.command}`", verdict(result),
-        f"`{attempt.commit[:8]}`", attempt.date[:10], f"{attempt.seconds / 60:.0f}",
-        str(machines.index(attempt.machine) + 1)]
+        commit, attempt.date[:10], f"{attempt.seconds / 60:.0f}", str(machines.index(attempt.machine) + 1)]
 
 
 def table_of_steps(steps, results):
@@ -96,7 +97,8 @@ run with its random faults. A *planted fault* is a deliberate bug in the rules, 
 
 ## Steps
 
-"Inputs changed since" means that the step's command, or a file that it may depend on, has changed after that commit.
+† means that the step's *inputs* have changed after that commit: its command, or a file that it may depend on.
+"Earlier failures" counts the attempts that failed before a change of the product or of a test.
 A step that needs packages gets them from a build of its inputs.
 
 {table_of_steps(steps, results)}"""

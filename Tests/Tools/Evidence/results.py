@@ -32,6 +32,8 @@ class Result(NamedTuple):
     failures: int
     # Whether the step still has these inputs and this command.
     is_current: bool
+    # How many attempts with other inputs or another command had failed before this one.
+    earlier_failures: int
 
 
 def read(file):
@@ -52,6 +54,10 @@ def append(file, attempt):
         output.write(json.dumps(attempt._asdict()) + "\n")
 
 
+def count_failures(attempts):
+    return sum(attempt.outcome == FAILED for attempt in attempts)
+
+
 def result_of(step, inputs, attempts):
     """The last attempt with these inputs, or else with the last ones that were tried. None if there is no attempt."""
     own = [one for one in attempts if one.step == step.name]
@@ -62,4 +68,5 @@ def result_of(step, inputs, attempts):
     # That one machine cannot run a step does not replace what another has found.
     ran = [one for one in alike if one.outcome != CANNOT_RUN]
     last = ran[-1] if ran and ran[-1].outcome == PASSED else alike[-1]
-    return Result(last, sum(one.outcome == FAILED for one in alike), bool(current))
+    earlier = [one for one in own if one not in alike and one.date < last.date]
+    return Result(last, count_failures(alike), bool(current), count_failures(earlier))
