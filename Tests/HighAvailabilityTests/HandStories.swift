@@ -130,6 +130,22 @@ struct HandStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test func `data from a promotion by hand stays untouched until state_dir has recorded that`() throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
+        let node = cluster[others[0]]
+        cluster.killHost(cluster[others[1]])
+        cluster.setStateDisk(of: node, .full)
+        cluster.promoteByHand(node)
+        cluster.killHost(cluster[leader])
+        cluster.run(for: .seconds(30))
+        #expect(node.postgres.run == nil, "\(cluster.story())")
+        #expect(node.machine?.standing?.text.contains("until state_dir") == true, "\(cluster.story())")
+        cluster.setStateDisk(of: node, .working)
+        #expect(cluster.run(until: { _ in node.postgres.run != nil }, within: .seconds(30)) != nil)
+        #expect(node.marker == PromotionMarker(timeline: Timeline(2), origin: .byHand))
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `a server that was started by hand with another configuration file is restarted with ours`() throws {
         let (cluster, leader, _) = try calmCluster(ttl: .seconds(6))
         cluster.shutDownByHand(leader)

@@ -159,10 +159,11 @@ extension HAMachine {
 extension Lineage {
     /// The data directory shows a promotion by hand only until it is a standby's again, so the marker goes to disk first.
     static func saving(_ world: World) -> Verdict? {
-        guard world.lineage.isWriting, world.lineage.marker?.origin == .byHand, world.control?.isPrimary == true,
-            world.stateDisk.trouble(at: world.now) == nil
-        else { return nil }
-        return .wait("rejoin.wait", "recording in state_dir that another program has promoted PostgreSQL")
+        guard world.lineage.isUnsaved, world.lineage.marker?.origin == .byHand, world.control?.isPrimary == true else {
+            return nil
+        }
+        return .wait(
+            "rejoin.wait", "not starting PostgreSQL until state_dir has a record that another program has promoted it")
     }
 }
 

@@ -26,9 +26,12 @@ package struct Lineage: Hashable, Sendable {
     private var names: [Fence: Fence] = [:]
     /// Writes of the marker happen in order, so only this one stays on disk.
     private(set) var lastWrite: EffectID?
-    private(set) var isWriting = false
+    private var isWriting = false
     /// When that write failed; nil if it has not.
     private(set) var writeFailedAt: Instant?
+
+    /// Whether a restart of the agent could lose the marker.
+    var isUnsaved: Bool { isWriting || writeFailedAt != nil }
 
     package init() {}
 
