@@ -7,7 +7,8 @@ import Logging
 /// Decisions are logged when they change. This line repeats the current state: `no action. I am (pg1), the leader with
 /// the lock`, or why nothing happens.
 struct LoopLine {
-    private var standing: HAMachine.Standing?
+    /// The last few different states, the current one last.
+    private var recent: [HAMachine.Standing] = []
     private var saidAt = Instant.distantPast
 
     /// The line to write now, if one is due.
@@ -15,11 +16,15 @@ struct LoopLine {
         _ new: HAMachine.Standing?, at now: Instant, every loop: Duration, deduplicates: Bool
     ) -> (level: Logger.Level, text: String)? {
         guard let new else { return nil }
-        if new != standing {
-            standing = new
-            saidAt = now
-            // Non-routine decisions have already been logged.
-            return new.isQuiet ? (.info, new.text) : nil
+        if new != recent.last {
+            // A member that waits may repeat a few steps. If each of them put the line off, it would never be due.
+            let isRepeated = !new.isQuiet && recent.contains(new)
+            recent = new.isQuiet ? [new] : recent.filter { $0 != new }.suffix(7) + [new]
+            if !isRepeated {
+                saidAt = now
+                // Non-routine decisions have already been logged.
+                return new.isQuiet ? (.info, new.text) : nil
+            }
         }
         guard now >= saidAt + loop else { return nil }
         saidAt = now

@@ -113,6 +113,9 @@ public struct HAMachine: Sendable {
         // Another member leads: PostgreSQL is down here, or it runs.
         Rule(ask: RewindOrCopy.rejoin),
         Rule(ask: FollowRules.follow),
+
+        // Without an answer, the log would repeat the last one.
+        Rule(ask: StoreRules.outage),
     ]
 
     /// One rule. With bare closures in the array, each call would copy the world.

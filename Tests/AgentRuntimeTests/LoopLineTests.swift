@@ -37,6 +37,12 @@ struct LoopLineTests {
         #expect(said({ _ in Self.waiting }, deduplicates: false).keys.sorted() == [10, 20, 30, 40, 50])
     }
 
+    @Test func `a member that repeats the same steps logs a line in each loop`() {
+        let asking = HAMachine.Standing(text: "asking", isWarning: false, isQuiet: false)
+        let lines = said({ $0 % 2 == 0 ? asking : Self.waiting }, deduplicates: false)
+        #expect(lines.keys.sorted() == [11, 21, 31, 41, 51])
+    }
+
     @Test func `the agent wakes up for the next line`() {
         var line = LoopLine()
         let now = Instant(nanoseconds: 5)

@@ -27,6 +27,14 @@ struct ReturnedStoreStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test func `until the store returns, the former leader reports that it waits for it`() throws {
+        let (cluster, leader, _) = try calmCluster(ttl: .seconds(6))
+        cluster.stopStore()
+        cluster.run(for: .seconds(30))
+        #expect(cluster.said(leader, "store.readOnly"), "\(cluster.story())")
+        #expect(cluster[leader].machine?.standing?.text == "waiting for the store", "\(cluster.story())")
+    }
+
     @Test func `an older state of the store does not bring back an old leader`() throws {
         let (cluster, leader, others) = try failsafeCluster()
         let older = cluster.store

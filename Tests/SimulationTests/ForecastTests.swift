@@ -198,6 +198,7 @@ struct ForecastTests {
         let two = picture.forecast(losing: ["pg1", "pg3"])
         #expect(!two.takesWrites, "\(two)")
         #expect(two.standings.first?.text.contains("have to confirm") == true, "\(two.standings)")
+        #expect(two.standings.first?.text.contains("(waiting for pg3)") == true, "\(two.standings)")
     }
 
     @Test(arguments: [true, false])

@@ -4,7 +4,17 @@ import ClusterModel
 enum StoreRules {
     static func noView(_ world: World) -> Verdict? {
         if world.view != nil || world.term != nil { return nil }
-        return .wait("store.waiting", "waiting for the store", [Fact("trouble", world.store.trouble)])
+        return waiting(world)
+    }
+
+    /// The last view may show this member as the leader, although its term has ended. Then no other rule applies.
+    static func outage(_ world: World) -> Verdict? {
+        guard world.term == nil, world.store.facts == nil || world.store.trouble != nil else { return nil }
+        return waiting(world)
+    }
+
+    private static func waiting(_ world: World) -> Verdict {
+        .wait("store.waiting", "waiting for the store", [Fact("trouble", world.store.trouble)])
     }
 
     /// PostgreSQL is down, and the store does not answer. As a standby it can serve reads meanwhile.

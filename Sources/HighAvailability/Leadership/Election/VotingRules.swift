@@ -63,9 +63,12 @@ enum VotingRules {
         ]
         facts += tally
         if votes.count >= sync.quorum { return nil }
+        let confirmed = (votes.map(\.name) + [world.me]).map(SynchronousNames.fold)
+        let awaited = sync.standbys.filter { !confirmed.contains(SynchronousNames.fold($0)) }
         return .wait(
             "race.votes",
-            "not taking the leader key yet: \(sync.quorum) other synchronous standbys have to confirm that they are not ahead",
+            "not taking the leader key yet: \(sync.quorum) other synchronous standbys have to confirm that they are not ahead"
+                + (awaited.isEmpty ? "" : " (waiting for \(awaited.joined(separator: ", ")))"),
             tally, until: withoutVotesAt
         ).askingAgain(world)
     }
