@@ -6,7 +6,7 @@ extension RuleTable {
 
         adopt.waitForPrimary
         The cluster is not registered in the store. This standby waits for its primary to register it.
-        Start the former primary. If it is permanently lost, run `matriarch failover --candidate` with the standby that has the newest data.
+        Start the former primary. If it is permanently lost or has become a standby, run `matriarch failover --candidate` with the standby that has the newest data.
 
         adopt.behind
         This former primary does not register the cluster, because another member is on a newer timeline.

@@ -48,8 +48,9 @@ enum RegistrationRules {
             if let data = world.dataDirectory, let verdict = ElectionRules.whileDown(world, data) { return verdict }
             return Verdict(
                 "adopt.waitForPrimary", .warning,
-                "the cluster is not registered in the store: waiting for its primary. If the primary is permanently lost, run "
-                    + "`matriarch failover --candidate` with the standby that has the latest data", facts)
+                "the cluster is not registered in the store: waiting for its primary. If the primary is permanently lost "
+                    + "or has become a standby, run `matriarch failover --candidate` with the standby that has the latest data",
+                facts)
         }
         if let ahead, !world.isOrderedToLead {
             return Verdict(
