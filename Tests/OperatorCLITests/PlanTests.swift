@@ -6,13 +6,16 @@ import Testing
 /// `plan`, `what-if` and `explain --at`. The forecasts themselves are tested with the simulator.
 @Suite struct PlanTests {
     /// pg1 leads, pg2 streams, and pg3 may not lead.
-    private static func cluster(silent: Set<Int> = [], configuration: String = #"{"ttl":30}"#) -> FakeCluster {
+    private static func cluster(
+        silent: Set<Int> = [], expired: Set<Int> = [], standbyRole: JSONValue = "replica",
+        configuration: String = #"{"ttl":30}"#
+    ) -> FakeCluster {
         let fake = FakeCluster()
         var members: [JSONValue] = []
-        for number in 1...3 {
+        for number in 1...3 where !expired.contains(number) {
             let base = "http://10.0.0.\(number):8008"
             var entry: JSONObject = [
-                "name": .string("pg\(number)"), "role": number == 1 ? "leader" : "replica",
+                "name": .string("pg\(number)"), "role": number == 1 ? "leader" : standbyRole,
                 "state": number == 1 ? "running" : "streaming", "api_url": .string(base + "/patroni"), "timeline": 1,
                 "x_matriarch": ["fence": "guarded"],
             ]
@@ -128,6 +131,23 @@ import Testing
         #expect(await fake.run("plan", "failover", "--candidate", "pg2", url) == 0)
         #expect(fake.output.hasPrefix("pg2 would take over from pg1."), "\(fake.output)")
         #expect(fake.changes.isEmpty)
+    }
+
+    @Test(arguments: [[], [1], [3], [1, 3]] as [Set<Int>])
+    func aFailoverWithoutTheOtherVoterMayLoseCommits(expired: Set<Int>) async throws {
+        let fake = Self.cluster(
+            silent: [1, 3], expired: expired, standbyRole: "quorum_standby",
+            configuration: #"{"ttl":30,"synchronous_mode":"quorum"}"#)
+        #expect(await fake.run("plan", "failover", "--candidate", "pg2", "-f", "json", url) == 0, "\(fake.output)")
+        let document = try Self.document(fake)
+        #expect(document["next_leaders"] == ["pg2"])
+        #expect(document["may_lose_commits"] == true)
+    }
+
+    @Test func aLeaderThatOnlyTheSimulationHasElectedIsNotReported() async {
+        let fake = Self.cluster(expired: [1])
+        #expect(await fake.run("plan", "failover", "--candidate", "pg2", url) == 3, "\(fake.output)")
+        #expect(fake.complaints.contains("cannot reproduce why"))
     }
 
     @Test func planRestart() async throws {

@@ -67,7 +67,8 @@ package struct LivePicture: Sendable {
         picture.settings.slots.standbySlots = picture.sync.awaited == nil ? .off : .managed
         if picture.leader == nil, picture.settings.synchronous.isOn {
             remarks.append(
-                "The cluster has no leader, so the synchronous standbys are inferred from the members' roles")
+                "The cluster has no leader, so the synchronous standbys are inferred from the members' roles"
+                    + (picture.sync.quorum > 0 ? ", and a vote is assumed to be missing" : ""))
         }
     }
 
@@ -115,9 +116,11 @@ package struct LivePicture: Sendable {
             return sync
         }
         let names = report.members.filter(\.isSynchronous).map(\.name)
+        // The roles do not show a voter whose key has expired. With enough votes, the others would have elected a leader.
+        let votes = report.leader == nil ? names.count : max(0, names.count - settings.count)
         return SyncState(
             leader: report.leader?.name ?? picture.history.rows.last?.newLeader ?? "",
-            quorum: settings.mode == .quorum ? max(0, names.count - settings.count) : 0, standbys: names)
+            quorum: settings.mode == .quorum ? votes : 0, standbys: names)
     }
 }
 

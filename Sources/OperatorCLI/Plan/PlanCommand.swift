@@ -87,20 +87,39 @@ private enum LeadershipPlan {
         }
     }
 
+    /// A failover stays in the store when its request times out, and the candidate is still promoted.
+    private static func outlastsItsAnswer(_ request: OperatorRequest, _ forecast: Forecast) -> Bool {
+        switch request {
+        case .failover(let candidate?), .failoverWithoutOthers(let candidate):
+            forecast.answer?.code == .unavailable && forecast.leaders == [candidate]
+        default: false
+        }
+    }
+
     private static func print(
         _ request: OperatorRequest, _ cluster: ClusterReport, _ live: LivePicture, _ format: OutputFormat
     ) throws {
         let picture = live.picture
         let forecast = picture.forecast(request)
         let successors = picture.successors()
-        let isGood = forecast.answer?.isSuccess == true && forecast.leaders.first.map { $0 != picture.leader } == true
+        // The simulated members have elected a leader before the request, so its answer says nothing about the real ones.
+        if picture.leader == nil, successors != nil {
+            throw CommandFailure(
+                "the cluster has no leader, and the simulation cannot reproduce why. Unless an election is under way, "
+                    + "assume that a failover can lose commits; `matriarch explain` shows what the members wait for")
+        }
+        let isLate = outlastsItsAnswer(request, forecast)
+        let isGood =
+            (forecast.answer?.isSuccess == true || isLate)
+            && forecast.leaders.first.map { $0 != picture.leader } == true
         let names = forecast.leaders.joined(last: "or")
         // If the primary is unreachable or stalled, its last WAL position is unknown.
         let answers = picture.members.contains { $0.status.name == picture.leader && $0.answers && !$0.isStalled }
-        let mayLose =
-            forecast.mayLoseCommits
-            || isGood && !answers
-                && (picture.commitsLocally || !forecast.leaders.allSatisfy(picture.sync.standbys.contains))
+        // With a quorum, a commit may be only on a standby that is down, and that the report no longer lists.
+        let hasAllCommits =
+            !picture.commitsLocally && forecast.leaders.allSatisfy(picture.sync.standbys.contains)
+            && picture.settings.synchronous.mode != .quorum
+        let mayLose = forecast.mayLoseCommits || isGood && !answers && !hasAllCommits
         var report = PlanReport(risks: live.risks, remarks: live.remarks)
         let seconds = Int64(forecast.gap.seconds.rounded(.up))
         let hasGap = isGood && !mayLose && picture.settings.standbyCluster == nil
@@ -113,6 +132,7 @@ private enum LeadershipPlan {
                         + (hasGap
                             ? " Writes would stop for \(seconds > 1 ? "about \(seconds)" : "less than 1") s." : ""),
             ]
+            if isLate { report.sentences.append("The command could time out before the failover is complete.") }
             report.sentences += cluster.warnings(beforePromoting: forecast.leaders).map { "Warning: \($0)." }
         } else {
             report.sentences = ["No member would take over: \(forecast.answer?.text ?? "no member responds")"]
