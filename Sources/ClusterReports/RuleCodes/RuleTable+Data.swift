@@ -195,7 +195,7 @@ extension RuleTable {
         This member's data has not diverged from the leader's, so PostgreSQL starts as a standby.
 
         rejoin.wait rejoin.waitCheckpoint rejoin.waitHistory
-        This member waits to rejoin the cluster, for example until the new leader's server has told its timeline history or completed its first checkpoint.
+        This member waits to rejoin the cluster, for example until the new leader's server has told its timeline history or completed its first checkpoint, or until `state_dir` is writable.
 
         rejoin.noHistory
         This member cannot rejoin, because the leader's server does not tell its timeline history.
