@@ -255,6 +255,14 @@ import Testing
             host: { $0.places["/data/demo.matriarch"]?.mode = 0o750 },
             area: .files, grade: .warning, says: "the state directory", remedy: "chmod 0700"),
         Row(
+            testDescription: "state directory without write permission",
+            host: { $0.places["/data/demo.matriarch"] = .init(kind: .directory, owner: 107, mode: 0o500, device: 1) },
+            area: .files, grade: .error, says: "/data/demo.matriarch is not writable", remedy: "chmod 0700"),
+        Row(
+            testDescription: "data directory on a read-only file system",
+            host: { $0.places["/data/demo"]?.isWritable = false },
+            area: .files, grade: .error, says: "/data/demo is not writable", remedy: "mounted read-only"),
+        Row(
             testDescription: "missing directories that can be created", host: { $0.places["/data/demo"] = nil },
             area: .files,
             grade: .fine, says: "/data/demo does not exist yet"),

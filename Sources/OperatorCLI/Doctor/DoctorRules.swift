@@ -137,6 +137,12 @@ enum DoctorRules {
                     "\(what) \(path) belongs to root, but neither the agent nor PostgreSQL can run as root",
                     remedy: "chown -R it to the user that runs the agent")
             }
+            guard place.isWritable || host.account == 0 else {
+                return DoctorFinding(
+                    .files, .error, "\(what) \(path) is not writable",
+                    remedy: modes.contains(place.mode)
+                        ? "check whether its file system is mounted read-only" : "chmod \(octal(modes[0])) \(path)")
+            }
             guard modes.contains(place.mode) else {
                 return DoctorFinding(
                     .files, .warning, "\(what) \(path) has mode \(octal(place.mode))",
