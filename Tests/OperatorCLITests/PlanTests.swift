@@ -144,6 +144,22 @@ import Testing
         #expect(document["may_lose_commits"] == true)
     }
 
+    @Test(arguments: [[], [1]] as [Set<Int>])
+    func underASilentLeaderAVoterMayBeUnknown(silent: Set<Int>) async {
+        let fake = Self.cluster(
+            silent: silent, expired: [3], standbyRole: "quorum_standby",
+            configuration: #"{"ttl":30,"synchronous_mode":"quorum"}"#)
+        _ = await fake.run("what-if", "--lose", "pg1", url)
+        #expect(fake.output.contains("may also wait for the vote") == !silent.isEmpty, "\(fake.output)")
+    }
+
+    @Test func aMissingConfigurationIsExplained() async {
+        let fake = FakeCluster.three()
+        fake.answer("GET /config", status: 502, "")
+        #expect(await fake.run("plan", "failover", "--candidate", "pg2", url) == 3, "\(fake.output)")
+        #expect(fake.complaints.contains("the store has no key `config`"), "\(fake.complaints)")
+    }
+
     @Test func aLeaderThatOnlyTheSimulationHasElectedIsNotReported() async {
         let fake = Self.cluster(expired: [1])
         #expect(await fake.run("plan", "failover", "--candidate", "pg2", url) == 3, "\(fake.output)")

@@ -69,6 +69,8 @@ package struct LivePicture: Sendable {
             remarks.append(
                 "The cluster has no leader, so the synchronous standbys are inferred from the members' roles"
                     + (picture.sync.quorum > 0 ? ", and a vote is assumed to be missing" : ""))
+        } else if picture.settings.synchronous.mode == .quorum, report.leader?.status == nil {
+            remarks.append("The real election may also wait for the vote of a standby that has just left the cluster")
         }
     }
 

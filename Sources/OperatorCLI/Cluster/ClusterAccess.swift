@@ -221,7 +221,10 @@ struct ClusterAccess: Sendable {
     func dynamicConfiguration(_ report: ClusterReport) async throws -> JSONObject {
         let answer = try await first("GET", of: report.leaderFirst, path: "/config")
         if let object = answer.document?.object { return object }
-        throw CommandFailure("cannot read the configuration: \(answer.message)")
+        let reason =
+            answer.status == 502
+            ? "the store has no key `config`, or does not respond; see `matriarch list`" : answer.message
+        throw CommandFailure("cannot read the configuration: \(reason)")
     }
 
     /// Withdraws what is at a path, and returns the member's message. Throws if it is refused.
