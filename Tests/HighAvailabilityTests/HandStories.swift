@@ -139,7 +139,7 @@ struct HandStories {
         cluster.killHost(cluster[leader])
         cluster.run(for: .seconds(30))
         #expect(node.postgres.run == nil, "\(cluster.story())")
-        #expect(node.machine?.standing?.text.contains("until state_dir") == true, "\(cluster.story())")
+        #expect(node.machine?.standing?.text.contains("recorded in state_dir") == true, "\(cluster.story())")
         cluster.setStateDisk(of: node, .working)
         #expect(cluster.run(until: { _ in node.postgres.run != nil }, within: .seconds(30)) != nil)
         #expect(node.marker == PromotionMarker(timeline: Timeline(2), origin: .byHand))

@@ -197,7 +197,7 @@ struct ForecastTests {
         #expect(one.takesWrites && !one.mayLoseCommits, "\(one)")
         let two = picture.forecast(losing: ["pg1", "pg3"])
         #expect(!two.takesWrites, "\(two)")
-        #expect(two.standings.first?.text.contains("have to confirm") == true, "\(two.standings)")
+        #expect(two.standings.first?.text.contains("can confirm") == true, "\(two.standings)")
         #expect(two.standings.first?.text.contains("(waiting for pg3)") == true, "\(two.standings)")
     }
 

@@ -67,7 +67,7 @@ enum VotingRules {
         let awaited = sync.standbys.filter { !confirmed.contains(SynchronousNames.fold($0)) }
         return .wait(
             "race.votes",
-            "not taking the leader key yet: \(sync.quorum) other synchronous standbys have to confirm that they are not ahead"
+            "not taking the leader key until \(sync.quorum) of the other synchronous standbys can confirm that this member is not behind"
                 + (awaited.isEmpty ? "" : " (waiting for \(awaited.joined(separator: ", ")))"),
             tally, until: withoutVotesAt
         ).askingAgain(world)

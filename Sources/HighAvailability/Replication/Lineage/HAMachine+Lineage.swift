@@ -163,7 +163,8 @@ extension Lineage {
             return nil
         }
         return .wait(
-            "rejoin.wait", "not starting PostgreSQL until state_dir has a record that another program has promoted it")
+            "rejoin.wait",
+            "not starting PostgreSQL until its manual promotion is recorded in state_dir, which must be writable")
     }
 }
 
