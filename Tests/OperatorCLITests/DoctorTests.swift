@@ -259,9 +259,11 @@ import Testing
             host: { $0.places["/data/demo.matriarch"] = .init(kind: .directory, owner: 107, mode: 0o500, device: 1) },
             area: .files, grade: .error, says: "/data/demo.matriarch is not writable", remedy: "chmod 0700"),
         Row(
-            testDescription: "data directory on a read-only file system",
-            host: { $0.places["/data/demo"]?.isWritable = false },
-            area: .files, grade: .error, says: "/data/demo is not writable", remedy: "mounted read-only"),
+            testDescription: "as root, with a read-only file system",
+            host: {
+                $0.account = 0
+                $0.places["/data/demo"]?.isMountedReadOnly = true
+            }, area: .files, grade: .error, says: "/data/demo is on a read-only file system", remedy: "read-write"),
         Row(
             testDescription: "missing directories that can be created", host: { $0.places["/data/demo"] = nil },
             area: .files,
@@ -340,6 +342,12 @@ import Testing
                 $0.places["/etc/a.key"] = .init(kind: .file, owner: 107, mode: 0o444, device: 2)
             }, area: .secrets, grade: .error, says: "the secret file /etc/a.key"),
         // The guard
+        Row(
+            testDescription: "as root, the guard refuses",
+            host: {
+                $0.account = 0
+                $0.fencing = .failed("cannot run as root")
+            }, area: .fencing, grade: .warning, says: "the guard was not tested", remedy: "as the user"),
         Row(
             testDescription: "no guard", host: { $0.fencing = .failed("no such file") }, area: .fencing, grade: .error,
             says: "the guard does not run: no such file", remedy: "guard.executable"),

@@ -30,6 +30,7 @@ struct HostFacts: Hashable, Sendable {
         var device: UInt64 = 0
         /// Whether this process may write to it.
         var isWritable = false
+        var isMountedReadOnly = false
     }
 
     /// The result of running the guard in an empty directory.

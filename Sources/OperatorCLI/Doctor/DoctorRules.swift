@@ -137,11 +137,16 @@ enum DoctorRules {
                     "\(what) \(path) belongs to root, but neither the agent nor PostgreSQL can run as root",
                     remedy: "chown -R it to the user that runs the agent")
             }
-            guard place.isWritable || host.account == 0 else {
+            if place.isMountedReadOnly {
+                return DoctorFinding(
+                    .files, .error, "\(what) \(path) is on a read-only file system",
+                    remedy: "check the kernel's log for disk errors, and mount it read-write")
+            }
+            if !place.isWritable, host.account != 0 {
                 return DoctorFinding(
                     .files, .error, "\(what) \(path) is not writable",
                     remedy: modes.contains(place.mode)
-                        ? "check whether its file system is mounted read-only" : "chmod \(octal(modes[0])) \(path)")
+                        ? "check its attributes with lsattr -d" : "chmod \(octal(modes[0])) \(path)")
             }
             guard modes.contains(place.mode) else {
                 return DoctorFinding(
@@ -258,6 +263,11 @@ enum DoctorRules {
     static func fencing(_ settings: Settings, _ host: HostFacts) -> [DoctorFinding] {
         var found: [DoctorFinding] = []
         switch host.fencing {
+        case .failed where host.account == 0:
+            found.append(
+                DoctorFinding(
+                    .fencing, .warning, "the guard was not tested, because it refuses to run as root",
+                    remedy: "run doctor as the user that runs the agent"))
         case .failed(let why):
             found.append(
                 DoctorFinding(

@@ -162,9 +162,10 @@ enum HostLook {
         case S_IFREG: kind = .file
         default: kind = .other
         }
+        let refusal = access(path, kind == .directory ? W_OK | X_OK : W_OK) == 0 ? nil : errno
         return HostFacts.Place(
             kind: kind, owner: status.st_uid, mode: status.st_mode & 0o777, device: UInt64(status.st_dev),
-            isWritable: access(path, W_OK) == 0)
+            isWritable: refusal == nil, isMountedReadOnly: refusal == EROFS)
     }
 
     /// The file itself, or the YAML files of a directory.
