@@ -44,7 +44,11 @@ import Testing
                 #"{"state":"running","timeline":1,"database_system_identifier":"7277","server_version":150018,"#
                     + position + tags + #","x_matriarch":{"fence":"guarded"}}"#)
         }
-        fake.answer("GET /cluster", JSONValue.object(["members": .array(members), "scope": "demo"]).serialized())
+        let missing = JSONValue.array(expired.sorted().map { ["name": .string("pg\($0)")] })
+        let report: JSONValue = [
+            "members": .array(members), "scope": "demo", "x_matriarch": ["missing_members": missing],
+        ]
+        fake.answer("GET /cluster", report.serialized())
         fake.answer("GET /config", configuration)
         fake.answer("GET /history", "[]")
         return fake
@@ -145,12 +149,13 @@ import Testing
     }
 
     @Test(arguments: [[], [1]] as [Set<Int>])
-    func underASilentLeaderAVoterMayBeUnknown(silent: Set<Int>) async {
+    func onlyALeaderThatRunsRemovesAMissingVoter(silent: Set<Int>) async {
         let fake = Self.cluster(
             silent: silent, expired: [3], standbyRole: "quorum_standby",
             configuration: #"{"ttl":30,"synchronous_mode":"quorum"}"#)
         _ = await fake.run("what-if", "--lose", "pg1", url)
-        #expect(fake.output.contains("may also wait for the vote") == !silent.isEmpty, "\(fake.output)")
+        #expect(fake.output.contains("pg2 would become the leader") == silent.isEmpty, "\(fake.output)")
+        #expect(fake.output.contains("pg3 is missing, and is assumed") == !silent.isEmpty, "\(fake.output)")
     }
 
     @Test func aMissingConfigurationIsExplained() async {

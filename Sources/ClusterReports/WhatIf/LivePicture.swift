@@ -69,8 +69,8 @@ package struct LivePicture: Sendable {
             remarks.append(
                 "The cluster has no leader, so the synchronous standbys are inferred from the members' roles"
                     + (picture.sync.quorum > 0 ? ", and a vote is assumed to be missing" : ""))
-        } else if picture.settings.synchronous.mode == .quorum, report.leader?.status == nil {
-            remarks.append("The real election may also wait for the vote of a standby that has just left the cluster")
+        } else if picture.settings.synchronous.mode == .quorum {
+            remarks += Self.missingVoters(report).map { "\($0) is missing, and is assumed to be a quorum standby" }
         }
     }
 
@@ -109,6 +109,12 @@ package struct LivePicture: Sendable {
         return min(known.max() ?? .zero, .last)
     }
 
+    /// The members whose keys have expired unnoticed by a leader that is down, so that the key `sync` may still name them.
+    private static func missingVoters(_ report: ClusterReport) -> [String] {
+        guard report.leader?.status == nil else { return [] }
+        return report.missingMembers.filter { $0.lastSeen == nil }.map(\.name.printable)
+    }
+
     /// The key `sync`, as far as the roles tell. The leader's machine soon writes it again.
     private static func sync(_ report: ClusterReport, _ picture: ClusterPicture) -> SyncState {
         let settings = picture.settings.synchronous
@@ -119,7 +125,8 @@ package struct LivePicture: Sendable {
         }
         let names = report.members.filter(\.isSynchronous).map(\.name)
         // The roles do not show a voter whose key has expired. With enough votes, the others would have elected a leader.
-        let votes = report.leader == nil ? names.count : max(0, names.count - settings.count)
+        let voters = names.count + missingVoters(report).count
+        let votes = report.leader == nil ? names.count : max(0, voters - settings.count)
         return SyncState(
             leader: report.leader?.name ?? picture.history.rows.last?.newLeader ?? "",
             quorum: settings.mode == .quorum ? votes : 0, standbys: names)
