@@ -265,6 +265,12 @@ import Testing
                 $0.places["/data/demo"]?.isMountedReadOnly = true
             }, area: .files, grade: .error, says: "/data/demo is on a read-only file system", remedy: "read-write"),
         Row(
+            testDescription: "missing directories on a read-only file system",
+            host: {
+                $0.places["/data/demo"] = nil
+                $0.places["/data"]?.isMountedReadOnly = true
+            }, area: .files, grade: .error, says: "/data/demo is on a read-only file system"),
+        Row(
             testDescription: "missing directories that can be created", host: { $0.places["/data/demo"] = nil },
             area: .files,
             grade: .fine, says: "/data/demo does not exist yet"),
@@ -342,6 +348,12 @@ import Testing
                 $0.places["/etc/a.key"] = .init(kind: .file, owner: 107, mode: 0o444, device: 2)
             }, area: .secrets, grade: .error, says: "the secret file /etc/a.key"),
         // The guard
+        Row(
+            testDescription: "as root, no guard",
+            host: {
+                $0.account = 0
+                $0.fencing = .failed("no such file")
+            }, area: .fencing, grade: .error, says: "the guard does not run: no such file"),
         Row(
             testDescription: "as root, the guard refuses",
             host: {

@@ -107,6 +107,9 @@ enum DoctorRules {
         _ what: String, _ path: String, modes: [UInt32], _ host: HostFacts
     ) -> DoctorFinding {
         let place = host.places[path] ?? HostFacts.Place()
+        let readOnly = DoctorFinding(
+            .files, .error, "\(what) \(path) is on a read-only file system",
+            remedy: "check the kernel's log for disk errors, and mount the file system read-write")
         switch place.kind {
         case .missing:
             // The agent also creates the missing parent directories.
@@ -116,6 +119,7 @@ enum DoctorRules {
                     .files, .error, "\(what) \(path) cannot be created because \(above) is not a directory",
                     remedy: "move \(above) away, or choose another directory")
             }
+            if outside.isMountedReadOnly { return readOnly }
             if !outside.isWritable, host.account != 0 {
                 return DoctorFinding(
                     .files, .error, "\(what) \(path) cannot be created because \(above) is not writable",
@@ -137,11 +141,7 @@ enum DoctorRules {
                     "\(what) \(path) belongs to root, but neither the agent nor PostgreSQL can run as root",
                     remedy: "chown -R it to the user that runs the agent")
             }
-            if place.isMountedReadOnly {
-                return DoctorFinding(
-                    .files, .error, "\(what) \(path) is on a read-only file system",
-                    remedy: "check the kernel's log for disk errors, and mount it read-write")
-            }
+            if place.isMountedReadOnly { return readOnly }
             if !place.isWritable, host.account != 0 {
                 return DoctorFinding(
                     .files, .error, "\(what) \(path) is not writable",
@@ -263,7 +263,7 @@ enum DoctorRules {
     static func fencing(_ settings: Settings, _ host: HostFacts) -> [DoctorFinding] {
         var found: [DoctorFinding] = []
         switch host.fencing {
-        case .failed where host.account == 0:
+        case .failed(let why) where why.contains("cannot run as root"):
             found.append(
                 DoctorFinding(
                     .fencing, .warning, "the guard was not tested, because it refuses to run as root",
