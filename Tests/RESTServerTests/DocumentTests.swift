@@ -125,6 +125,8 @@ import Testing
         view.sync = SyncState(leader: "pg1", quorum: 1, standbys: ["pg2"])
         let document = ClusterDocument.make(view: view)
         #expect(document["pause"] == true)
+        #expect(document["x_matriarch"]?["sync"] == ["leader": "pg1", "quorum": 1, "sync_standby": "pg2"])
+        #expect(ClusterReport(.object(document))?.sync == view.sync)
         #expect(
             document["scheduled_switchover"] == [
                 "at": "2026-01-31T09:00:00+00:00", "from": "pg1", "to": "pg2",

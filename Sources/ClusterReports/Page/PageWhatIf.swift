@@ -20,9 +20,7 @@ extension PageDocuments {
             "members": .array(report.members.map { .object($0.json) }), "pause": .bool(report.isPaused),
             "statuses": .array(report.members.map { $0.status.map { .object($0.json) } ?? .null }),
             "config": view.configuration.map(JSONValue.object) ?? .null, "history": view.history?.storedValue() ?? [],
-            "x_matriarch": [
-                "awaited": report.awaited?.json ?? .null, "missing_members": .array(report.missingMembers.map(\.json)),
-            ],
+            "x_matriarch": ["awaited": report.awaited?.json ?? .null, "sync": report.sync?.storedValue() ?? .null],
         ]
         do {
             return await Self.simulate(losing: member, in: try await save(question))

@@ -106,6 +106,8 @@ package struct ClusterReport: Sendable {
     package var zones: [Zone]
     /// In asynchronous mode, the only members that may lead, if logical replication clients wait for them.
     package var awaited: AwaitedStandbys?
+    /// The key `sync` in the synchronous modes. Patroni and releases before 0.4.0 do not report it.
+    package var sync: SyncState?
     package var slotWarnings: [SlotWarning]
     package var crashFailover: CrashFailover?
     package var missingMembers: [Roster.Entry]
@@ -163,6 +165,7 @@ package struct ClusterReport: Sendable {
             Zone(text: $0["text"]?.string ?? "", isHarmless: $0["harmless"]?.bool == true)
         }
         awaited = own?["awaited"].flatMap(AwaitedStandbys.init(json:))
+        sync = own?["sync"]?.object.map { SyncState.read(Array(JSONValue.object($0).serialized().utf8)).state }
         slotWarnings = SlotWarning.all(in: own?["slot_warnings"])
         crashFailover = own?["crash_failover"].flatMap(CrashFailover.init(json:))
         missingMembers = Roster.Entry.all(in: own?["missing_members"])
@@ -210,6 +213,7 @@ public enum ClusterDocument {
         var own = JSONObject()
         if !zones.isEmpty { own["zones"] = .array(zones.map(\.json)) }
         if !mode.isStandbyCluster, let awaited = view.awaitedStandbys { own["awaited"] = awaited.json }
+        if mode.isSynchronous { own["sync"] = view.sync.storedValue() }
         if let warnings = view.status?.slotWarnings, !warnings.isEmpty {
             own["slot_warnings"] = .array(warnings.map(\.json))
         }
