@@ -7,7 +7,7 @@ import Testing
 @Suite struct PlanTests {
     /// pg1 leads, pg2 streams, and pg3 may not lead.
     private static func cluster(
-        silent: Set<Int> = [], expired: Set<Int> = [], standbyRole: JSONValue = "replica",
+        silent: Set<Int> = [], expired: Set<Int> = [], standbyRole: JSONValue = "replica", sync: SyncState? = nil,
         configuration: String = #"{"ttl":30}"#
     ) -> FakeCluster {
         let fake = FakeCluster()
@@ -44,9 +44,8 @@ import Testing
                 #"{"state":"running","timeline":1,"database_system_identifier":"7277","server_version":150018,"#
                     + position + tags + #","x_matriarch":{"fence":"guarded"}}"#)
         }
-        let missing = JSONValue.array(expired.sorted().map { ["name": .string("pg\($0)")] })
         let report: JSONValue = [
-            "members": .array(members), "scope": "demo", "x_matriarch": ["missing_members": missing],
+            "members": .array(members), "scope": "demo", "x_matriarch": ["sync": sync?.storedValue() ?? .null],
         ]
         fake.answer("GET /cluster", report.serialized())
         fake.answer("GET /config", configuration)
@@ -137,25 +136,43 @@ import Testing
         #expect(fake.changes.isEmpty)
     }
 
-    @Test(arguments: [[], [1], [3], [1, 3]] as [Set<Int>])
-    func aFailoverWithoutTheOtherVoterMayLoseCommits(expired: Set<Int>) async throws {
+    private static let quorum = #"{"ttl":30,"synchronous_mode":"quorum"}"#
+    private static let twoVoters = SyncState(leader: "pg1", quorum: 1, standbys: ["pg2", "pg3"])
+    private static let oneVoter = SyncState(leader: "pg1", standbys: ["pg2"])
+
+    /// Without `sync`, the report is Patroni's.
+    @Test(arguments: [[], [1], [3], [1, 3]] as [Set<Int>], [twoVoters, nil])
+    func aFailoverWithoutTheOtherVoterMayLoseCommits(expired: Set<Int>, sync: SyncState?) async throws {
         let fake = Self.cluster(
-            silent: [1, 3], expired: expired, standbyRole: "quorum_standby",
-            configuration: #"{"ttl":30,"synchronous_mode":"quorum"}"#)
+            silent: [1, 3], expired: expired, standbyRole: "quorum_standby", sync: sync, configuration: Self.quorum)
         #expect(await fake.run("plan", "failover", "--candidate", "pg2", "-f", "json", url) == 0, "\(fake.output)")
         let document = try Self.document(fake)
         #expect(document["next_leaders"] == ["pg2"])
         #expect(document["may_lose_commits"] == true)
+        #expect(fake.output.contains("inferred from the members' roles") == (sync == nil), "\(fake.output)")
     }
 
-    @Test(arguments: [[], [1]] as [Set<Int>])
-    func onlyALeaderThatRunsRemovesAMissingVoter(silent: Set<Int>) async {
+    @Test func aFailoverToTheOnlyVoterLosesNothing() async throws {
         let fake = Self.cluster(
-            silent: silent, expired: [3], standbyRole: "quorum_standby",
-            configuration: #"{"ttl":30,"synchronous_mode":"quorum"}"#)
+            silent: [1], expired: [3], standbyRole: "quorum_standby", sync: Self.oneVoter, configuration: Self.quorum)
+        #expect(await fake.run("plan", "failover", "--candidate", "pg2", "-f", "json", url) == 0, "\(fake.output)")
+        #expect(try Self.document(fake)["may_lose_commits"] == false)
+    }
+
+    @Test(arguments: [[], [1]] as [Set<Int>], [twoVoters, oneVoter])
+    func anElectionWaitsForAMissingVoterThatTheLeaderCannotRemove(silent: Set<Int>, sync: SyncState) async {
+        let fake = Self.cluster(
+            silent: silent, expired: [3], standbyRole: "quorum_standby", sync: sync, configuration: Self.quorum)
         _ = await fake.run("what-if", "--lose", "pg1", url)
-        #expect(fake.output.contains("pg2 would become the leader") == silent.isEmpty, "\(fake.output)")
-        #expect(fake.output.contains("pg3 is missing, and is assumed") == !silent.isEmpty, "\(fake.output)")
+        let isElected = silent.isEmpty || sync == Self.oneVoter
+        #expect(fake.output.contains("pg2 would become the leader") == isElected, "\(fake.output)")
+    }
+
+    @Test func commitsMayBeOnlyOnMembersThatAreAlreadyLost() async throws {
+        let fake = Self.cluster(
+            expired: [1, 3], standbyRole: "quorum_standby", sync: Self.twoVoters, configuration: Self.quorum)
+        #expect(await fake.run("what-if", "--lose-store", "-f", "json", url) == 1, "\(fake.output)")
+        #expect(try Self.document(fake)["may_lose_commits"] == true)
     }
 
     @Test func aMissingConfigurationIsExplained() async {
@@ -165,8 +182,11 @@ import Testing
         #expect(fake.complaints.contains("the store has no key `config`"), "\(fake.complaints)")
     }
 
-    @Test func aLeaderThatOnlyTheSimulationHasElectedIsNotReported() async {
-        let fake = Self.cluster(expired: [1])
+    /// The leader's key has expired, or does so while the simulated cluster settles.
+    @Test(arguments: [[1], []] as [Set<Int>])
+    func aLeaderThatOnlyTheSimulationHasElectedIsNotReported(expired: Set<Int>) async {
+        let fake = Self.cluster(
+            silent: [1], expired: expired, configuration: #"{"ttl":10,"loop_wait":2,"retry_timeout":3}"#)
         #expect(await fake.run("plan", "failover", "--candidate", "pg2", url) == 3, "\(fake.output)")
         #expect(fake.complaints.contains("cannot reproduce why"))
     }

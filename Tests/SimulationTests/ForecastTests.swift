@@ -156,7 +156,44 @@ struct ForecastTests {
         #expect(forecast.mayLoseCommits)
     }
 
+    @Test func `a failover that times out is carried out when a long lease has expired`() {
+        var settings = MachineSettings()
+        settings.ttl = .seconds(90)
+        var picture = Self.picture(settings: settings) { $0.answers = $0.status.name != "pg1" }
+        picture.configuration["ttl"] = 90
+        let forecast = picture.forecast(.failover(candidate: "pg3"))
+        #expect(forecast.answer?.code == .unavailable, "\(forecast)")
+        #expect(forecast.leaders == ["pg3"], "\(forecast)")
+    }
+
     // MARK: - Losses
+
+    @Test(arguments: [SynchronousSettings.Mode.off, .on])
+    func `only a synchronous standby has all commits of a leader that is already lost`(mode: SynchronousSettings.Mode) {
+        let sync = mode == .on ? SyncState(leader: "pg1", standbys: ["pg2"]) : SyncState()
+        let picture = Self.picture(sync: sync, settings: Self.synchronous(mode)) {
+            $0.answers = $0.status.name != "pg1"
+        }
+        let forecast = picture.forecast(losing: ["pg1"])
+        #expect(forecast.takesWrites, "\(forecast)")
+        #expect(forecast.mayLoseCommits == (mode == .off))
+    }
+
+    /// With `quorum`, pg2 needs the vote of pg3. Otherwise pg3 is the only synchronous standby.
+    @Test(arguments: [SynchronousSettings.Mode.on, .quorum], [false, true])
+    func `a stalled leader cannot replace a lost synchronous standby`(mode: SynchronousSettings.Mode, isLost: Bool) {
+        let sync =
+            mode == .quorum
+            ? SyncState(leader: "pg1", quorum: 1, standbys: ["pg2", "pg3"])
+            : SyncState(leader: "pg1", standbys: ["pg3"])
+        let picture = Self.picture(isLost ? 2 : 3, sync: sync, settings: Self.synchronous(mode)) {
+            $0.isStalled = $0.status.name == "pg1"
+        }
+        for forecast in [picture.forecast(losing: ["pg1"]), picture.forecast(losing: [])] {
+            #expect(forecast.takesWrites == !isLost, "\(forecast)")
+            #expect(forecast.leaders.contains { $0 != "pg1" } == !isLost, "\(forecast)")
+        }
+    }
 
     @Test func `without synchronous replication, the last commits may be lost with the leader`() {
         let picture = Self.picture()

@@ -65,12 +65,10 @@ package struct LivePicture: Sendable {
         risks = report.failoverRisks(configuration: configuration)
         // The list of awaited standbys is the only effect of this setting on an election.
         picture.settings.slots.standbySlots = picture.sync.awaited == nil ? .off : .managed
-        if picture.leader == nil, picture.settings.synchronous.isOn {
+        if picture.settings.synchronous.isOn, report.sync == nil, !picture.hasWorkingLeader {
             remarks.append(
-                "The cluster has no leader, so the synchronous standbys are inferred from the members' roles"
-                    + (picture.sync.quorum > 0 ? ", and a vote is assumed to be missing" : ""))
-        } else if picture.settings.synchronous.mode == .quorum {
-            remarks += Self.missingVoters(report).map { "\($0) is missing, and is assumed to be a quorum standby" }
+                "The synchronous standbys are inferred from the members' roles, so the real election may also wait for "
+                    + "a standby that has left the cluster")
         }
     }
 
@@ -109,13 +107,7 @@ package struct LivePicture: Sendable {
         return min(known.max() ?? .zero, .last)
     }
 
-    /// The members whose keys have expired unnoticed by a leader that is down, so that the key `sync` may still name them.
-    private static func missingVoters(_ report: ClusterReport) -> [String] {
-        guard report.leader?.status == nil else { return [] }
-        return report.missingMembers.filter { $0.lastSeen == nil }.map(\.name.printable)
-    }
-
-    /// The key `sync`, as far as the roles tell. The leader's machine soon writes it again.
+    /// The key `sync`. If the report lacks it, the members' roles tell most of it.
     private static func sync(_ report: ClusterReport, _ picture: ClusterPicture) -> SyncState {
         let settings = picture.settings.synchronous
         guard settings.isOn else {
@@ -123,10 +115,13 @@ package struct LivePicture: Sendable {
             sync.awaited = report.awaited
             return sync
         }
+        // Without the ended term, whose number means nothing in the simulation.
+        if let sync = report.sync {
+            return SyncState(leader: sync.leader, quorum: sync.quorum, standbys: sync.standbys)
+        }
         let names = report.members.filter(\.isSynchronous).map(\.name)
         // The roles do not show a voter whose key has expired. With enough votes, the others would have elected a leader.
-        let voters = names.count + missingVoters(report).count
-        let votes = report.leader == nil ? names.count : max(0, voters - settings.count)
+        let votes = report.leader == nil ? names.count : max(0, names.count - settings.count)
         return SyncState(
             leader: report.leader?.name ?? picture.history.rows.last?.newLeader ?? "",
             quorum: settings.mode == .quorum ? votes : 0, standbys: names)

@@ -103,23 +103,21 @@ private enum LeadershipPlan {
         let forecast = picture.forecast(request)
         let successors = picture.successors()
         // The simulated members have elected a leader before the request, so its answer says nothing about the real ones.
-        if picture.leader == nil, successors != nil {
+        if !picture.hasLeader, successors != nil {
             throw CommandFailure(
-                "the cluster has no leader, and the simulation cannot reproduce why. Unless an election is under way, "
-                    + "assume that a failover can lose commits; `matriarch explain` shows what the members wait for")
+                "no member has replaced the lost leader, and the simulation cannot reproduce why. An election may be under "
+                    + "way. Assume that a failover can lose commits; `matriarch explain` shows what the members wait for"
+            )
         }
         let isLate = outlastsItsAnswer(request, forecast)
         let isGood =
             (forecast.answer?.isSuccess == true || isLate)
             && forecast.leaders.first.map { $0 != picture.leader } == true
         let names = forecast.leaders.joined(last: "or")
-        // If the primary is unreachable or stalled, its last WAL position is unknown.
-        let answers = picture.members.contains { $0.status.name == picture.leader && $0.answers && !$0.isStalled }
-        // With a quorum, a commit may be only on a standby that is down, and that the report no longer lists.
-        let hasAllCommits =
-            !picture.commitsLocally && forecast.leaders.allSatisfy(picture.sync.standbys.contains)
-            && picture.settings.synchronous.mode != .quorum
-        let mayLose = forecast.mayLoseCommits || isGood && !answers && !hasAllCommits
+        // An ordered failover does not wait for votes. The members' roles do not show whether an election needs any.
+        let needsVotes = picture.settings.synchronous.mode == .quorum && cluster.sync?.quorum != 0
+        let hasAllCommits = forecast.leaders.allSatisfy(picture.protectsCommits) && !needsVotes
+        let mayLose = forecast.mayLoseCommits || isGood && !picture.hasWorkingLeader && !hasAllCommits
         var report = PlanReport(risks: live.risks, remarks: live.remarks)
         let seconds = Int64(forecast.gap.seconds.rounded(.up))
         let hasGap = isGood && !mayLose && picture.settings.standbyCluster == nil

@@ -166,7 +166,8 @@ package struct WhatIfCommand: AsyncParsableCommand {
             report.sentences.append(isRemote ? "\(what) would stop." : "No commit would be acknowledged any more.")
         }
         // Without a leader, the lost hosts may be the only ones that have everything.
-        let needsReturn = !isRemote && forecast.leaders.isEmpty && !lost.isEmpty
+        let hasLostHosts = !lost.isEmpty || !picture.hasLeader
+        let needsReturn = !isRemote && forecast.leaders.isEmpty && hasLostHosts
         let mayLose = forecast.mayLoseCommits || needsReturn
         if needsReturn {
             report.sentences.append("Acknowledged commits could be lost if none of the lost members came back.")

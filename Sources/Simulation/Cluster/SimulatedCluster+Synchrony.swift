@@ -20,6 +20,7 @@ extension SimulatedCluster {
 
     /// The server takes up the value that the agent's jobs write. `isStart`: it has only just started.
     func takeUpNames(_ node: SimulatedMember, isStart: Bool = false) {
+        if node.keepsStandbyNames, !isStart { return }
         takeUpStandbySlots(node, isStart: isStart)
         let before = node.postgres.standbyNames
         let names = node.standbyNames.flatMap { SynchronousNames($0) } ?? .noStandby

@@ -63,6 +63,8 @@ package final class SimulatedMember {
     var hasUnprovenSlots = false
     /// The value of `synchronous_standby_names` that the agent's jobs write.
     package var standbyNames: String?
+    /// Its running server does not take up a new value of `standbyNames`.
+    var keepsStandbyNames = false
     /// The value of `synchronized_standby_slots` that the running job writes.
     package var standbySlots: String?
     /// Those of the last job, from when it began.

@@ -122,6 +122,8 @@ extension SimulatedCluster {
             ask(node, MG_EVENT_STARTED, picture.isPaused ? MG_MODE_PAUSED : MG_MODE_REPLICA)
         }
         node.isHostDown = !member.answers
+        // Otherwise a stalled leader would replace a lost synchronous standby while the cluster settles.
+        node.keepsStandbyNames = member.isStalled && name == picture.leader
         return node
     }
 
@@ -156,6 +158,17 @@ extension SimulatedCluster {
 
 extension ClusterPicture {
     package var isPaused: Bool { ClusterMode(configuration: configuration).isPaused }
+
+    /// Whether a member holds the leader key, and responds.
+    package var hasLeader: Bool { members.contains { $0.status.name == leader && $0.answers } }
+
+    /// Whether the leader responds and is not stalled. Otherwise its last WAL position is unknown.
+    package var hasWorkingLeader: Bool { members.contains { $0.status.name == leader && $0.answers && !$0.isStalled } }
+
+    /// Whether the key `sync` ensures that a member has all acknowledged commits once it is elected.
+    package func protectsCommits(on name: String) -> Bool {
+        settings.synchronous.isOn && !commitsLocally && !sync.isEmpty && sync.admits(name)
+    }
 
     /// The cluster's timeline.
     var timeline: Timeline {

@@ -190,8 +190,10 @@ extension ClusterPicture {
             }
             let end = cluster.now + .seconds(200)
             while !isAnswered(cluster), cluster.now < end { cluster.run(for: .milliseconds(50)) }
+            // A request that has timed out stays in the store, and may wait for a lost leader's lease to expire.
+            let lease = cluster.answer(id)?.code == .unavailable ? cluster.ttl : .zero
             // The others follow, and the old leader returns.
-            cluster.run(until: { [living] in $0.isHealthy(living) }, within: .seconds(15))
+            cluster.run(until: { [living] in $0.isHealthy(living) }, within: lease + .seconds(15))
             var forecast = result(id)
             forecast.gap = gap
             return forecast
@@ -251,6 +253,12 @@ extension ClusterPicture {
             }
             if picture.commitsLocally, let old = picture.leader, forecast.leaders != [old],
                 survivor(old) == nil || stalled.contains(old)
+            {
+                forecast.mayLoseCommits = true
+            }
+            // Nobody knows how much a leader that is already lost had written.
+            if !picture.hasLeader, picture.settings.standbyCluster == nil,
+                !forecast.leaders.allSatisfy(picture.protectsCommits)
             {
                 forecast.mayLoseCommits = true
             }
