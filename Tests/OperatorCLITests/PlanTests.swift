@@ -44,8 +44,10 @@ import Testing
                 #"{"state":"running","timeline":1,"database_system_identifier":"7277","server_version":150018,"#
                     + position + tags + #","x_matriarch":{"fence":"guarded"}}"#)
         }
+        let missing = JSONValue.array(expired.sorted().map { ["name": .string("pg\($0)")] })
         let report: JSONValue = [
-            "members": .array(members), "scope": "demo", "x_matriarch": ["sync": sync?.storedValue() ?? .null],
+            "members": .array(members), "scope": "demo",
+            "x_matriarch": ["sync": sync?.storedValue() ?? .null, "missing_members": missing],
         ]
         fake.answer("GET /cluster", report.serialized())
         fake.answer("GET /config", configuration)
@@ -140,7 +142,7 @@ import Testing
     private static let twoVoters = SyncState(leader: "pg1", quorum: 1, standbys: ["pg2", "pg3"])
     private static let oneVoter = SyncState(leader: "pg1", standbys: ["pg2"])
 
-    /// Without `sync`, the report is Patroni's.
+    /// Without `sync`, the report is that of Patroni or of release 0.3.0.
     @Test(arguments: [[], [1], [3], [1, 3]] as [Set<Int>], [twoVoters, nil])
     func aFailoverWithoutTheOtherVoterMayLoseCommits(expired: Set<Int>, sync: SyncState?) async throws {
         let fake = Self.cluster(
@@ -168,6 +170,29 @@ import Testing
         #expect(fake.output.contains("pg2 would become the leader") == isElected, "\(fake.output)")
     }
 
+    @Test(arguments: [[], [3]] as [Set<Int>])
+    func nothingIsPromisedWithoutTheKeySync(expired: Set<Int>) async throws {
+        let fake = Self.cluster(
+            silent: [1], expired: expired, standbyRole: "quorum_standby", configuration: Self.quorum)
+        let status = await fake.run("what-if", "--lose", "pg1", "-f", "json", url)
+        #expect(status == (expired.isEmpty ? 0 : 1), "\(fake.output)")
+        #expect(try Self.document(fake)["may_lose_commits"] == true)
+    }
+
+    @Test(arguments: ["on", "local"])
+    func withoutALeaderTheStandbysTellWhetherCommitsWait(value: String) async throws {
+        let fake = Self.cluster(
+            expired: [1, 3], standbyRole: "sync_standby", sync: Self.oneVoter,
+            configuration: #"{"ttl":30,"synchronous_mode":true,"pause":true}"#)
+        fake.answer(
+            "GET http://10.0.0.2:8008/patroni",
+            #"{"state":"running","role":"replica","timeline":1,"database_system_identifier":"7277","#
+                + #""xlog":{"received_location":67108960,"replayed_location":67108960},"#
+                + #""x_matriarch":{"fence":"guarded","synchronous_commit":"\#(value)"}}"#)
+        #expect(await fake.run("plan", "failover", "--candidate", "pg2", "-f", "json", url) == 0, "\(fake.output)")
+        #expect(try Self.document(fake)["may_lose_commits"] == .bool(value == "local"))
+    }
+
     @Test func commitsMayBeOnlyOnMembersThatAreAlreadyLost() async throws {
         let fake = Self.cluster(
             expired: [1, 3], standbyRole: "quorum_standby", sync: Self.twoVoters, configuration: Self.quorum)
@@ -182,11 +207,8 @@ import Testing
         #expect(fake.complaints.contains("the store has no key `config`"), "\(fake.complaints)")
     }
 
-    /// The leader's key has expired, or does so while the simulated cluster settles.
-    @Test(arguments: [[1], []] as [Set<Int>])
-    func aLeaderThatOnlyTheSimulationHasElectedIsNotReported(expired: Set<Int>) async {
-        let fake = Self.cluster(
-            silent: [1], expired: expired, configuration: #"{"ttl":10,"loop_wait":2,"retry_timeout":3}"#)
+    @Test func aLeaderThatOnlyTheSimulationHasElectedIsNotReported() async {
+        let fake = Self.cluster(expired: [1])
         #expect(await fake.run("plan", "failover", "--candidate", "pg2", url) == 3, "\(fake.output)")
         #expect(fake.complaints.contains("cannot reproduce why"))
     }

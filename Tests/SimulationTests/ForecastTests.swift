@@ -177,6 +177,7 @@ struct ForecastTests {
         let forecast = picture.forecast(losing: ["pg1"])
         #expect(forecast.takesWrites, "\(forecast)")
         #expect(forecast.mayLoseCommits == (mode == .off))
+        #expect(forecast.gap > .seconds(25), "its lease of 30 s may have just been renewed")
     }
 
     /// With `quorum`, pg2 needs the vote of pg3. Otherwise pg3 is the only synchronous standby.

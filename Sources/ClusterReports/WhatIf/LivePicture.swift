@@ -10,6 +10,8 @@ package struct LivePicture: Sendable {
     package var risks: [FailoverRisk] = []
     /// By how much `primary_stall_timeout` is longer than in the simulation.
     package var skippedStall = Duration.zero
+    /// Whether the key `sync` may name a quorum standby that the report does not show.
+    package var mayLackVoter = false
 
     /// Each member is simulated, and each watches the others, so more would take minutes.
     package static let mostMembers = 20
@@ -61,13 +63,18 @@ package struct LivePicture: Sendable {
                     : "Only \(names.joined(last: "or")) can be promoted, because logical replication clients wait for no other standby"
             )
         }
-        picture.commitsLocally = report.leader?.commitsLocally == true
+        // The leader's own setting is gone with its key. The members usually have the same.
+        picture.commitsLocally = report.leader?.commitsLocally ?? report.members.contains(where: \.commitsLocally)
+        if report.leader == nil, picture.settings.synchronous.isOn, !picture.commitsLocally {
+            remarks.append("The commits on the former leader are assumed to have waited for a synchronous standby")
+        }
         risks = report.failoverRisks(configuration: configuration)
         // The list of awaited standbys is the only effect of this setting on an election.
         picture.settings.slots.standbySlots = picture.sync.awaited == nil ? .off : .managed
-        if picture.settings.synchronous.isOn, report.sync == nil, !picture.hasWorkingLeader {
+        mayLackVoter = picture.settings.synchronous.mode == .quorum && report.sync == nil && !picture.hasWorkingLeader
+        if mayLackVoter {
             remarks.append(
-                "The synchronous standbys are inferred from the members' roles, so the real election may also wait for "
+                "The quorum standbys are inferred from the members' roles, so the real election may also wait for "
                     + "a standby that has left the cluster")
         }
     }
@@ -120,8 +127,10 @@ package struct LivePicture: Sendable {
             return SyncState(leader: sync.leader, quorum: sync.quorum, standbys: sync.standbys)
         }
         let names = report.members.filter(\.isSynchronous).map(\.name)
-        // The roles do not show a voter whose key has expired. With enough votes, the others would have elected a leader.
-        let votes = report.leader == nil ? names.count : max(0, names.count - settings.count)
+        // The roles do not show a voter whose key has expired, and only a working leader removes it.
+        let voters = names.count + (picture.hasWorkingLeader ? 0 : report.missingMembers.count)
+        // With enough votes, the members would have elected a leader.
+        let votes = report.leader == nil ? names.count : max(0, voters - settings.count)
         return SyncState(
             leader: report.leader?.name ?? picture.history.rows.last?.newLeader ?? "",
             quorum: settings.mode == .quorum ? votes : 0, standbys: names)

@@ -114,8 +114,8 @@ private enum LeadershipPlan {
             (forecast.answer?.isSuccess == true || isLate)
             && forecast.leaders.first.map { $0 != picture.leader } == true
         let names = forecast.leaders.joined(last: "or")
-        // An ordered failover does not wait for votes. The members' roles do not show whether an election needs any.
-        let needsVotes = picture.settings.synchronous.mode == .quorum && cluster.sync?.quorum != 0
+        // An ordered failover does not wait for the votes that prove that its candidate has all commits.
+        let needsVotes = picture.sync.quorum > 0 || live.mayLackVoter
         let hasAllCommits = forecast.leaders.allSatisfy(picture.protectsCommits) && !needsVotes
         let mayLose = forecast.mayLoseCommits || isGood && !picture.hasWorkingLeader && !hasAllCommits
         var report = PlanReport(risks: live.risks, remarks: live.remarks)
@@ -125,7 +125,7 @@ private enum LeadershipPlan {
             report.sentences = [
                 picture.leader.map { "\(names) would take over from \($0)." } ?? "\(names) would become the leader.",
                 mayLose
-                    ? "Commits that the new leader has not received would be lost."
+                    ? "Any commits that the new leader has not received would be lost."
                     : "No commit would be lost."
                         + (hasGap
                             ? " Writes would stop for \(seconds > 1 ? "about \(seconds)" : "less than 1") s." : ""),

@@ -168,7 +168,7 @@ package struct WhatIfCommand: AsyncParsableCommand {
         // Without a leader, the lost hosts may be the only ones that have everything.
         let hasLostHosts = !lost.isEmpty || !picture.hasLeader
         let needsReturn = !isRemote && forecast.leaders.isEmpty && hasLostHosts
-        let mayLose = forecast.mayLoseCommits || needsReturn
+        let mayLose = forecast.mayLoseCommits || needsReturn || live.mayLackVoter
         if needsReturn {
             report.sentences.append("Acknowledged commits could be lost if none of the lost members came back.")
         } else if !isRemote {

@@ -73,7 +73,9 @@ extension SimulatedCluster {
         if picture.sync != SyncState() { store.sync = .init(value: picture.sync, version: version) }
         for member in picture.members {
             let node = add(member, picture)
-            let session = store.open(lifetime: ttl, at: now)
+            // A lost leader may have just renewed its lease, which must not run out while the cluster settles.
+            let isLostLeader = node.name == picture.leader && !member.answers
+            let session = store.open(lifetime: ttl, at: isLostLeader ? now + ClusterPicture.settling : now)
             node.session = session
             store.members[node.name] = .init(value: entry(of: member, node, session), version: version)
             if node.name == picture.leader { store.leader = .init(value: (node.name, session), version: version) }
