@@ -193,6 +193,14 @@ import Testing
         #expect(try Self.document(fake)["may_lose_commits"] == .bool(value == "local"))
     }
 
+    @Test(arguments: [["plan", "failover", "--candidate", "pg2"], ["what-if", "--lose", "pg1"]])
+    func noDurationIsGivenForAnOutageThatHasBegun(command: [String]) async throws {
+        let fake = Self.cluster(
+            silent: [1], expired: [3], standbyRole: "quorum_standby", sync: Self.oneVoter, configuration: Self.quorum)
+        #expect(await fake.run(command + ["-f", "json", url]) == 0, "\(fake.output)")
+        #expect(try Self.document(fake)["seconds_without_writes"] == .null)
+    }
+
     @Test func commitsMayBeOnlyOnMembersThatAreAlreadyLost() async throws {
         let fake = Self.cluster(
             expired: [1, 3], standbyRole: "quorum_standby", sync: Self.twoVoters, configuration: Self.quorum)

@@ -74,8 +74,8 @@ package struct LivePicture: Sendable {
         mayLackVoter = picture.settings.synchronous.mode == .quorum && report.sync == nil && !picture.hasWorkingLeader
         if mayLackVoter {
             remarks.append(
-                "The quorum standbys are inferred from the members' roles, so the real election may also wait for "
-                    + "a standby that has left the cluster")
+                "The quorum standbys are inferred from the members' roles, and missing members are assumed to be among "
+                    + "them, so the real election may end differently")
         }
     }
 

@@ -120,7 +120,8 @@ private enum LeadershipPlan {
         let mayLose = forecast.mayLoseCommits || isGood && !picture.hasWorkingLeader && !hasAllCommits
         var report = PlanReport(risks: live.risks, remarks: live.remarks)
         let seconds = Int64(forecast.gap.seconds.rounded(.up))
-        let hasGap = isGood && !mayLose && picture.settings.standbyCluster == nil
+        // Without a leader, writes have already stopped, and nobody knows how much is left of its lease.
+        let hasGap = isGood && !isLate && !mayLose && picture.hasLeader && picture.settings.standbyCluster == nil
         if isGood {
             report.sentences = [
                 picture.leader.map { "\(names) would take over from \($0)." } ?? "\(names) would become the leader.",

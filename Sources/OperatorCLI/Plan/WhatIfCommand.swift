@@ -147,7 +147,8 @@ package struct WhatIfCommand: AsyncParsableCommand {
             report.remarks += Self.remarks(onStalled: leader, picture)
             gap += live.skippedStall
         }
-        let seconds = Int64(gap.seconds.rounded(.up))
+        // Nobody knows how much is left of the lease of a leader that is already lost.
+        let seconds = picture.hasLeader && forecast.takesWrites ? Int64(gap.seconds.rounded(.up)) : nil
         if forecast.leaders.isEmpty {
             report.sentences = ["The cluster would have no leader."]
         } else if forecast.leaders == [picture.leader] {
@@ -157,8 +158,10 @@ package struct WhatIfCommand: AsyncParsableCommand {
         }
         let isRemote = picture.settings.standbyCluster != nil
         let what = isRemote ? "Replication from the remote cluster" : "Commits"
-        if forecast.takesWrites {
+        if let seconds {
             report.sentences.append("\(what) would continue" + (seconds > 0 ? " after about \(seconds) s." : "."))
+        } else if forecast.takesWrites {
+            report.sentences.append("\(what) would continue after the election.")
         } else if !isRemote, !loseStore, let leader = forecast.leaders.first, hanging.contains(leader) {
             report.sentences.append("No commit would be acknowledged as long as \(leader) is stalled.")
             if let why = forecast.whyLeaderStays { report.sentences.append("It would not step down: \(why).") }
@@ -191,7 +194,7 @@ package struct WhatIfCommand: AsyncParsableCommand {
             "next_leaders": .array(forecast.leaders.map(JSONValue.string)),
             "takes_writes": .bool(forecast.takesWrites && !isRemote),
             "follows_remote_cluster": .bool(forecast.takesWrites && isRemote),
-            "seconds_without_writes": forecast.takesWrites ? .integer(seconds) : .null,
+            "seconds_without_writes": seconds.map(JSONValue.integer) ?? .null,
             "may_lose_commits": .bool(mayLose),
             "must_not_be_lost_next": .array(last.map(JSONValue.string)),
             "members": .object(JSONObject(forecast.standings.map { ($0.member, .string($0.text)) })),
