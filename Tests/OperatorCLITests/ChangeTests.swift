@@ -115,6 +115,20 @@ import Testing
         #expect(await slow.run("pause", "--wait", url) == 0)
     }
 
+    @Test(arguments: ["guarded", "adopted", "unfenced"])
+    func aPauseIsConfirmedOnlyWhenTheGuardIsSuspended(fence: String) async {
+        let fake = FakeCluster.three(pauses: 100)
+        fake.answer("PATCH /config", #"{"loop_wait":1,"pause":true}"#)
+        for number in 1...3 {
+            let own = number == 1 ? fence : "unfenced"
+            fake.answer(
+                "GET http://10.0.0.\(number):8008/patroni", #"{"pause":true,"x_matriarch":{"fence":"\#(own)"}}"#)
+        }
+        let isSuspended = fence == "unfenced"
+        #expect(await fake.run("pause", "--wait", url) == (isSuspended ? 0 : 1))
+        #expect(fake.complaints.contains("did not confirm it within 2 s: pg1\n") == !isSuspended, "\(fake.complaints)")
+    }
+
     @Test func aPauseGoesToTheNextMemberIfTheLeaderHasNotReadTheStore() async {
         let fake = FakeCluster.three()
         fake.answer("PATCH /config", "{}")

@@ -57,12 +57,19 @@ struct PauseOptions: ParsableArguments {
         }
     }
 
+    /// A leader knows of a pause before its guard does, because it first has to record in the store that it is unfenced.
+    private static func hasConfirmed(_ paused: Bool, _ status: MemberReport?) -> Bool {
+        guard paused else { return status?.isPaused != true }
+        let isFenced = status?.guardCoverage.map { $0 != .unfenced } ?? false
+        return status?.isPaused == true && !isFenced
+    }
+
     private static func waitFor(_ paused: Bool, _ access: ClusterAccess, seconds: Int64) async throws {
         CommandEnvironment.current.writeLine("Waiting until all members have confirmed")
         var late: [String] = []
         let isConfirmed = try await Follower.wait(for: .seconds(seconds), every: .milliseconds(250)) {
             guard let report = try? await access.fullReport() else { return false }
-            late = report.members.filter { ($0.status?.isPaused ?? false) != paused }.map(\.name)
+            late = report.members.filter { !hasConfirmed(paused, $0.status) }.map(\.name)
             return late.isEmpty
         }
         if isConfirmed { return }
