@@ -118,7 +118,7 @@ import Testing
     @Test(arguments: ["guarded", "adopted", "unfenced"])
     func aPauseIsConfirmedOnlyWhenTheGuardIsSuspended(fence: String) async {
         let fake = FakeCluster.three(pauses: 100)
-        fake.answer("PATCH /config", #"{"loop_wait":1,"pause":true}"#)
+        fake.answer("PATCH /config", #"{"loop_wait":1,"retry_timeout":3,"pause":true}"#)
         for number in 1...3 {
             let own = number == 1 ? fence : "unfenced"
             fake.answer(
@@ -126,7 +126,7 @@ import Testing
         }
         let isSuspended = fence == "unfenced"
         #expect(await fake.run("pause", "--wait", url) == (isSuspended ? 0 : 1))
-        #expect(fake.complaints.contains("did not confirm it within 2 s: pg1\n") == !isSuspended, "\(fake.complaints)")
+        #expect(fake.complaints.contains("did not confirm it within 4 s: pg1. ") == !isSuspended, "\(fake.complaints)")
     }
 
     @Test func aPauseGoesToTheNextMemberIfTheLeaderHasNotReadTheStore() async {

@@ -51,8 +51,10 @@ struct PauseOptions: ParsableArguments {
                 throw CommandFailure("the cluster is \(paused ? "already paused" : "not paused")")
             }
             let answer = try await access.changeConfiguration(report, ["pause": paused ? true : .null])
-            let loopWait = answer.json?["loop_wait"]?.lenientInteger ?? 10
-            if wait { try await Self.waitFor(paused, access, seconds: min(3600, max(1, loopWait)) + 1) }
+            func seconds(_ setting: String) -> Int64 { min(3600, max(1, answer.json?[setting]?.lenientInteger ?? 10)) }
+            // The leader confirms a pause only after a write to the store.
+            let limit = seconds("loop_wait") + (paused ? seconds("retry_timeout") : 1)
+            if wait { try await Self.waitFor(paused, access, seconds: limit) }
             CommandEnvironment.current.writeLine("Success: cluster management is \(paused ? "paused" : "resumed")")
         }
     }
@@ -73,8 +75,10 @@ struct PauseOptions: ParsableArguments {
             return late.isEmpty
         }
         if isConfirmed { return }
+        let advice =
+            ". A start, restart or promotion stays fenced until it ends; wait until `matriarch list` shows `unfenced`"
         throw CommandFailure(
-            "the change is saved, but these members did not confirm it within \(seconds) s: \(late.joined(separator: ", "))"
-        )
+            "the change is saved, but these members did not confirm it within \(seconds) s: "
+                + late.joined(separator: ", ") + (paused ? advice : ""))
     }
 }
