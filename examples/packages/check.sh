@@ -4,7 +4,7 @@
 #
 #   sudo examples/packages/check.sh PACKAGE.deb [ROOT]
 #
-# Takes some minutes; needs debootstrap and the network. Everything runs in namespaces of its own, and nothing is left.
+# Takes some minutes; needs the network, and installs debootstrap. The rest runs in namespaces, and nothing of it is left.
 # ROOT: the directory of an earlier `debootstrap --variant=minbase bookworm`, which is copied.
 #
 # Status: 0 all passed, 1 something failed, 2 the set-up failed.
@@ -24,6 +24,7 @@ new_root() {
     if [[ -n $base ]]; then
         cp -a "$base" "$root"
     else
+        ensure_installed 'debootstrap|command -v debootstrap'
         echo 'Making a Debian 12'
         debootstrap --variant=minbase bookworm "$root" >"$work/log" 2>&1 || { tail "$work/log" >&2; return 1; }
     fi
@@ -198,6 +199,9 @@ case ${1:---help} in
 --try) try_package ;;
 -*) sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}" ;;
 *)
+    ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+    # shellcheck source=../../Tests/setup.sh
+    source "$ROOT/Tests/setup.sh"
     work=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-packages.XXXXXX")
     trap 'rm -rf --one-file-system "$work"' EXIT
     trap 'exit 130' INT TERM HUP
