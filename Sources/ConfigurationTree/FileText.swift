@@ -7,10 +7,7 @@ public enum FileText {
     public static func decode(_ bytes: [UInt8], source: String) throws(ConfigurationComplaints) -> String {
         let text: String
         if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {
-            guard let decoded = utf16(bytes) else {
-                throw complaint(SourceMark(source: source), "begins like UTF-16, but is not; save it as UTF-8")
-            }
-            text = decoded
+            text = try utf16(bytes, source)
         } else {
             let body = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? bytes[3...] : bytes[...]
             guard let decoded = String(validating: body, as: UTF8.self) else { throw notUTF8(body, source) }
@@ -24,32 +21,38 @@ public enum FileText {
         return text
     }
 
-    private static func utf16(_ bytes: [UInt8]) -> String? {
-        guard bytes.count.isMultiple(of: 2) else { return nil }
+    private static func utf16(_ bytes: [UInt8], _ source: String) throws(ConfigurationComplaints) -> String {
         let isLittle = bytes[0] == 0xFF
-        let units = stride(from: 2, to: bytes.count, by: 2).map { index in
+        let units = stride(from: 2, to: bytes.count - 1, by: 2).map { index in
             let first = UInt16(bytes[index])
             let second = UInt16(bytes[index + 1])
             return isLittle ? second << 8 | first : first << 8 | second
         }
-        return String(validating: units, as: UTF16.self)
+        if bytes.count.isMultiple(of: 2), let text = String(validating: units, as: UTF16.self) { return text }
+        throw complaint(
+            place(after: validStart(of: units, in: UTF16.self), source),
+            "begins like UTF-16, but is not; save it as UTF-8")
     }
 
     private static func notUTF8(_ bytes: ArraySlice<UInt8>, _ source: String) -> ConfigurationComplaints {
-        var decoder = UTF8()
-        var iterator = bytes.makeIterator()
-        var good = String.UnicodeScalarView()
-        var length = 0
-        while case .scalarValue(let scalar) = decoder.decode(&iterator) {
-            good.append(scalar)
-            length += UTF8.width(scalar)
-        }
-        let byte = bytes.dropFirst(length).first.map {
+        let good = validStart(of: bytes, in: UTF8.self)
+        let byte = bytes.dropFirst(String(good).utf8.count).first.map {
             ", but has the byte 0x\(String($0, radix: 16, uppercase: true))"
         }
         return complaint(
             place(after: good, source),
             "is not UTF-8\(byte ?? ""); save the file as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8")
+    }
+
+    /// The text before the first error in the encoding.
+    private static func validStart<Codec: UnicodeCodec>(
+        of units: some Sequence<Codec.CodeUnit>, in _: Codec.Type
+    ) -> String.UnicodeScalarView {
+        var decoder = Codec()
+        var iterator = units.makeIterator()
+        var text = String.UnicodeScalarView()
+        while case .scalarValue(let scalar) = decoder.decode(&iterator) { text.append(scalar) }
+        return text
     }
 
     /// The place behind a text, counted as in the complaints about YAML.

@@ -117,8 +117,9 @@ import Testing
                 + "iconv -f WINDOWS-1252 -t UTF-8"
         ),
         (Array("a\0:\0".utf8), "c.yml:1:2: contains a NUL character; save the file as UTF-8"),
-        ([0xFF, 0xFE, 0x61], "c.yml: begins like UTF-16, but is not; save it as UTF-8"),
-        ([0xFF, 0xFE, 0x00, 0xDC], "c.yml: begins like UTF-16, but is not; save it as UTF-8"),
+        ([0xFF, 0xFE, 0x61], "c.yml:1:1: begins like UTF-16, but is not; save it as UTF-8"),
+        ([0xFF, 0xFE, 0x00, 0xDC], "c.yml:1:1: begins like UTF-16, but is not; save it as UTF-8"),
+        ([0xFE, 0xFF, 0, 0x0A, 0, 0x61, 0xDC, 0], "c.yml:2:2: begins like UTF-16, but is not; save it as UTF-8"),
     ])
     func `a file in another encoding is refused with its place`(bytes: [UInt8], complaint: String) {
         #expect(throws: ConfigurationComplaints.self) { try YAMLParser.parse(bytes: bytes, source: "c.yml") }

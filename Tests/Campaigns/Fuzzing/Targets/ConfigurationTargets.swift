@@ -183,8 +183,16 @@ extension FuzzTarget {
     }
 
     private static func lineCount(_ bytes: [UInt8]) -> Int {
+        var decoded = text(bytes)
+        if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) {
+            let high = bytes[0] == 0xFE ? 0 : 1
+            let units = stride(from: 2, to: bytes.count - 1, by: 2).map { (index: Int) -> UInt16 in
+                UInt16(bytes[index + high]) << 8 | UInt16(bytes[index + 1 - high])
+            }
+            decoded = String(decoding: units, as: UTF16.self)
+        }
         // Every line break that YAML knows, because libyaml counts them all.
-        text(bytes).unicodeScalars.reduce(1) {
+        return decoded.unicodeScalars.reduce(1) {
             $0 + (["\n", "\r", "\u{85}", "\u{2028}", "\u{2029}"].contains($1) ? 1 : 0)
         }
     }
