@@ -10,6 +10,16 @@ struct CrashFailoverTests {
         }
     }
 
+    @Test(arguments: [MemberState.stopped, .startFailed, .starting, .running, .creatingReplica])
+    func `it ends although its member never streams again`(state: MemberState) {
+        let key = Member(name: "pg1", state: state)
+        let limit = state == .creatingReplica ? 86_400 : 3600
+        let before = record.at + .seconds(limit - 1)
+        let end = record.at + .seconds(limit)
+        #expect(record.counts(at: before, key: key))
+        #expect(!record.counts(at: end, key: key))
+    }
+
     @Test func `it is read back, and a record that is incomplete is ignored`() {
         #expect(CrashFailover(json: record.json) == record)
         #expect(CrashFailover(json: ["member": "pg1", "at": "yesterday"]) == nil)

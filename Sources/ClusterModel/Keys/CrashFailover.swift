@@ -8,6 +8,10 @@ public struct CrashFailover: Hashable, Sendable {
 
     /// For so long it counts in any case.
     public static let lasts: Duration = .seconds(600)
+    /// A member that does not stream after this time probably waits for an operator.
+    private static let longestRejoin: Duration = .seconds(3600)
+    /// A rewind or a copy gets longer, because a change of leader would interrupt it.
+    private static let longestCopy: Duration = .seconds(86_400)
 
     public init(member: String, at: WallTime) {
         self.member = member
@@ -19,8 +23,11 @@ public struct CrashFailover: Hashable, Sendable {
     ///
     /// - Parameter key: that member's key; nil if it has none, or is the leader again.
     public func counts(at now: WallTime, key: Member?) -> Bool {
-        if now - at < Self.lasts, at - now < Self.lasts { return true }
+        let age: Duration = max(now - at, at - now)
+        if age < Self.lasts { return true }
         guard let key else { return false }
+        let limit = key.state == .creatingReplica ? Self.longestCopy : Self.longestRejoin
+        guard age < limit else { return false }
         return key.state != .running || key.replicationState != .streaming && !key.tags.isNoStream
     }
 
