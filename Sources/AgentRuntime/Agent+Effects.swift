@@ -317,7 +317,10 @@ extension Agent {
                 yield(.jobEnded(id, .failed("the data directory has changed since PostgreSQL stopped")))
                 return self.forget(id)
             }
-            if case .clone = job { await self.cleaning?.value }
+            switch job {
+            case .clone, .rewind: await self.cleaning?.value
+            default: break
+            }
             if job.isDataCopy { await self.recordsAreWritten() }
             var watching: Task<Void, Never>?
             if case .promote = job { watching = Task { await self.watchRecovery(every: .milliseconds(250)) } }

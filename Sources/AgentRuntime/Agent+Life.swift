@@ -16,7 +16,10 @@ extension Agent {
         await loadCatalog()
         let told = Task { [callbacks] in await callbacks.run() }
         let runner = self.runner
+        // Listed before this agent makes any of its own.
+        let leftovers = state.temporaryCopies()
         cleaning = Task {
+            await runner.remove(leftovers: leftovers)
             do throws(PostgresError) {
                 try await runner.undoCopy()
             } catch {

@@ -30,6 +30,17 @@ struct StateDirectoryTests {
         }
     }
 
+    @Test func `only the copies for a rewind or a probe are temporary`() throws {
+        try withPlace { place in
+            let state = StateDirectory(path: place)
+            for name in ["rewind_wal", "unarchived", "diverged", "displaced_logs.all"] {
+                try FileManager.default.createDirectory(atPath: "\(place)/\(name)", withIntermediateDirectories: true)
+            }
+            for name in ["history.probe.17", "rewinding"] { try state.write(name, [1]) }
+            #expect(state.temporaryCopies() == ["\(place)/history.probe.17", "\(place)/rewind_wal"])
+        }
+    }
+
     @Test func `a saved session tells how it was opened, and one of an earlier release does not`() throws {
         try withPlace { place in
             let state = StateDirectory(path: place)

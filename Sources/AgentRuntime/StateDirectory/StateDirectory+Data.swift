@@ -29,6 +29,12 @@ extension StateDirectory {
         read(Self.rewindingMark).map { $0 == Array(directory.identity.utf8) } ?? false
     }
 
+    /// The paths of the temporary WAL copies, which only the agent that made them can use. One that is killed leaves them behind.
+    func temporaryCopies() -> [String] {
+        let names: [String] = (try? Files.list(path)) ?? []
+        return names.filter { $0 == "rewind_wal" || $0.hasPrefix("history.probe.") }.map { "\(path)/\($0)" }
+    }
+
     /// The data was replaced.
     func forgetDamage() {
         remove(Self.rewindingMark)

@@ -344,7 +344,7 @@ extension JobRunner {
     }
 
     /// Removes what exists of these.
-    private func remove(leftovers: [String]) async {
+    func remove(leftovers: [String]) async {
         let leftovers = leftovers.filter(Files.exists)
         if leftovers.isEmpty { return }
         let logger = self.logger
