@@ -59,7 +59,7 @@ struct RewindRetentionTests {
 
     @Test func `the slot is dropped when there can be no failover, or no slot is spare`() {
         let reasons: [(inout SlotPlan.Situation) -> Void] = [
-            { $0.isPaused = true }, { $0.hasRoomForRewindSlot = false },
+            { $0.isPaused = true }, { $0.usesRewind = false }, { $0.hasRoomForRewindSlot = false },
             { for index in 1...2 { $0.members[index].tags = Tags(["nofailover": true]) } },
         ]
         for reason in reasons {
@@ -74,5 +74,29 @@ struct RewindRetentionTests {
             points.note(.init(location: Self.at(location), redo: Self.at(redo)))
         }
         #expect(points.start(before: Self.at(100)) == Self.at(55))
+    }
+
+    @Test func `without pg_rewind, a member's slot retains only what the member needs to stream`() {
+        let changes = plan(of: "pg2", others: [100, 100], slots: ["pg1": 80, "pg3": 99]) { $0.usesRewind = false }
+        #expect(changes == [.advance("pg1", to: Self.at(99))])
+    }
+
+    @Test func `the bound never takes WAL that a member needs to stream`() {
+        let changes = plan(of: "pg2", others: [55, 100], slots: ["pg1": 30, "pg3": 80]) {
+            $0.rewindPoints.note(.init(location: Self.at(90), redo: Self.at(80)), maxWALSize: 2 * SlotPlan.segment)
+        }
+        #expect(changes == [.advance("pg1", to: Self.at(54))])
+    }
+
+    @Test(arguments: [1, 33, 100, 500] as [UInt64])
+    func `retention follows a member that is many checkpoints behind, up to twice max_wal_size`(lag: UInt64) throws {
+        var points = RewindPoints()
+        for redo: UInt64 in 1...1000 {
+            points.note(.init(location: Self.at(redo), redo: Self.at(redo)), maxWALSize: 100 * SlotPlan.segment)
+            guard redo > lag + 10 else { continue }
+            let start = try #require(points.start(before: Self.at(redo - lag)))
+            let expected = lag > 200 ? redo - 200...redo - 200 : redo - lag - 8...redo - lag - 1
+            try #require(expected.contains(start.bytes / SlotPlan.segment), "at checkpoint \(redo)")
+        }
     }
 }

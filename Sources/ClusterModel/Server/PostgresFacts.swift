@@ -161,6 +161,8 @@ public struct PostgresSample: Hashable, Sendable {
     public var slots: [ReplicationSlot]
     /// `max_slot_wal_keep_size` in bytes: PostgreSQL removes the WAL of a slot that keeps more. nil: no limit.
     public var slotLimit: UInt64?
+    /// `max_wal_size` in bytes.
+    public var maxWALSize: UInt64?
     /// `max_replication_slots`.
     public var slotCapacity = 0
     /// The latest checkpoint; on a standby, that of the latest restartpoint.

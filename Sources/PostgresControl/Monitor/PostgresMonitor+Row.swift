@@ -63,6 +63,7 @@ extension PostgresMonitor {
         }
         // -1 means that there is none.
         sample.slotLimit = result["slot_limit"].flatMap { UInt64($0) }
+        sample.maxWALSize = result["max_wal_size"].flatMap { UInt64($0) }
         sample.slotCapacity = result["slot_capacity"].flatMap { Int($0) } ?? 0
         sample.hasFixedTimeline = result["fixed_timeline"] == "t"
         if let location = lsn("checkpoint"), let redo = lsn("redo") {

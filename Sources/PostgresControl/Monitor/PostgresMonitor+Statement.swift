@@ -58,6 +58,7 @@ extension PostgresMonitor {
             FROM pg_replication_slots l
             WHERE NOT l.temporary AND (recovering OR l.slot_name <> 'pg_conflict_detection')) AS slots,
           pg_size_bytes(current_setting('max_slot_wal_keep_size')) AS slot_limit,
+          pg_size_bytes(current_setting('max_wal_size')) AS max_wal_size,
           current_setting('max_replication_slots') AS slot_capacity,
           recovering AND current_setting('recovery_target_timeline') <> 'latest' AS fixed_timeline,
           current_setting('archive_mode') AS archive_mode,

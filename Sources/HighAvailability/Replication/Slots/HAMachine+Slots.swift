@@ -5,34 +5,63 @@ extension HAMachine {
     /// Plans again with each new sample of PostgreSQL and each new view of the store.
     mutating func keepSlots() {
         let sampledAt = world.isServerUp ? world.sample?.takenAt : nil
-        guard let viewedAt = world.view?.requestedAt, !world.stopping.isLeaving,
-            world.memberSlots.isNews(viewedAt: viewedAt, sampledAt: sampledAt), let view = world.view
+        guard !world.stopping.isLeaving,
+            world.memberSlots.isNews(viewedAt: world.view?.requestedAt, sampledAt: sampledAt)
         else { return }
         let sample = sampledAt == nil ? nil : world.sample
         let ttl = world.settings.slots.memberTTL
-        if let names = world.memberSlots.note(view, existing: sample?.slots, ttl: ttl, at: world.now) {
+        if let view = world.view,
+            let names = world.memberSlots.note(view, existing: sample?.slots, ttl: ttl, at: world.now)
+        {
             emit(.persistSlotNames(names))
         }
-        world.memberSlots.rewindPoints.note(sample?.checkpoint)
+        world.memberSlots.rewindPoints.note(sample?.checkpoint, maxWALSize: sample?.maxWALSize)
         guard let sample, world.memberSlots.work.isShown(by: sample) else { return }
         switch world.job?.job {
         case nil, .promote?: break
         default: return
         }
         world.memberSlots.note(permanent: world.settings.slots.permanentPhysical, existing: sample.slots)
-        let plan = SlotPlan(situation(view, sample))
+        guard let view = world.view else { return changeSlots(changesWithoutStore(sample), sample) }
+        let others = view.members.filter { $0.name != world.me }.map { member in
+            SlotPlan.Situation.Peer(
+                name: member.name, tags: member.tags, position: world.position(of: member, on: sample.timeline),
+                isRunning: member.state == .running)
+        }
+        let plan = SlotPlan(situation(others, sample))
         warn(plan, sample)
-        if plan.changes.isEmpty { return }
-        if ReplicationSlot.ofAgent.map(SlotChange.create).contains(where: plan.changes.contains) {
+        changeSlots(plan.changes, sample)
+    }
+
+    /// How long a starting agent waits for its first view of the store before it plans without one.
+    private static let viewPatience: Duration = .seconds(5)
+
+    /// This agent has started during an outage of the store, so it does not know the members. Slots only advance, as far as a
+    /// leader in failsafe mode reports. The slot for a rewind is dropped, because nothing tells how far it may advance.
+    private func changesWithoutStore(_ sample: PostgresSample) -> [SlotChange] {
+        guard let since = world.store.unwatchedSince, world.now - since >= Self.viewPatience else { return [] }
+        let others = world.publishedSlots.filter { world.memberSlots.lastSeen[$0.key] != nil }.map {
+            SlotPlan.Situation.Peer(name: $0.key, position: $0.value)
+        }
+        var situation = situation(others.filter { $0.name != world.me }, sample)
+        situation.hasRoomForRewindSlot = false
+        return SlotPlan(situation).changes.filter {
+            if case .advance = $0 { true } else { $0 == .drop(ReplicationSlot.forRewind) }
+        }
+    }
+
+    private mutating func changeSlots(_ changes: [SlotChange], _ sample: PostgresSample) {
+        if changes.isEmpty { return }
+        if ReplicationSlot.ofAgent.map(SlotChange.create).contains(where: changes.contains) {
             emit(.persistSlotNames(world.memberSlots.lastSeen.keys.sorted()))
         }
-        report(plan.changes, lost: sample.slots.filter(\.isLost).map(\.name))
+        report(changes, lost: sample.slots.filter(\.isLost).map(\.name))
         if sample.slots.contains(where: { $0.name == ArchiveProgress.slot && $0.isLost }) {
             world.archive.noteLostSlot(at: sample.position)
         }
         let id = newID()
         world.memberSlots.work.begin(id)
-        emit(.changeSlots(id, plan.changes))
+        emit(.changeSlots(id, changes))
     }
 
     mutating func slotsChanged(_ id: EffectID, _ failure: String?) {
@@ -44,23 +73,19 @@ extension HAMachine {
         if isOurs, world.isRunningPrimary || world.isStandbyLeader { world.server.samples.due(at: world.now) }
     }
 
-    private func situation(_ view: ClusterView, _ sample: PostgresSample) -> SlotPlan.Situation {
-        var members = view.members.filter { $0.name != world.me }.map { member in
-            SlotPlan.Situation.Peer(
-                name: member.name, tags: member.tags, position: world.position(of: member, on: sample.timeline),
-                isRunning: member.state == .running)
-        }
-        members.append(.init(name: world.me, tags: world.settings.tags))
+    private func situation(_ others: [SlotPlan.Situation.Peer], _ sample: PostgresSample) -> SlotPlan.Situation {
+        let members = others + [.init(name: world.me, tags: world.settings.tags)]
         // The slot for a rewind leaves two free: one for a base backup, and one for whatever an administrator creates next.
         let spareSlots = sample.slotCapacity - sample.slots.count { $0.name != ReplicationSlot.forRewind }
         return SlotPlan.Situation(
-            me: world.me, isPrimary: !sample.isInRecovery || world.isStandbyLeader, leader: view.leader?.name,
+            me: world.me, isPrimary: !sample.isInRecovery || world.isStandbyLeader, leader: world.view?.leader?.name,
             isPaused: world.isPaused,
             members: members, slots: sample.slots, position: sample.writeLSN ?? sample.replayLSN ?? .zero,
             lastSeen: world.memberSlots.lastSeen, permanent: world.memberSlots.permanent,
-            published: world.publishedSlots, retained: Set(view.status?.retainSlots ?? []),
+            published: world.publishedSlots, retained: Set(world.view?.status?.retainSlots ?? []),
             archive: world.archiveRetention?.position, resting: world.restingSlot,
-            rewindPoints: world.memberSlots.rewindPoints, walLimit: sample.slotLimit,
+            rewindPoints: world.memberSlots.rewindPoints, usesRewind: world.settings.usesRewind,
+            walLimit: sample.slotLimit,
             hasRoomForRewindSlot: !sample.isInRecovery && spareSlots >= 3, settings: world.settings.slots,
             now: world.now)
     }

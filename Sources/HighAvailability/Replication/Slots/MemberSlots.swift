@@ -33,7 +33,7 @@ package struct MemberSlots: Hashable, Sendable {
     }
 
     /// Whether the store or PostgreSQL was looked at again since this was last asked.
-    mutating func isNews(viewedAt: Instant, sampledAt: Instant?) -> Bool {
+    mutating func isNews(viewedAt: Instant?, sampledAt: Instant?) -> Bool {
         if viewedAt == self.viewedAt, sampledAt == self.sampledAt { return false }
         self.viewedAt = viewedAt
         self.sampledAt = sampledAt

@@ -40,6 +40,8 @@ struct SlotPlan: Hashable, Sendable {
         /// The slot of a partner site that does not need it now.
         var resting: String?
         var rewindPoints = RewindPoints()
+        /// `use_pg_rewind`.
+        var usesRewind = true
         /// `max_slot_wal_keep_size`; nil: no limit.
         var walLimit: UInt64?
         /// Whether this server may have the slot for its own rewind: it is a primary, and has slots to spare.
@@ -191,6 +193,7 @@ extension SlotPlan.Situation {
 
     /// From where WAL is retained for a rewind. That must not make PostgreSQL invalidate the slot, which is needed to stream.
     private func rewindPoint(before reached: LSN) -> LSN {
+        guard usesRewind else { return reached }
         let start = rewindPoints.start(before: reached) ?? reached
         return walLimit.map { max(start, LSN(position.bytes(aheadOf: LSN($0 / 2)))) } ?? start
     }
@@ -201,7 +204,7 @@ extension SlotPlan.Situation {
 
     /// In a pause there is no failover, and no agent may be running that would move the slot.
     fileprivate var wantsRewindSlot: Bool {
-        hasRoomForRewindSlot && settings.isOn && !isPaused && members.contains(where: maySucceed)
+        usesRewind && hasRoomForRewindSlot && settings.isOn && !isPaused && members.contains(where: maySucceed)
     }
 
     private func maySucceed(_ member: Peer) -> Bool {
