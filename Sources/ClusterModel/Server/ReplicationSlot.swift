@@ -106,6 +106,15 @@ extension ReplicationSlot {
 
     /// The slots that have no client, because the agent itself moves them.
     public static let ofAgent = [ArchiveProgress.slot, forRewind]
+
+    /// What an operator can do if one of the agent's own slots retains too much WAL; nil for any other slot.
+    package static func remedy(forOwn name: String) -> String? {
+        switch name {
+        case forRewind: "it retains WAL for pg_rewind, so let the standbys catch up, or lower max_wal_size"
+        case ArchiveProgress.slot: "it retains WAL that is not known to be archived, so check the leader's archiving"
+        default: nil
+        }
+    }
 }
 
 extension PostgresSample {

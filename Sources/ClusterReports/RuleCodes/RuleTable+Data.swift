@@ -266,7 +266,7 @@ extension RuleTable {
 
         slots.disk slots.idle
         A replication slot retains a large amount of WAL.
-        Start its client, or drop the slot.
+        Start its client, or drop the slot. For the agent's own slots, follow the advice in the message.
 
         slots.failed
         PostgreSQL has refused to change a replication slot.

@@ -215,15 +215,16 @@ enum DoctorRules {
     /// A slot retains WAL while its client is disconnected, which can fill the disk.
     static func slots(_ host: HostFacts) -> [DoctorFinding] {
         guard let free = host.freeForWAL else { return [] }
-        // The agent moves and limits its own slots.
-        return host.keptWAL.filter {
-            !ReplicationSlot.ofAgent.contains($0.slot) && $0.bytes >= 256 << 20 && (!$0.isActive || $0.bytes > free / 4)
-        }.map { kept in
-            DoctorFinding(
-                .files, kept.bytes > free / 2 ? .error : .warning,
+        return host.keptWAL.compactMap { kept in
+            // The agent moves and limits its own slots.
+            let ownRemedy = ReplicationSlot.remedy(forOwn: kept.slot)
+            let isUnused = !kept.isActive && ownRemedy == nil
+            guard kept.bytes >= 256 << 20, isUnused || kept.bytes > free / 4 else { return nil }
+            return DoctorFinding(
+                .files, kept.bytes > free / 2 && ownRemedy == nil ? .error : .warning,
                 "the replication slot \(kept.slot) keeps \(kept.bytes >> 20) MB of WAL, with \(free >> 20) MB left on the disk"
-                    + (kept.isActive ? "" : "; no client uses the slot"),
-                remedy: "start its client, or drop the slot if nobody needs it")
+                    + (isUnused ? "; no client uses the slot" : ""),
+                remedy: ownRemedy ?? "start its client, or drop the slot if nobody needs it")
         }
     }
 

@@ -2,6 +2,11 @@ public import ClusterModel
 
 /// The disks that PostgreSQL writes to: how much is free, and how long that lasts.
 public struct DiskWatch: Hashable, Sendable {
+    private struct Warning: Hashable, Sendable {
+        var left: Duration
+        var bytes: UInt64
+    }
+
     private struct Mark: Hashable, Sendable {
         var at: Instant
         var bytes: UInt64
@@ -16,8 +21,8 @@ public struct DiskWatch: Hashable, Sendable {
     var leaderWasShortAt: WallTime?
     /// One measurement a minute, for six hours.
     private var marks: [String: [Mark]] = [:]
-    /// How long each disk lasted when it was warned of.
-    private var told: [String: Duration] = [:]
+    /// The last warning about each disk.
+    private var told: [String: Warning] = [:]
 
     /// PostgreSQL needs one more WAL segment than this.
     package static let least: UInt64 = 16 << 20
@@ -43,6 +48,8 @@ public struct DiskWatch: Hashable, Sendable {
             marks[space.path] = known.suffix(Self.spans[0] + 1)
         }
         marks = marks.filter { mark in measured.contains { $0.path == mark.key } }
+        // After space was freed, a disk that fills again is news again.
+        told = told.filter { path, last in measured.contains { $0.path == path && $0.bytes / 2 <= last.bytes } }
     }
 
     /// A disk on which PostgreSQL needs space to start, and finds none.
@@ -89,8 +96,8 @@ public struct DiskWatch: Hashable, Sendable {
 
     /// Whether to warn of a disk again: each time when half of the time is gone.
     mutating func isNews(_ space: FreeSpace, _ left: Duration) -> Bool {
-        if let before = told[space.path], left > before / 2 { return false }
-        told[space.path] = left
+        if let before = told[space.path], left > before.left / 2 { return false }
+        told[space.path] = Warning(left: left, bytes: space.bytes)
         return true
     }
 }
@@ -103,7 +110,7 @@ extension HAMachine {
         retryIfSpaceWasFreed(spaces)
         if let space = spaces.first(where: \.holdsWAL) { walDiskMeasured(space.bytes) }
         // If slots are the cause, that was said with the remedy.
-        guard world.tightSlots.isEmpty else { return }
+        guard world.tightSlots.allSatisfy({ ReplicationSlot.ofAgent.contains($0.name) }) else { return }
         for (space, left, text) in world.disks.filling where world.disks.isNews(space, left) {
             record(
                 "disk.filling", .warning, text,

@@ -58,7 +58,7 @@ public struct WALBudget: Hashable, Sendable {
 
     /// Whether to warn of a slot again: each time when half of the time is gone.
     mutating func isNews(_ slot: String, _ left: Duration) -> Bool {
-        if let before = told[slot], left > before / 2 { return false }
+        if let before = told[slot], left >= before / 2 { return false }
         told[slot] = left
         return true
     }
@@ -99,14 +99,13 @@ extension HAMachine {
 }
 
 extension World {
-    /// The slots that will fill the disk, or reach `max_slot_wal_keep_size`, within a day.
+    /// The slots that will fill the disk, or reach `max_slot_wal_keep_size`, within a day, and the agent's own on a disk that fills.
     var tightSlots: [TightSlot] {
         guard let sample, let free = budget.free else { return [] }
         return sample.slots.compactMap { slot in
             let kept = sample.walKept(by: slot)
-            guard kept >= 4 * SlotPlan.segment, !slot.isLost, !ReplicationSlot.ofAgent.contains(slot.name),
-                !waitsAtCheckpoint(slot, sample)
-            else { return nil }
+            guard kept >= 4 * SlotPlan.segment, !slot.isLost, !waitsAtCheckpoint(slot, sample) else { return nil }
+            if let remedy = ReplicationSlot.remedy(forOwn: slot.name) { return ownSlot(slot, sample, remedy: remedy) }
             let room = sample.slotLimit.map { min(free, $0 - min($0, kept)) } ?? free
             guard let left = budget.time(for: room), left < WALBudget.horizon, budget.isTrend(left) else {
                 return nil
@@ -123,6 +122,19 @@ extension World {
                 + remedy(slot)
             return TightSlot(name: slot.name, kept: kept, left: left, text: text)
         }
+    }
+
+    /// The agent limits its own slots, so their growth predicts nothing. One is reported if the disk fills, and it retains more
+    /// than the latest checkpoint does.
+    private func ownSlot(_ slot: ReplicationSlot, _ sample: PostgresSample, remedy: String) -> TightSlot? {
+        guard let space = disks.spaces.first(where: \.holdsWAL),
+            let left = space.bytes < settings.minimumFreeSpace ? .zero : disks.lasts(space), left < WALBudget.horizon,
+            (sample.checkpoint?.redo ?? sample.position).bytes(aheadOf: slot.restartLSN ?? .last) >= SlotPlan.segment
+        else { return nil }
+        let kept = sample.walKept(by: slot)
+        let text =
+            "the replication slot \(slot.name) keeps \(FreeSpace.size(kept)) of WAL, with \(space.size) left on the disk: \(remedy)"
+        return TightSlot(name: slot.name, kept: kept, left: left, text: text)
     }
 
     /// Whether this is the unused slot of a member that keeps up. The agent moves it after each checkpoint.
