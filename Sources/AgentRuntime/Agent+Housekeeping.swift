@@ -68,7 +68,10 @@ extension Agent {
 
     /// Blocks.
     private nonisolated func measureSpace(of directory: String, least: UInt64) {
-        let spaces = DiskSpace.spaces(of: directory)
+        var spaces = DiskSpace.spaces(of: directory)
+        for (index, space) in spaces.enumerated() where space.bytes / 2 < least {
+            spaces[index].temporaryBytes = DiskSpace.temporaryBytes(of: directory, onDiskOf: space.path)
+        }
         if DiskSpace.free(state.path) == 0 { yield(.stateDirectoryIsFull) }
         if spaces.isEmpty { return }
         let isShort = spaces.contains { $0.bytes < least }

@@ -102,7 +102,7 @@ extension RuleTable {
         Fix the cause that the message reports.
 
         leader.stay
-        The leader's disk has less free space than `minimum_free_space`, but it does not switch over. Either no member with enough space can take over, or the former leader had the same shortage less than 30 minutes ago.
+        The leader's disk has less free space than `minimum_free_space`, but it does not switch over. Either temporary files are the cause, no member with enough space can take over, or the former leader had the same shortage less than 30 minutes ago.
         Free some space, or run `matriarch switchover`.
 
         lease.acquiring lease.unresolved lease.proving lease.backoff

@@ -25,4 +25,17 @@ package enum DiskSpace {
             return FreeSpace(path: path, bytes: bytes, holdsWAL: place == "/pg_wal")
         }
     }
+
+    /// What the temporary files of a server's queries occupy on the disk of a path. Blocks.
+    package static func temporaryBytes(of dataDirectory: String, onDiskOf path: String) -> UInt64 {
+        func children(_ path: String) -> [String] { ((try? Files.list(path)) ?? []).map { "\(path)/\($0)" } }
+        func device(_ path: String) -> dev_t? {
+            var status = stat()
+            return stat(path, &status) == 0 ? status.st_dev : nil
+        }
+        let disk = device(path)
+        let tablespaces = [dataDirectory + "/base"] + children(dataDirectory + "/pg_tblspc").flatMap(children)
+        let places = tablespaces.map { $0 + "/pgsql_tmp" }.filter { device($0) == disk }
+        return places.flatMap(children).reduce(0) { $0 + Files.diskUsage($1) }
+    }
 }

@@ -4,7 +4,7 @@ package import ClusterModel
 package enum Obstacle: Hashable, Sendable {
     /// `watchdog.mode` is `required`, and the device cannot be used.
     case watchdog(String)
-    /// There is less free space than `minimum_free_space`.
+    /// There is less free space than `minimum_free_space`, and not because of temporary files.
     case disk(FreeSpace)
     /// `state_dir` does not take the marker of a promotion.
     case stateDirectory(String)
@@ -58,7 +58,7 @@ extension World {
         if settings.requiresWatchdog, let why = guardian.watchdogFailure { found.append(.watchdog(why)) }
         if let why = stateDiskTrouble { found.append(.stateDirectory(why)) }
         if let stall = stallOfStandby { found.append(.stall(stall.reason, isLasting: stall.isDisabling)) }
-        if let space = disks.short { found.append(.disk(space)) }
+        if let space = disks.lastinglyShort { found.append(.disk(space)) }
         return found
     }
 

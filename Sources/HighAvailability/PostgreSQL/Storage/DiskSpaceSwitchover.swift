@@ -4,7 +4,7 @@ import ClusterModel
 enum DiskSpaceSwitchover {
     /// How long a leader waits before it looks for a better member again.
     static let nextMove: Duration = .seconds(20)
-    /// How long a disk is short of space before the leadership moves. Temporary files may be gone by then.
+    /// How long a disk is short of space before the leadership moves. A checkpoint may free some by then.
     static let shortageLimit: Duration = .seconds(10)
     /// Not again so soon after a leader has left for that reason: what fills the disk may have moved along.
     static let moveInterval: Duration = .seconds(1800)
@@ -28,6 +28,14 @@ enum DiskSpaceSwitchover {
     /// Why a leader that is short of space does not switch over.
     static func stay(_ world: World, _ term: Term) -> Verdict? {
         guard let space = world.disks.short, world.health.status.stall == nil else { return nil }
+        let facts = [Fact("fence", term.fence), Fact("free_bytes", number: space.bytes)]
+        if world.disks.lastinglyShort == nil {
+            guard space.temporaryBytes > 0 else { return nil }
+            return Verdict(
+                "leader.stay", .warning,
+                "temporary files have nearly filled the disk of \(space.path), which is no reason for a switchover; cancel the query that writes them, or set temp_file_limit",
+                facts + [Fact("temporary_bytes", number: space.temporaryBytes)])
+        }
         let why: String
         let until = heldUntil(world)
         if betterSuccessor(world) == nil {
@@ -41,7 +49,7 @@ enum DiskSpaceSwitchover {
         return Verdict(
             "leader.stay", .warning,
             "the disk of \(space.path) is nearly full, but this member stays the leader until \(why); free some space, or move the leader with `matriarch switchover`",
-            [Fact("fence", term.fence), Fact("free_bytes", number: space.bytes)])
+            facts)
     }
 
     /// Until when this member leads despite a shortage, because its predecessor had one; nil if it does not, or if writes fail.

@@ -14,8 +14,11 @@ public struct DiskWatch: Hashable, Sendable {
 
     /// As last measured, one for each disk.
     public private(set) var spaces: [FreeSpace] = []
-    /// A disk with less free space than `minimum_free_space`, and since when.
+    /// A disk with less free space than `minimum_free_space`.
     private(set) var short: FreeSpace?
+    /// A disk that would be short without the temporary files of queries too, and since when. A switchover would only end such a
+    /// query, as a full disk does, and all other sessions with it.
+    private(set) var lastinglyShort: FreeSpace?
     private(set) var shortSince: Instant = .distantFuture
     /// When another member was last seen to lead with such a disk.
     var leaderWasShortAt: WallTime?
@@ -36,11 +39,15 @@ public struct DiskWatch: Hashable, Sendable {
 
     mutating func note(_ measured: [FreeSpace], least: UInt64, at now: Instant) {
         spaces = measured
-        // A quarter more ends the shortage, so that it does not come and go.
-        let limit = short == nil ? least : least + least / 4
-        let wasShort = short != nil
-        short = measured.filter { $0.bytes < limit }.min { $0.bytes < $1.bytes }
-        if short != nil, !wasShort { shortSince = now }
+        func shortest(by bytes: (FreeSpace) -> UInt64, wasShort: Bool) -> FreeSpace? {
+            // A quarter more ends the shortage, so that it does not come and go.
+            let limit = wasShort ? least + least / 4 : least
+            return measured.filter { bytes($0) < limit }.min { bytes($0) < bytes($1) }
+        }
+        short = shortest(by: \.bytes, wasShort: short != nil)
+        let wasShort = lastinglyShort != nil
+        lastinglyShort = shortest(by: \.bytesAfterQueries, wasShort: wasShort)
+        if lastinglyShort != nil, !wasShort { shortSince = now }
         for space in measured {
             var known = marks[space.path] ?? []
             if let last = known.last, now - last.at < .seconds(55) { continue }
@@ -56,7 +63,7 @@ public struct DiskWatch: Hashable, Sendable {
     var full: FreeSpace? { spaces.first { $0.bytes < Self.least && !$0.path.contains("/pg_tblspc/") } }
 
     /// Whether a disk, also that of a tablespace, has so little space that writes fail.
-    var failsWrites: Bool { spaces.contains { $0.bytes < Self.least } }
+    var failsWrites: Bool { spaces.contains { $0.bytesAfterQueries < Self.least } }
 
     /// When the disk is full; nil if it does not fill.
     ///
@@ -104,9 +111,9 @@ public struct DiskWatch: Hashable, Sendable {
 
 extension HAMachine {
     mutating func diskMeasured(_ spaces: [FreeSpace]) {
-        let before = world.disks.short
+        let before = world.disks.lastinglyShort
         world.disks.note(spaces, least: world.settings.minimumFreeSpace, at: world.now)
-        if (before == nil) != (world.disks.short == nil) { world.publication.outdate() }
+        if (before == nil) != (world.disks.lastinglyShort == nil) { world.publication.outdate() }
         retryIfSpaceWasFreed(spaces)
         if let space = spaces.first(where: \.holdsWAL) { walDiskMeasured(space.bytes) }
         // If slots are the cause, that was said with the remedy.
