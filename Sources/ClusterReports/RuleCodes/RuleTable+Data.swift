@@ -173,13 +173,16 @@ extension RuleTable {
         Another program has promoted this standby. Unless the cluster is paused, the agent stops it.
         To promote a standby, use `matriarch switchover`.
 
-        recovery.commandFailed recovery.retry
+        recovery.commandFailed
         PostgreSQL has exited because `restore_command` or `recovery_end_command` could not be run, was killed, or delivered a WAL file of the wrong size. The agent starts or promotes it without that command. A standby gets the command back when it streams, or after a pause.
         Repair the command, or move the damaged file out of the archive.
 
         recovery.waits recovery.stopping recovery.leaveOut
-        A command such as `restore_command` blocks recovery. If the command does not finish, the agent restarts PostgreSQL without it.
-        Repair the archive.
+        A command such as `restore_command` blocks recovery. If the command does not finish, the agent restarts PostgreSQL without it, and tries it again later. A standby that has no other source of WAL keeps waiting for the command.
+        Repair the archive. If the command still hangs then, run `matriarch restart` for that member.
+
+        recovery.retry
+        A standby gets back a recovery command that had hung, or had made PostgreSQL exit.
 
         reinitialize.stop
         The agent stops PostgreSQL to reinitialize this member.

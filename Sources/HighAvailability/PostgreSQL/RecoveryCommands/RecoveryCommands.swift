@@ -13,7 +13,7 @@ package struct RecoveryCommands: Hashable, Sendable {
     package private(set) var waiting: Wait?
     /// Whether a warning about it has been logged.
     private(set) var isTold = false
-    /// The commands that did not end, or that made PostgreSQL exit. PostgreSQL is started without them once; the next start tries them again.
+    /// The commands that did not end, or that made PostgreSQL exit. PostgreSQL is started without them once, and gets them back later.
     package private(set) var leftOut: Set<RecoveryCommand> = []
     private(set) var leftOutAt: Instant = .distantPast
     /// When this standby was last seen to stream.
@@ -29,6 +29,8 @@ package struct RecoveryCommands: Hashable, Sendable {
     /// How often such a command was tried again at the same position, and that position.
     private var retries = 0
     private var retriedAt = LSN.zero
+    /// Where the standby was when it got back a command that had hung, unless it has streamed since.
+    private var hungAt: LSN?
 
     package init() {}
 
@@ -39,6 +41,9 @@ package struct RecoveryCommands: Hashable, Sendable {
 
     /// How often a command was tried again since the replay last got on.
     func retries(at position: LSN?) -> Int { (position ?? .zero) > retriedAt ? 0 : retries }
+
+    /// Whether doing without a command that hung has already failed to bring the standby beyond this position.
+    func hasHung(at position: LSN) -> Bool { hungAt.map { position <= $0 } ?? false }
 
     /// In words.
     var leftOutNames: String { leftOut.map(\.rawValue).sorted().joined(separator: " and ") }
@@ -55,6 +60,7 @@ package struct RecoveryCommands: Hashable, Sendable {
 
     mutating func streams(at now: Instant) {
         streamedAt = now
+        hungAt = nil
     }
 
     mutating func tell() {
@@ -81,6 +87,16 @@ package struct RecoveryCommands: Hashable, Sendable {
     mutating func retry(at position: LSN?) {
         retries = retries(at: position) + 1
         retriedAt = position ?? retriedAt
+        if !isBlamed { hungAt = position }
+        giveBack()
+    }
+
+    /// The recovery has ended, so nothing has to be left out any more.
+    mutating func promoted() {
+        if isInEffect { giveBack() }
+    }
+
+    private mutating func giveBack() {
         leftOut = []
         isInEffect = false
         isBlamed = false
@@ -166,6 +182,7 @@ extension World {
         guard !server.recovery.leftOut.isEmpty, !server.recovery.isPending else { return nil }
         let without = "PostgreSQL runs without \(server.recovery.leftOutNames)"
         return server.recovery.isBlamed
-            ? "\(without), which made it exit" : "\(without), which did not finish. The next start tries it again"
+            ? "\(without), which made it exit"
+            : "\(without), which did not finish. The agent tries it again when no WAL is streamed"
     }
 }

@@ -104,6 +104,7 @@ enum RecoveryRules {
                 .retryCommands(.switchArchive(.standby(world.server.receiving.upstream.flatMap { $0 }))))
         }
         guard let wait = recovery.waiting else { return retry(world) }
+        if wait.call.command == .restore, hasOnlyArchive(world) { return nil }
         let limit = max(Standstill.limit(world), world.term == nil ? leastLimit : .zero)
         return world.later(max(wait.advancedAt + limit, world.jobs.nextAt)) ?? giveWay(world, wait)
             ?? Verdict(
@@ -112,13 +113,28 @@ enum RecoveryRules {
                 .leaveOut(wait.call.command))
     }
 
-    /// A standby gets back a command that has made it exit. It may need the archive to catch up, and a promotion should ask it.
+    /// Whether a standby that serves reads, and is not being promoted, would get no WAL without `restore_command`. A restart
+    /// would then only end its sessions, so it waits for the command as PostgreSQL alone does.
+    private static func hasOnlyArchive(_ world: World) -> Bool {
+        guard let sample = world.sample, world.term == nil || world.isStandbyCluster else { return false }
+        if world.settings.tags.isNoStream, world.isLedByOther || world.settings.tags.isNoFailover { return true }
+        let upstream = world.server.receiving.upstream.flatMap { $0 }
+        if upstream?.remote?.servers.isEmpty == true { return true }
+        switch upstream.flatMap(world.server.receiving.check.answer) {
+        case .facts(let theirs)?: return theirs.hasWAL == false
+        case .silent?: return world.view?.leader != nil
+        // One restart shows whether it helps. An election needs it to learn this member's position.
+        case .refuses?, nil: return world.server.recovery.hasHung(at: sample.position)
+        }
+    }
+
+    /// A standby gets back a command that has hung, or made it exit. It may need the archive to catch up, and a promotion should ask it.
     ///
     /// The exit may have been explained only after the next start had begun. That server has the command, and keeps it if it lasts.
     private static func retry(_ world: World) -> Verdict? {
         let recovery = world.server.recovery
         let sample = world.sample
-        guard recovery.isBlamed, world.term == nil || world.isStandbyCluster,
+        guard !recovery.leftOut.isEmpty, world.term == nil || world.isStandbyCluster,
             let upstream = world.server.receiving.upstream
         else { return nil }
         // PostgreSQL 13 reads `restore_command` only when it starts, and then runs it at once.
@@ -126,8 +142,10 @@ enum RecoveryRules {
         var due = recovery.leftOutAt
         if sample?.receiver?.status == "streaming" {
             // A standby that streams does not run the command.
-            if restarts, recovery.wasEverRetried { return nil }
+            if restarts, recovery.wasEverRetried || !recovery.isBlamed { return nil }
         } else {
+            // The command may still hang, so an election or the stream has its chance first.
+            if !recovery.isBlamed { due = max(due, world.server.receiving.upstreamSince) + standbyPatience }
             // Another exit would throw away the replay that is under way.
             if sample?.isWaitingForWAL == false, !recovery.isPending { return nil }
             if sample == nil { due = max(due, world.server.replayedAt) }
@@ -142,7 +160,7 @@ enum RecoveryRules {
     /// Whether a standby that lacks WAL waits for its `restore_command` to be tried again, rather than be reinitialized.
     static func mayStillRestore(_ world: World) -> Bool {
         let recovery = world.server.recovery
-        return recovery.isBlamed && recovery.leftOut.contains(.restore)
+        return recovery.leftOut.contains(.restore)
             && recovery.retries(at: world.sample?.position) < retriesBeforeCopy
     }
 }

@@ -215,6 +215,7 @@ extension HAMachine {
     private mutating func notePrimary() {
         world.server.allowWrites(true)
         world.server.forgetCrash()
+        world.server.recovery.promoted()
         if world.promotion.phase != .none, world.job == nil { enterPromotion(.none) }
         guard world.term != nil else { return }
         if world.publication.role != .primary { world.publication.become(.primary) }
