@@ -180,6 +180,7 @@ extension HAMachine {
             world.server.recovery.streams(at: world.now)
             if let since = world.server.receiving.streamingSince, world.now - since >= .seconds(60) {
                 world.rejoin.settled()
+                if world.hasCaughtUpWithAvoidedSource(sample) { world.server.receiving.stopAvoiding() }
             }
             if world.rejoin.hasOldData {
                 world.rejoin.keepOldData(false)

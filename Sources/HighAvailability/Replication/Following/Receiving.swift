@@ -14,7 +14,7 @@ package struct Receiving: Hashable, Sendable {
     private(set) var movedAt: Instant = .distantPast
     private var position = LSN.zero
     /// A member that lacks the WAL which this standby needs, although the tag `replicatefrom` names it.
-    private var avoided: String?
+    private(set) var avoided: String?
     private var avoidedUnder: Fence?
     /// The upstream in the files that an earlier instance has left, until a job replaces them. A standby removes it from its
     /// files before it votes.
@@ -39,10 +39,14 @@ package struct Receiving: Hashable, Sendable {
         if job != .start(.standby(inherited)) { inherited = nil }
     }
 
-    /// Streams from the leader instead of this member, until another one leads.
+    /// Streams from the leader instead of this member, until this standby has caught up with it or another one leads.
     mutating func avoid(_ name: String, under leader: Fence?) {
         avoided = name
         avoidedUnder = leader
+    }
+
+    mutating func stopAvoiding() {
+        avoided = nil
     }
 
     func avoids(_ name: String, under leader: Fence?) -> Bool { avoided == name && avoidedUnder == leader }

@@ -43,6 +43,12 @@ extension World {
         return leaderTarget
     }
 
+    /// Whether the member that lacked the WAL for this standby can serve it now.
+    func hasCaughtUpWithAvoidedSource(_ sample: PostgresSample) -> Bool {
+        guard let name = server.receiving.avoided, let source = view?.member(name) else { return false }
+        return source.replicationState == .streaming && source.position ?? .last <= sample.replayLSN ?? .zero
+    }
+
     /// The value of `replicatefrom` of each member, ours included.
     var cascade: [String: String?] {
         var sources: [String: String?] = [:]
