@@ -24,6 +24,8 @@ extension JobRunner {
     private static let mostRuns = 10
     /// How long the source may take to come back. A new leader cancels the job sooner.
     private static let sourcePatience: Duration = .seconds(600)
+    /// What the saved WAL leaves free on each disk of the data, besides all that pg_rewind has yet to write.
+    private static let reserve: UInt64 = 1 << 30
 
     var savedWALPlace: String { state.path + "/rewind_wal" }
 
@@ -41,15 +43,39 @@ extension JobRunner {
             )
         }
         guard let needed, !needed.files.isEmpty else { return nil }
-        var obstacle = "it requires \(needed.size >> 20) MB in state_dir"
-        if needed.size < (free ?? 0) / 2, (try? await remove(unfinished: savedWALPlace)) != nil {
+        var obstacle = "it requires \(needed.size >> 20) MB in state_dir, and pg_rewind may need that space"
+        if needed.size < (free ?? 0) / 2, await hasRoom(for: 2 * needed.size),
+            (try? await remove(unfinished: savedWALPlace)) != nil
+        {
             progress(["step": "saving WAL"])
             let end = await copyFiles(needed.files, from: directory + "/pg_wal", to: savedWALPlace)
             if end.isSuccess { return needed.files }
             obstacle = "copying it \(end.explanation)"
+            try? await remove(unfinished: savedWALPlace)
         }
         logger.warning("pg_rewind cannot be repeated if it is interrupted, because its WAL is not saved: \(obstacle)")
         return nil
+    }
+
+    /// File systems can share their free space, so it does not matter on which one `state_dir` is.
+    private func hasRoom(for bytes: UInt64) async -> Bool {
+        let free = await blocking { [layout] in DiskSpace.spaces(of: layout.dataDirectory).map(\.bytes).min() } ?? 0
+        return free > Self.reserve && free - Self.reserve > bytes
+    }
+
+    private func hasSavedWAL() async -> Bool { await blocking { Files.exists(savedWALPlace) } }
+
+    /// Removes the saved WAL as soon as pg_rewind may need its space.
+    ///
+    /// - Parameter remaining: how many bytes pg_rewind has yet to copy. It reports that when it begins, and then each second.
+    private func makeRoom(for remaining: AsyncStream<UInt64>) async {
+        guard await hasSavedWAL() else { return }
+        for await bytes in remaining where await !hasRoom(for: bytes) {
+            try? await remove(unfinished: savedWALPlace)
+            return logger.warning(
+                "pg_rewind cannot be repeated if it is interrupted: its saved WAL was removed to leave space for the \(bytes >> 20) MB that it copies"
+            )
+        }
     }
 
     func runRewind(
@@ -58,7 +84,9 @@ extension JobRunner {
         let foundBefore = link.serversFound
         var run = await runOnce(command)
         for _ in 1..<Self.mostRuns {
-            guard let saved, !run.end.isSuccess, run.hasChangedData, run.hasLostSource else { break }
+            guard let saved, !run.end.isSuccess, run.hasChangedData, run.hasLostSource, await hasSavedWAL() else {
+                break
+            }
             logger.warning("pg_rewind has lost its connection: running it again when \(source.name) is back")
             guard await isBack(source, as: facts), link.serversFound == foundBefore,
                 await putBack(saved, source: source)
@@ -74,10 +102,13 @@ extension JobRunner {
         progress(["step": "pg_rewind"])
         let tail = LineTail()
         let output = RewindOutput()
+        let (remaining, reports) = AsyncStream.makeStream(of: UInt64.self, bufferingPolicy: .bufferingNewest(1))
+        async let room: Void = makeRoom(for: remaining)
         let end = await ChildProcess.run(
             command, environment: inForce.childEnvironment,
             onLine: { [progress] _, line in
                 if let copied = output.take(line) {
+                    reports.yield(UInt64(clamping: copied.total - copied.done))
                     return progress([
                         "step": "pg_rewind", "done_bytes": .integer(copied.done), "total_bytes": .integer(copied.total),
                     ])
@@ -85,6 +116,8 @@ extension JobRunner {
                 logger.info("pg_rewind: \(line)")
                 tail.add(line)
             }, logger: logger)
+        reports.finish()
+        await room
         return RewindRun(
             end: end, failure: "pg_rewind \(end.explanation)\(tail.suffix)", hasChangedData: output.hasBegunToCopy,
             hasLostSource: tail.all.contains(where: RewindOutput.showsLostSource))
