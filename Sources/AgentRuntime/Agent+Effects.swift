@@ -31,6 +31,10 @@ extension Agent {
             signalBackends(cancel: cancel, terminate: terminate, waking: startup)
         case .resumeReplay: Task { await self.resumeReplay() }
         case .askArchive(let id, let timeline, let limit): askArchive(id, for: timeline, within: limit)
+        case .checkDirectStart(let id, let hasOwnWork, let limit):
+            Task { [runner] in
+                yield(.directStartChecked(id, await runner.checkDirectStart(hasOwnWork: hasOwnWork, within: limit)))
+            }
         case .startJob(let id, let job):
             start(id, job)
         case .cancelJob(let id):

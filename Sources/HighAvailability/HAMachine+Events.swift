@@ -100,6 +100,7 @@ extension HAMachine {
         case .shutDown(let id, let control): shutDown(id, control)
         case .shutdownWaits(let id, let wait): shutdownWaits(id, wait)
         case .archiveAsked(let id, let hasTimeline): world.bypass.answered(id, hasTimeline: hasTimeline)
+        case .directStartChecked(let id, let facts): directStartChecked(id, facts)
         case .jobEnded(let id, let end): handle(end, ofJob: id)
         case .copyLacksRoom(let id, let missing, let isReady): copyLacksRoom(id, missing, isReady: isReady)
         case .grantAsked(let id, let request): handle(request, id)

@@ -22,6 +22,7 @@ struct ResumeStories {
     /// An operator has stopped the leader's PostgreSQL during a pause, and the leader key is free.
     private func stoppedInPause() throws -> (SimulatedCluster, leader: String, others: [String]) {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
+        for name in others + [leader] { cluster[name].hasUnloggedTables = true }
         pause(cluster, true)
         cluster.shutDownByHand(leader)
         cluster.run(for: .seconds(20))
@@ -31,6 +32,7 @@ struct ResumeStories {
 
     @Test func `it starts as the primary again after the whole cluster was stopped`() throws {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
+        for name in others + [leader] { cluster[name].hasUnloggedTables = true }
         stop(cluster, others + [leader])
         try #require(cluster.leader == nil, "\(cluster.story())")
         cluster.startAll()
@@ -42,6 +44,7 @@ struct ResumeStories {
 
     @Test func `it does not if another member has led since`() throws {
         let (cluster, leader, others) = try calmCluster(2, ttl: .seconds(6))
+        for name in others + [leader] { cluster[name].hasUnloggedTables = true }
         stop(cluster, [leader])
         try #require(cluster.primary == others[0], "\(cluster.story())")
         _ = cluster.write()
@@ -53,6 +56,7 @@ struct ResumeStories {
 
     @Test func `a standby whose control file looks like such a primary's does not`() throws {
         let (cluster, leader, others) = try calmCluster(2, ttl: .seconds(6))
+        for name in others + [leader] { cluster[name].hasUnloggedTables = true }
         stop(cluster, others)
         _ = cluster.write()
         stop(cluster, [leader])
@@ -79,6 +83,7 @@ struct ResumeStories {
 
     @Test func `the standbys wait for it when a pause ends, and it is judged by its present data`() throws {
         let (cluster, leader, others) = try stoppedInPause()
+        cluster[leader].hasUnloggedTables = false
         // Work in single-user mode.
         cluster[leader].postgres.lsn = LSN(cluster[leader].postgres.lsn.bytes + 50_000)
         cluster[leader].postgres.checkpoint = cluster[leader].postgres.lsn
@@ -95,6 +100,23 @@ struct ResumeStories {
         pause(cluster, false)
         let took = cluster.run(until: { $0.primary.map(others.contains) == true }, within: .seconds(30))
         #expect(took != nil, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
+    @Test(
+        arguments: [(false, .hasNothingLater), (true, .has("00000002.history")), (true, .unknown)]
+            as [(Bool, DirectStartFacts.Archive)])
+    func `it is promoted to a new timeline if it has nothing to lose, or the archive gives no proof`(
+        hasUnloggedTables: Bool, archive: DirectStartFacts.Archive
+    ) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
+        cluster[leader].hasUnloggedTables = hasUnloggedTables
+        cluster[leader].archiveAfterShutdown = archive
+        stop(cluster, others + [leader])
+        cluster.startAll()
+        #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(8)) != nil, "\(cluster.story())")
+        #expect(cluster[try #require(cluster.primary)].postgres.branch.timeline == Timeline(2), "\(cluster.story())")
+        #expect(cluster.said(leader, "race.noResume") == hasUnloggedTables, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 }

@@ -22,6 +22,7 @@ extension JobRunner {
             isStandby = false
         case .standby(let upstream):
             await finishArchiving(archivesAsStandby)
+            await warnOfEmptiedTables()
             try await finishDemotion()
             await keepUnarchivedWAL()
             if let primary = inputs.restoredPrimary { try await discardAbandonedWAL(following: primary) }

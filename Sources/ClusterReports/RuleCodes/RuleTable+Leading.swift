@@ -224,8 +224,12 @@ extension RuleTable {
         race.begin race.asking race.measuring race.startFirst
         The cluster has no leader, so an election has started. The members compare their WAL positions.
 
-        race.resume
-        This member was the primary, and was shut down cleanly. It takes the leader key and starts as the primary, on the same timeline and with its unlogged tables.
+        race.checkResume race.resume
+        This member was the primary, and was shut down cleanly. If it has unlogged tables or work from single-user mode, and the WAL archive has nothing later, it takes the leader key and starts as the primary, on the same timeline.
+
+        race.noResume
+        This member was the primary, and was shut down cleanly. It starts as a standby, because the WAL archive cannot be read or has later WAL, as it does after the hosts were reverted to a snapshot. That empties its unlogged tables.
+        Load the unlogged tables again, and check whether your work in single-user mode is there.
 
         race.acquire race.candidate race.handedOver race.copier
         This member takes the leader key, because it has won the election or is the requested candidate. The facts show why it is eligible.

@@ -195,6 +195,9 @@ public enum Effect: Hashable, Sendable {
     case resumeReplay
     /// Asks `restore_command` whether the archive has the history of this timeline; answered with `archiveAsked`.
     case askArchive(EffectID, Timeline, within: Duration)
+    /// Looks for unlogged tables in the stopped data. If there are some, or if the data `hasOwnWork`, also asks the archives what
+    /// has followed its shutdown. Answered with `directStartChecked`.
+    case checkDirectStart(EffectID, hasOwnWork: Bool, within: Duration)
     case startJob(EffectID, Job)
     case cancelJob(EffectID)
     /// Whether the old data may be removed before there is a new copy. `refusal`: why it stays; nil if it may go.

@@ -341,6 +341,7 @@ public enum Event: Hashable, Sendable {
     case shutdownWaits(EffectID, ShutdownWait)
     /// `hasTimeline` is false if the archive did not answer in time.
     case archiveAsked(EffectID, hasTimeline: Bool)
+    case directStartChecked(EffectID, DirectStartFacts)
     case jobEnded(EffectID, JobEnd)
     /// The running copy does not fit beside the old data; the text says what is missing. `isReady`: if the old data may go,
     /// it goes at once. Answered with `answerCopy`.

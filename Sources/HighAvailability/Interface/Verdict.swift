@@ -103,6 +103,8 @@ package enum Intention: Hashable, Sendable {
         case begin
         /// Ask the other members for their positions again.
         case askPeers
+        /// Find out whether this stopped primary needs a direct start, and may have one.
+        case checkDirectStart(ControlData)
         /// Let a better member go first.
         case yield
         /// Turn away from the last leader, and ask these members to do so too.

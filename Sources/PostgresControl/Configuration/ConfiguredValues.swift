@@ -19,3 +19,8 @@ struct ConfiguredValues {
         self[name]?.split(separator: ",").map { String($0.trimmed.filter { $0 != "\"" }) }
     }
 }
+
+extension PostgresLayout {
+    /// The value of `restore_command` in the server's own files, such as `postgresql.auto.conf`. Blocks.
+    package func restoreCommandInFiles() -> String? { ConfiguredValues(self)["restore_command"] }
+}

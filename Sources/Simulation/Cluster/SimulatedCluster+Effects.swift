@@ -60,6 +60,9 @@ extension SimulatedCluster {
         case .signalBackends(let cancel, let terminate, _): signalBackends(node, cancel: cancel, terminate: terminate)
         case .resumeReplay: resumeReplay(node)
         case .askArchive(let id, let timeline, let limit): askArchive(node, id, timeline, within: limit)
+        case .checkDirectStart(let id, _, _):
+            let facts = DirectStartFacts(hasUnloggedTables: node.hasUnloggedTables, archive: node.archiveAfterShutdown)
+            deliver(node, .directStartChecked(id, facts), after: .milliseconds(2))
         case .startJob(let id, let job): startJob(node, id, job, fault)
         case .cancelJob(let id): cancelJob(node, id)
         case .sample: sample(node, fault)
@@ -341,7 +344,7 @@ extension Effect {
         case .startJob(let id, _), .persistMarker(let id, _), .persistGrant(let id, _),
             .requestGrants(let id, _, _, _), .askToTurnAway(let id, _, _, _), .checkpoint(let id),
             .askHooks(let id, _, _, _), .changeSlots(let id, _),
-            .readHistory(let id), .askArchive(let id, _, _), .archive(let id, _),
+            .readHistory(let id), .askArchive(let id, _, _), .checkDirectStart(let id, _, _), .archive(let id, _),
             .proveSynchronous(let id, _, _), .examineUpstream(let id, _, _),
             .changeLogicalSlots(let id, _), .lookAtSlots(let id, _, _), .askServer(let id, _, _),
             .checkLogin(let id):

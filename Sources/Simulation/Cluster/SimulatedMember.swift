@@ -50,6 +50,9 @@ package final class SimulatedMember {
     package var cutFrom: Set<Int> = []
     package var isStoreCut = false
     package var storeReachable: Bool { !isStoreCut && !cutFrom.contains(home) }
+    package var hasUnloggedTables = false
+    /// What its archive answers before a direct start.
+    package var archiveAfterShutdown = DirectStartFacts.Archive.hasNothingLater
     /// The members' slot names on its disk.
     package var slotNames: [String] = []
     /// The record on its disk of a timeline that is not the remote cluster's.

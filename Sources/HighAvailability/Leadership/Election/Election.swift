@@ -108,6 +108,7 @@ package struct Vacancy: Hashable, Sendable {
     var askedAt: Instant
     /// Since when this member has let a better one go first.
     var yieldingSince: Instant?
+    var directStart: DirectStartCheck?
 
     /// When the others are asked again, if this member is waiting for one of them. The interval grows.
     var askAgainAt: Instant { askedAt + min(.seconds(1), max(.milliseconds(500), (askedAt - since) / 4)) }

@@ -11,6 +11,7 @@ extension HAMachine {
             askForPositions()
             return true
         case .askPeers: askForPositions()
+        case .checkDirectStart(let control): checkDirectStart(control)
         case .yield:
             let now = world.now
             world.election.editVacancy { $0.yieldingSince = now }

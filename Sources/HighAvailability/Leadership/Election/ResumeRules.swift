@@ -1,19 +1,23 @@
 import ClusterModel
 
-/// A primary that was shut down cleanly goes on as the primary, without a recovery and a promotion.
+/// A primary that was shut down cleanly goes on as the primary, if a recovery and a promotion would lose something.
 ///
 /// A recovery would empty its unlogged tables. And a standby that is promoted instead would lack what an operator has done in
 /// single-user mode. The data is fit because its last checkpoint is the end of its WAL, and no member is known to have more.
+///
+/// This is the exception, because it continues a timeline. If the hosts and the store were reverted to a snapshot, that has been
+/// done before, and only the archive shows it. Standbys would replay the abandoned WAL, which has the same file names.
 enum ResumeRules {
-    /// How long the other members leave a free leader key to such a member.
-    static let headStart: Duration = .seconds(5)
+    /// How long the other members leave a free leader key to such a member, as long as it reports that it wants it.
+    static let headStart = DirectStartCheck.limit + .seconds(2)
     /// The shutdown checkpoint with a page header in its middle is shorter than this.
     private static let longestCheckpoint: UInt64 = 256
 
-    /// Whether this member claims a free leader key, unless another one reports later WAL. It also holds during a pause, so
-    /// that the other members know it when the pause ends.
+    /// Whether this member claims a free leader key, unless its check fails or another one reports later WAL. It also holds
+    /// during a pause, so that the other members know it when the pause ends.
     static func wantsToResume(_ world: World) -> Bool {
         guard let control = world.control, control.state == .shutDown, let view = world.view else { return false }
+        if world.directStartCheck?.hasFailed(at: world.now) == true { return false }
         return isWilling(world) && hasLedLast(control, world, view) && hasAllPublishedWAL(control, world, view)
             && world.ownObjections.allSatisfy { $0 == .noPosition || $0.isPreference }
     }
@@ -22,6 +26,11 @@ enum ResumeRules {
     static func claim(_ world: World, _ control: ControlData) -> Verdict? {
         guard wantsToResume(world), let vacancy = world.election.vacancy else { return nil }
         let facts = [Fact("timeline", control.timeline), Fact("checkpoint", control.checkpoint)]
+        let checking = "checking whether this primary, which was shut down cleanly, has to continue its timeline"
+        guard let check = world.directStartCheck else {
+            return Verdict("race.checkResume", .routine, checking, facts, .elect(.checkDirectStart(control)))
+        }
+        if check.isPassed == nil { return .wait("race.checkResume", checking, facts, until: check.deadline) }
         let reachable = world.otherMembers.filter { $0.apiURL != nil && !world.peers.isUnreachable($0.name) }
         let answerBy = vacancy.since + ElectionRules.answerWait
         if world.now < answerBy,

@@ -53,6 +53,8 @@ package struct LocalServer: Hashable, Sendable {
     private(set) var wasStoppedByAgent = false
     /// Whether the server was a primary when it last answered this instance of the agent.
     private(set) var hasRunAsPrimary = false
+    /// Whether the stopped data has got WAL without a postmaster, as in single-user mode. No standby has that WAL.
+    private(set) var hasWorkedWhileDown = false
     /// Since when the stopped data is being read again; nil if it is not.
     private(set) var rereadSince: Instant?
     /// When the agent itself stopped PostgreSQL, for a handover or because a promotion failed. It starts such a server
@@ -136,6 +138,7 @@ package struct LocalServer: Hashable, Sendable {
         isStopAsked = false
         lastStop = nil
         isDemoted = false
+        hasWorkedWhileDown = false
         receiving.started()
         recovery.started()
         samples.begin(at: now)
@@ -143,7 +146,9 @@ package struct LocalServer: Hashable, Sendable {
 
     /// PostgreSQL is down. `mayReturn`: a job may be starting it again at this very moment.
     mutating func ended(_ data: DataDirectoryFacts, exit: String?, mayReturn: Bool, at now: Instant) {
+        let before = control
         phase = .down(data)
+        if let before, let control, control.checkpoint > before.checkpoint { hasWorkedWhileDown = true }
         found = nil
         downSince = downSince ?? now
         if !mayReturn { mayAcknowledge = false }

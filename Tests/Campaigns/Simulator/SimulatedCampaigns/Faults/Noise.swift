@@ -52,7 +52,8 @@ package struct MishapSource {
             case .openSession, .closeSession, .checkServer: return nil
             }
         case .startJob: return random.perMille(noise.failingJob) ? .notSent : nil
-        case .sample, .readData: return random.perMille(noise.late) ? .late(random.duration(upTo: noise.lateUpTo)) : nil
+        case .sample, .readData, .checkDirectStart:
+            return random.perMille(noise.late) ? .late(random.duration(upTo: noise.lateUpTo)) : nil
         case .persistMarker, .persistGrant, .persistBootstrap, .persistSlotNames, .persistCompleteSlots, .persistTwin,
             .persistIncomplete:
             if rare.perMille(noise.failingWrite) { return .lost }
