@@ -99,7 +99,7 @@ extension Agent {
             .proveSynchronous, .readHistory:
             performOnServer(effect)
         case .persistMarker, .persistBootstrap, .persistGrant, .persistSlotNames, .persistCompleteSlots, .persistTwin,
-            .persistIncomplete, .removeOldData, .removeKeptData:
+            .persistIncomplete, .persistForked, .removeOldData, .removeKeptData:
             performOnDisk(effect)
         case .arm, .succeed, .shorten, .endTerm, .posture: performOnGuard(effect)
         }
@@ -246,6 +246,7 @@ extension Agent {
             persist(slots.names.isEmpty ? [] : [slots.leader?.description ?? ""] + slots.names, as: .completeSlots)
         case .persistTwin(let timeline): persist(timeline.map { [$0.description] } ?? [], as: .twin)
         case .persistIncomplete(let isIncomplete): persist(isIncomplete ? ["replaced"] : [], as: .incomplete)
+        case .persistForked(let isForked): persist(isForked ? ["forked"] : [], as: .forked)
         case .removeOldData:
             let runner = self.runner
             Task { await runner.removeOldData() }

@@ -135,6 +135,7 @@ extension Agent {
             migration: hasUnopenedStore ? nil : setup.beginning(state), slotNames: state.lines(of: .memberSlots))
         start.completeSlots = state.completeSlots()
         start.twin = state.lines(of: .twin).first.flatMap { Timeline(text: $0) }
+        start.isForked = !state.lines(of: .forked).isEmpty
         start.isIncomplete = !state.lines(of: .incomplete).isEmpty
         let layout = await inForce.layout
         start.wasStandby = await blocking { StandbyStamp(layout).showsPromotion }

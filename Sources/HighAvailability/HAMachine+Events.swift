@@ -156,6 +156,8 @@ extension HAMachine {
         resumeGrants(start.grants)
         if let marker = world.lineage.marker { world.memory.heard(of: marker.fence) }
         handle(start.server)
+        world.rejoin.noteForked(start.isForked)
+        if world.dataDirectory == .empty { noteForked(false) }
         if start.isServerReady, world.isServerUp { world.server.noteServing(at: world.now) }
         if start.isDemoted, !world.isServerUp { world.server.demoted() }
         if let last = start.lastCall { world.callbacks.resume(last, isServerUp: world.isServerUp) }

@@ -16,7 +16,8 @@ extension HAMachine {
         case .nameCandidate(let candidate): nameCandidate(candidate)
         case .startJob, .cancelJob, .abandonJob, .leaveOut, .retryCommands, .refuseRestart, .copySlots, .stopServer:
             carryOutJob(intention)
-        case .stopDiverged, .copyAgain, .demote, .stopTwin, .stopPromoted, .disown, .avoidUpstream, .seekRewindTurn:
+        case .stopDiverged, .copyAgain, .demote, .stopTwin, .stopForked, .stopPromoted, .disown, .avoidUpstream,
+            .seekRewindTurn:
             carryOutRejoin(intention)
         case .registerAgain, .beginInitialize, .registerBootstrap, .undoBootstrap:
             carryOutBootstrap(intention)

@@ -100,6 +100,12 @@ extension JobRunner {
             if let position, position < facts.position {
                 answer.hasWAL = await server.hasWAL(from: position, within: .seconds(3))
             }
+            if position != nil, answer.hasWAL != false, let replayed = inputs.replayed,
+                let timeline = inputs.standbyTimeline
+            {
+                answer.hasOtherWAL = await server.hasOtherWAL(
+                    thanReplayed: replayed, on: timeline, facts, within: .seconds(5))
+            }
             return .facts(answer)
         } catch {
             switch error.kind {

@@ -22,7 +22,7 @@ extension StateDirectory {
                     "aside",
                     "failed", "decisions", "decisions.old",
                 ]
-            case .history: ["promotion", "twin"]
+            case .history: ["promotion", "twin", "forked"]
             case .data: ["demoting", "unarchived"]
             }
         }

@@ -160,6 +160,8 @@ package struct StateDirectory: Sendable {
         case twin
         /// Not empty while the data was replaced, and has not had everything yet that its leader had.
         case incomplete
+        /// Not empty while the data has other WAL than the cluster on the same timeline.
+        case forked
     }
 
     /// Empty if there is no readable record.

@@ -107,6 +107,10 @@ extension RuleTable {
         follow.diverged follow.twin
         This standby has diverged: it has WAL that the leader does not have. The agent stops it, and then rewinds or reinitializes it.
 
+        follow.forked
+        This standby has replayed other WAL than its upstream has on the same timeline, usually because the primary was reverted to a snapshot. Its rows are wrong, and pg_rewind cannot repair that. The agent stops and reinitializes it. It cannot be elected until then.
+        Move the abandoned WAL out of the archive, and take a new base backup. See docs/tasks/snapshots.md.
+
         follow.fixedTimeline
         This standby was started on its own timeline, because its data did not fit the newest one in the archive. It fits the leader's, so the agent restarts it to follow the leader.
 

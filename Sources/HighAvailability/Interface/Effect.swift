@@ -261,6 +261,8 @@ public enum Effect: Hashable, Sendable {
     /// Records on disk, before the next effect begins, whether the data was replaced and may lack what this member has
     /// acknowledged.
     case persistIncomplete(Bool)
+    /// Records whether the data has other WAL than the cluster on the same timeline.
+    case persistForked(Bool)
     /// Records that both clusters created a timeline with this number, and that our data is on ours; nil: not any more.
     case persistTwin(Timeline?)
     /// Reads the history file of the running server's timeline.

@@ -171,6 +171,8 @@ public struct InstanceStart: Hashable, Sendable {
     public var isHalfRewound = false
     /// Whether the data was replaced, and had not had everything yet that its leader had.
     public var isIncomplete = false
+    /// Whether the data was found to have other WAL than the cluster on the same timeline.
+    public var isForked = false
     /// What an earlier instance told the callback scripts last.
     public var lastCall: CallbackCall?
 

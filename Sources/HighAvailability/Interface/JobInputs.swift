@@ -25,6 +25,10 @@ package struct JobInputs: Sendable {
     package let archiveProgress: ArchiveProgress?
     /// The timeline of a running standby.
     package let standbyTimeline: Timeline?
+    /// How far a running standby has replayed.
+    package let replayed: LSN?
+    /// Whether the data has left the leader's history at a position that is not known.
+    package let isForked: Bool
     /// Files that the archive should have.
     package let archivedSamples: [String]
     /// The timeline that the archive must not have, and the same if it does.
@@ -54,6 +58,8 @@ package struct JobInputs: Sendable {
         leftOut = world.server.recovery.leftOut
         archiveProgress = world.view?.status?.archive
         standbyTimeline = world.isRunningStandby ? world.sample?.timeline : nil
+        replayed = world.sample?.replayLSN
+        isForked = world.rejoin.isForked
         archivedSamples = world.archivedSamples
         foreignTimeline = world.foreignTimeline
         strayTimeline = world.strayTimeline

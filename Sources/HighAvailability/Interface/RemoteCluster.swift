@@ -55,6 +55,8 @@ public struct UpstreamFacts: Hashable, Sendable {
     public var apiURL: String?
     /// Whether it still has the WAL that the standby needs next; nil: unknown.
     public var hasWAL: Bool?
+    /// Whether its WAL is proved to differ from what the standby has replayed on the same timeline.
+    public var hasOtherWAL = false
 
     public init(
         systemIdentifier: String, timeline: Timeline, position: LSN, isInRecovery: Bool? = nil,

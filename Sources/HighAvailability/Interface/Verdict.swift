@@ -59,6 +59,8 @@ package enum Intention: Hashable, Sendable {
     case demote(DataRelation)
     /// Stop the standby: this timeline is another one than the remote cluster's with the same number.
     case stopTwin(Timeline)
+    /// Stop the standby: it has other WAL than its upstream on the same timeline.
+    case stopForked
     /// Stops a member of a standby cluster that was promoted by hand to this timeline.
     case stopPromoted(Timeline)
     /// Tell the other members that this timeline of theirs is not the remote cluster's.

@@ -194,7 +194,7 @@ package actor PostgresConnection {
     func answerBeforeCopy(to command: String, within time: Duration) async throws(PostgresError) -> QueryResult {
         let until = SystemClock.now() + time
         return try await cancellable { connection throws(PostgresError) in
-            try connection.exchange(command, until: until, endsAtCopy: true) { PQsendQuery($0, command) }
+            try connection.exchange(command, until: until, atCopy: .close) { PQsendQuery($0, command) }
         }
     }
 
@@ -214,7 +214,10 @@ package actor PostgresConnection {
 
     // MARK: - On the connection's own queue
 
-    private func cancellable<Value: Sendable>(
+    /// What to do when the server begins a COPY.
+    enum CopyHandling { case fail, close, read }
+
+    func cancellable<Value: Sendable>(
         _ work: @Sendable (isolated PostgresConnection) throws(PostgresError) -> Value
     ) async throws(PostgresError) -> Value {
         let result: Result<Value, PostgresError> = await withTaskCancellationHandler {
@@ -268,8 +271,8 @@ package actor PostgresConnection {
         return name
     }
 
-    private func exchange(
-        _ statement: String, until: Instant, endsAtCopy: Bool = false, send: (OpaquePointer) -> Int32
+    func exchange(
+        _ statement: String, until: Instant, atCopy: CopyHandling = .fail, send: (OpaquePointer) -> Int32
     ) throws(PostgresError) -> QueryResult {
         guard let handle, PQstatus(handle) == CONNECTION_OK else {
             close()
@@ -292,8 +295,9 @@ package actor PostgresConnection {
             switch PQresultStatus(result) {
             case PGRES_TUPLES_OK, PGRES_COMMAND_OK, PGRES_EMPTY_QUERY: last = read(result)
             case PGRES_COPY_IN, PGRES_COPY_OUT, PGRES_COPY_BOTH:
+                if atCopy == .read { return last }
                 close()
-                if endsAtCopy, failure == nil { return last }
+                if atCopy == .close, failure == nil { return last }
                 throw PostgresError(.malformed, "\(place): the server unexpectedly started a COPY")
             default:
                 failure = statementFailure(result)
@@ -307,7 +311,7 @@ package actor PostgresConnection {
     }
 
     /// Waits until the socket is ready and reads the available data.
-    private func ready(_ handle: OpaquePointer, _ events: Int16, _ until: Instant) throws(PostgresError) {
+    func ready(_ handle: OpaquePointer, _ events: Int16, _ until: Instant) throws(PostgresError) {
         switch wait(PQsocket(handle), for: events, until: until) {
         case .ready:
             if PQconsumeInput(handle) != 1 { throw lost(handle) }
@@ -339,7 +343,10 @@ package actor PostgresConnection {
                 guard left > 0, poll(&poller, 1, Int32(left)) > 0, PQconsumeInput(handle) == 1 else { return close() }
             }
             guard let result = PQgetResult(handle) else { return }
+            let isCopy = [PGRES_COPY_IN, PGRES_COPY_OUT, PGRES_COPY_BOTH].contains(PQresultStatus(result))
             PQclear(result)
+            // libpq returns that result for as long as the COPY lasts.
+            if isCopy { return close() }
         }
     }
 

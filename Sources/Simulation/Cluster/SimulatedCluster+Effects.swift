@@ -100,6 +100,7 @@ extension SimulatedCluster {
         case .persistGrant(let id, let record): persist(node, id, fault) { $0.grants = record }
         case .persistTwin(let timeline): keep(node, fault, isRemoval: timeline == nil) { $0.twin = timeline }
         case .persistIncomplete(let isSo): keep(node, fault, isRemoval: !isSo) { $0.isIncomplete = isSo }
+        case .persistForked(let isSo): keep(node, fault, isRemoval: !isSo) { $0.isForked = isSo }
         case .persistBootstrap(let version):
             keep(node, fault, isRemoval: version == nil) { $0.bootstrapVersion = version }
         case .persistSlotNames(let names): keep(node, fault, isRemoval: names.isEmpty) { $0.slotNames = names }
@@ -353,7 +354,8 @@ extension Effect {
             .stopServer, .killPostmaster, .cancelJob, .answerCopy, .sample, .wakeReceiver, .queryPeers, .watchPeers,
             .persistBootstrap,
             .answerGrant, .removeOldData, .removeKeptData, .useStandbyNames, .useLastSettings, .persistSlotNames,
-            .persistCompleteSlots, .persistIncomplete, .persistTwin, .callback, .makeBackup, .runBackupJob,
+            .persistCompleteSlots, .persistIncomplete, .persistForked, .persistTwin, .callback, .makeBackup,
+            .runBackupJob,
             .stopBackupJob, .answer, .probeDuplicate,
             .exit, .signalBackends, .resumeReplay, .askSite, .quitPostmaster, .readData:
             nil

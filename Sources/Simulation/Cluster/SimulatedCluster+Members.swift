@@ -65,6 +65,7 @@ extension SimulatedCluster {
         begin.wasStandby =
             node.postgres.isPromotedByHand
         begin.isIncomplete = node.isIncomplete
+        begin.isForked = node.isForked
         begin.lastCall = node.lastCall
         deliverInOrder(node, .started(begin), after: .milliseconds(1))
         reportHost(of: node)

@@ -50,6 +50,8 @@ package final class SimulatedMember {
     package var cutFrom: Set<Int> = []
     package var isStoreCut = false
     package var storeReachable: Bool { !isStoreCut && !cutFrom.contains(home) }
+    /// Whether `state_dir` has the record of a fork within a timeline.
+    package var isForked = false
     package var hasUnloggedTables = false
     /// What its archive answers before a direct start.
     package var archiveAfterShutdown = DirectStartFacts.Archive.hasNothingLater

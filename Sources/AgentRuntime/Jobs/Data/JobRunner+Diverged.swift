@@ -28,6 +28,11 @@ extension JobRunner {
                 "the WAL after the restore's target is not kept here, because the former data of the restore has it")
             return true
         }
+        if inputs.isForked {
+            logger.warning(
+                "the WAL that the leader does not have is not saved, because it is not known where it begins")
+            return false
+        }
         let twin = await possibleTwin()
         do throws(PostgresError) {
             let found = try await blocking { () throws(PostgresError) -> DivergedWAL? in
@@ -88,6 +93,8 @@ extension JobRunner {
     /// - Parameter leader: the history of the server from which the new copy comes; nil if it is not known.
     func keep(diverged old: OldData, past leader: TimelineAncestry?) async {
         let diverged = self.diverged
+        // The histories would show no lost transaction.
+        let leader = inputs.isForked ? nil : leader
         let size = await blocking { old.size() }
         let twin = await possibleTwin()
         do throws(PostgresError) {

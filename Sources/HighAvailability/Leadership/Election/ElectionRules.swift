@@ -89,7 +89,8 @@ enum ElectionRules {
         let isTwinOfRemote = world.rejoin.twin != nil && world.isStandbyCluster
         if world.rejoin.needsClone != nil || isTwinOfRemote || world.isTwin(on: world.timeline(of: control)) {
             guard let turn = StandbyClusterRules.turnToCopy(world), world.now >= turn else {
-                return .wait("race.needsClone", "this member must be reinitialized: waiting for a leader")
+                let why = world.rejoin.needsClone.map { " (\($0))" } ?? ""
+                return .wait("race.needsClone", "this member must be reinitialized: waiting for a leader\(why)")
             }
             return Claim(.standbyCluster, settling: world.view?.failover).authorize(
                 Verdict("race.copier", .action, "taking the leader key, to copy the remote cluster's data"), world)

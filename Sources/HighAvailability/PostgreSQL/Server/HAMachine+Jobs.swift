@@ -197,6 +197,7 @@ extension HAMachine {
         switch end {
         case .made(let control):
             if case .clone(_, removesOld: true) = job { world.rejoin.keepOldData(true) }
+            noteForked(false)
             if world.rejoin.twin != nil { emit(.persistTwin(nil)) }
             world.rejoin.replaced(rewoundTo: world.view?.leader?.fence, isRewound: isRewind)
             if case .clone(let source?, _) = job, source.remote != nil, world.bootstrap.version != nil {

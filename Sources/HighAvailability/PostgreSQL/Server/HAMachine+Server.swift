@@ -229,6 +229,7 @@ extension HAMachine {
         if let why = world.rejoin.leads() {
             record("reinitialize.leads", .warning, "not reinitializing this member, because it is the leader: \(why)")
         }
+        noteForked(false)
     }
 
     private mutating func noteStandby(_ sample: PostgresSample, before: PostgresSample?) {

@@ -91,6 +91,7 @@ enum FollowRules {
                 .stopDiverged(leader.fence))
         }
         if let verdict = UnverifiedTimeline.diverged(world, leader, facts) { return verdict }
+        if let verdict = ForkRules.stop(world, facts) { return verdict }
         guard let theirs = world.leaderTimeline else { return nil }
         let isStuck = world.server.receiving.notStreamingSince.map { world.now - $0 >= divergencePatience } == true
         if let divergence = world.divergence(of: sample) {

@@ -126,6 +126,8 @@ extension World {
         {
             return target
         }
+        // It never streams, so only a comparison shows whether its archive has the leader's WAL.
+        if settings.tags.isNoStream, let leader = leaderTarget, !peers.isUnreachable(leader.name) { return leader }
         guard server.receiving.notStreamingSince != nil, case .some(.some(let target)) = server.receiving.upstream
         else {
             return nil

@@ -8,10 +8,13 @@ enum CopyReason: Hashable, Sendable {
     case exits(String)
     /// The data has diverged, and pg_rewind does not repair it.
     case notRewound(String)
+    /// See ``ForkRules``.
+    case forked
 
     var text: String {
         switch self {
         case .requested: "an operator requested it"
+        case .forked: "its WAL differs from the leader's on the same timeline"
         case .stranded(let why, _), .exits(let why), .notRewound(let why): why
         }
     }
@@ -21,7 +24,7 @@ enum CopyReason: Hashable, Sendable {
     /// Whether a running server is stopped for it.
     var stopsServer: Bool {
         switch self {
-        case .requested, .stranded: true
+        case .requested, .stranded, .forked: true
         case .exits, .notRewound: false
         }
     }
@@ -31,7 +34,7 @@ enum CopyReason: Hashable, Sendable {
         switch self {
         case .requested: true
         case .stranded(_, let isBehind): isBehind
-        case .exits, .notRewound: false
+        case .exits, .notRewound, .forked: false
         }
     }
 
@@ -41,7 +44,7 @@ enum CopyReason: Hashable, Sendable {
         switch self {
         case .exits: true
         case .stranded(_, let isBehind): isBehind
-        case .requested, .notRewound: false
+        case .requested, .notRewound, .forked: false
         }
     }
 }

@@ -22,6 +22,9 @@ extension HAMachine {
         case .stopTwin(let timeline):
             noteTwin(timeline)
             start(.stop(.fast))
+        case .stopForked:
+            noteForked(true)
+            start(.stop(.fast))
         case .stopPromoted(let timeline):
             // The stop ends the term. The next leader may be on this timeline, and the remote cluster's may begin at the
             // same position, so that only the record tells them apart.

@@ -30,6 +30,8 @@ package struct Rejoin: Hashable, Sendable {
     private var comparedWith: Timeline?
     /// The timeline of our data, if the remote cluster of a standby cluster has made another one with this number.
     private(set) var twin: Timeline?
+    /// Whether the data has other WAL than the cluster on the same timeline. That outlasts every other reason for a copy.
+    private(set) var isForked = false
     /// Whether the data is a copy that has not streamed for a while yet. A backup may be of no use for this cluster, and
     /// would be none the next time either.
     package private(set) var isUntriedCopy = false
@@ -52,7 +54,7 @@ package struct Rejoin: Hashable, Sendable {
 
     private var reason: CopyReason? {
         switch condition {
-        case .usable: nil
+        case .usable: isForked ? .forked : nil
         case .unusable(let reason), .damaged(let reason): reason
         }
     }
@@ -100,6 +102,10 @@ package struct Rejoin: Hashable, Sendable {
     /// The next copy is the leader's own.
     mutating func noteUselessBackup() {
         isUntriedCopy = true
+    }
+
+    mutating func noteForked(_ isForked: Bool) {
+        self.isForked = isForked
     }
 
     mutating func noteTwin(_ timeline: Timeline?) {

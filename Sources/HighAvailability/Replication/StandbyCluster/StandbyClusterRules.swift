@@ -66,15 +66,17 @@ enum StandbyClusterRules {
         let relation = isStreaming ? nil : relation(world, wanted)
         switch relation {
         case .diverged(let why)?:
-            return Verdict(
-                "standbyLeader.diverged", .warning, "stopping PostgreSQL to rejoin the remote cluster: \(why)", facts,
-                .stopDiverged(term.fence))
+            return ForkRules.stop(world, facts)
+                ?? Verdict(
+                    "standbyLeader.diverged", .warning, "stopping PostgreSQL to rejoin the remote cluster: \(why)",
+                    facts,
+                    .stopDiverged(term.fence))
         case .twin(let why)?:
             return Verdict(
                 "standbyLeader.diverged", .warning, "stopping PostgreSQL to copy the remote cluster's data: \(why)",
                 facts,
                 .stopTwin(sample.timeline))
-        case .fits?, nil: break
+        case .fits?, nil: if let verdict = ForkRules.stop(world, facts) { return verdict }
         }
         if !isFollowing,
             relation == nil && world.lineage.isMadeHere(sample.timeline) && !remote.servers.isEmpty

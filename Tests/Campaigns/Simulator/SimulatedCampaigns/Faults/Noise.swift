@@ -55,7 +55,7 @@ package struct MishapSource {
         case .sample, .readData, .checkDirectStart:
             return random.perMille(noise.late) ? .late(random.duration(upTo: noise.lateUpTo)) : nil
         case .persistMarker, .persistGrant, .persistBootstrap, .persistSlotNames, .persistCompleteSlots, .persistTwin,
-            .persistIncomplete:
+            .persistIncomplete, .persistForked:
             if rare.perMille(noise.failingWrite) { return .lost }
             return rare.perMille(noise.slowWrite) ? .late(rare.duration(upTo: noise.lateUpTo)) : nil
         // These fail with the network between the members.
