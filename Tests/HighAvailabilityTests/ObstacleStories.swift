@@ -246,4 +246,18 @@ struct ObstacleStories {
         #expect(cluster.answer(id)?.isSuccess == true, "\(cluster.answer(id)?.text ?? "")\n\(cluster.story())")
         #expect(cluster.primary == others[0])
     }
+
+    @Test(arguments: [(150, 350, true), (0, 500, true), (100, 50, false)] as [(UInt64, UInt64, Bool)])
+    func `a leader stays if only temporary files make its disk short`(megabytes: UInt64, temporary: UInt64, stays: Bool)
+        throws
+    {
+        let (cluster, old, _) = try calmCluster()
+        free(1000, cluster.names, cluster)
+        var space = FreeSpace(path: "/data", bytes: megabytes << 20, holdsWAL: true)
+        space.temporaryBytes = temporary << 20
+        cluster.deliver(cluster[old], .diskMeasured([space]))
+        cluster.run(for: .seconds(30))
+        #expect((cluster.primary == old) == stays, "\(cluster.story())")
+        #expect(cluster.decisions(old, "leader.stay").contains { $0.text.contains("temporary files") } == stays)
+    }
 }

@@ -151,4 +151,22 @@ struct RecoveryStories {
         #expect(cluster.run(until: { $0[others[0]].exit != nil }, within: .seconds(40)) != nil, "\(cluster.story())")
         #expect(cluster.said(others[0], "stop.abandonJob") && cluster.primary == leader)
     }
+
+    @Test(arguments: [false, true])
+    func `a command that hangs is left out only if the standby can stream, and only until it does`(isNoStream: Bool)
+        throws
+    {
+        let (cluster, _, others) = try cluster(2)
+        let standby = cluster[others[0]]
+        standby.settings.tags = Tags(["nostream": .bool(isNoStream)])
+        cluster.deliver(standby, .settings(standby.settings))
+        cluster.run(for: .seconds(5))
+        cluster.deliver(standby, .recoveryCalls(RecoveryCall(.restore, process: 4242)))
+        cluster.run(for: .seconds(400))
+        #expect(cluster.said(standby.name, "recovery.waits"), "\(cluster.story())")
+        for rule: RuleCode in ["recovery.leaveOut", "recovery.retry"] {
+            #expect(cluster.decisions(standby.name, rule).count == (isNoStream ? 0 : 1), "\(cluster.story())")
+        }
+        #expect(standby.machine?.jobInputs.leftOut == [])
+    }
 }

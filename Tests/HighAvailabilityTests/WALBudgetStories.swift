@@ -51,4 +51,26 @@ struct WALBudgetStories {
             warnings.first?.text == "the disk of /data has 12 GB left and will be full in about 6 min", "\(warnings)")
         #expect(cluster[leader].machine?.status.disks.warnings.count == 1)
     }
+
+    @Test func `a disk that fills a second time is named again`() throws {
+        let (cluster, leader, _) = try calmCluster()
+        fill(cluster, leader, minutes: 12) { UInt64(26 - 2 * $0) << 30 }
+        let before = cluster.decisions(leader, "disk.filling").count
+        fill(cluster, leader, minutes: 12) { UInt64(26 - 2 * $0) << 30 }
+        #expect(cluster.decisions(leader, "disk.filling").count > before)
+    }
+
+    @Test(arguments: ReplicationSlot.ofAgent, [100, 100_000] as [UInt64])
+    func `the agent's own slot is named only if the disk is short`(name: String, megabytes: UInt64) throws {
+        let (cluster, leader, _) = try calmCluster()
+        var machine = try #require(cluster[leader].machine)
+        var sample = try #require(machine.world.sample)
+        sample.slots = [ReplicationSlot(name: name, isActive: false, restartLSN: sample.position)]
+        sample.writeLSN = LSN(sample.position.bytes + (500 << 20))
+        sample.checkpoint = .init(location: sample.position, redo: sample.position)
+        machine.world.settings.minimumFreeSpace = 256 << 20
+        machine.world.server.samples.take(sample, nextAt: .distantFuture)
+        machine.diskMeasured([FreeSpace(path: "/data", bytes: megabytes << 20, holdsWAL: true)])
+        #expect(machine.status.tightSlots.map(\.name) == (megabytes < 256 ? [name] : []))
+    }
 }
