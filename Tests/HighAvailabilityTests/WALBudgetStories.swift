@@ -1,7 +1,8 @@
 import ClusterModel
-import HighAvailability
 import Simulation
 import Testing
+
+@testable import HighAvailability
 
 /// Replication slots that fill the disk.
 struct WALBudgetStories {
