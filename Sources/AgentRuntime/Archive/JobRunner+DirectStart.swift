@@ -39,21 +39,30 @@ extension JobRunner {
         let earlier = await earlierFiles(before: segment)
         let inFiles = await blocking { [layout] in layout.restoreCommandInFiles() }
         let commands = Set([restoreCommand, inFiles, ArchiveSetup(setup)?.restoreCommand].compactMap(\.self))
+        // Most commands fail in the same way for a missing file and for an archive that is not mounted yet. A server that archives
+        // switches the segment before its shutdown checkpoint, so its archive can prove that it works.
+        let hasArchived = await blocking { [layout] in
+            (try? ControlFile.readAsData(dataDirectory: layout.dataDirectory))?.lastRecordBeforeSwitch != nil
+        }
         for command in commands.sorted() where !command.isEmpty {
-            func has(_ file: String) async -> Bool? {
-                let left = until - SystemClock.now()
-                return left > .zero ? await isArchived(file, by: command, within: left) : nil
-            }
-            // Most commands fail in the same way for a missing file and for an archive that is not mounted yet.
-            var isReadable = false
-            for file in earlier where !isReadable { isReadable = await has(file) == true }
-            for file in later {
-                guard let isThere = await has(file) else { return .unknown }
-                if isThere { return .has(file) }
-            }
-            guard isReadable else { return .unknown }
+            let isThere = await lookUp(earlier + later, by: command, until: until)
+            if let file = later.first(where: { isThere[$0] == true }) { return .has(file) }
+            let isReadable = !hasArchived || earlier.contains { isThere[$0] == true }
+            guard isReadable, later.allSatisfy({ isThere[$0] == false }) else { return .unknown }
         }
         return .hasNothingLater
+    }
+
+    /// Asks for all files at once, because each call may take seconds. The result lacks those without an answer.
+    private func lookUp(_ files: [String], by command: String, until: Instant) async -> [String: Bool] {
+        let left = until - SystemClock.now()
+        guard left > .zero else { return [:] }
+        return await withTaskGroup(of: (file: String, isThere: Bool?).self) { group in
+            for file in files { group.addTask { (file, await isArchived(file, by: command, within: left)) } }
+            var answers: [String: Bool] = [:]
+            for await answer in group { answers[answer.file] = answer.isThere }
+            return answers
+        }
     }
 
     /// Files of which a working archive has at least one.

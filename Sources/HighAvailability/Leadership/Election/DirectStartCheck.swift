@@ -44,7 +44,7 @@ extension HAMachine {
             switch facts.archive {
             case .hasNothingLater: nil
             case .has(let file): "the WAL archive has \(file), so the cluster may have continued from this data before"
-            case .unknown: "the WAL archive cannot be read"
+            case .unknown: "the WAL archive has not responded in time, or lacks the WAL from before the shutdown"
             }
         world.election.editVacancy { $0.directStart?.end(isPassed: !losses.isEmpty && obstacle == nil) }
         guard let obstacle, !losses.isEmpty else { return }
