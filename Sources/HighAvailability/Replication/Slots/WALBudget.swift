@@ -132,6 +132,11 @@ extension World {
             (sample.checkpoint?.redo ?? sample.position).bytes(aheadOf: slot.restartLSN ?? .last) >= SlotPlan.segment
         else { return nil }
         let kept = sample.walKept(by: slot)
+        let other = sample.slots.first {
+            !ReplicationSlot.ofAgent.contains($0.name) && sample.walKept(by: $0) >= kept - kept / 4
+        }
+        let remedy =
+            other.map { "the slot \($0.name) retains most of that WAL too, so check its client first" } ?? remedy
         let text =
             "the replication slot \(slot.name) keeps \(FreeSpace.size(kept)) of WAL, with \(space.size) left on the disk: \(remedy)"
         return TightSlot(name: slot.name, kept: kept, left: left, text: text)
