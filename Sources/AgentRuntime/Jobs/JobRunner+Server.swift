@@ -22,6 +22,10 @@ extension JobRunner {
             isStandby = false
         case .standby(let upstream):
             await finishArchiving(archivesAsStandby)
+            if let reference = inputs.referenceForStart, await stoppedStandbyDiffers(from: reference) {
+                return .needsClone(
+                    "this standby has replayed other WAL than \(reference.name) has on the same timeline")
+            }
             await warnOfEmptiedTables()
             try await finishDemotion()
             await keepUnarchivedWAL()

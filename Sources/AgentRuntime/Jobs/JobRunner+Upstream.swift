@@ -3,6 +3,7 @@ import ClusterModel
 import HighAvailability
 import PluginInterfaces
 import PostgresControl
+import SystemServices
 
 /// The server from which a standby streams: another member, or a remote cluster.
 extension JobRunner {
@@ -81,6 +82,24 @@ extension JobRunner {
         }
         guard let standby else { throw failure }
         return standby
+    }
+
+    /// Whether the stopped data is proved to have other WAL than a primary on the same timeline.
+    func stoppedStandbyDiffers(from target: UpstreamTarget) async -> Bool {
+        let directory = layout.dataDirectory
+        let limit = Duration.seconds(3)
+        // The control file of a base backup does not say how far its pages go.
+        guard let control = try? await ControlFile.load(dataDirectory: directory)?.data,
+            [.shutDownInRecovery, .inArchiveRecovery].contains(control.state),
+            await !blocking({ Files.exists(directory + "/backup_label") })
+        else { return false }
+        let differs = await cancelling(after: limit) {
+            guard let (endpoint, facts) = try? await inspect(target, within: limit / 2), facts.isInRecovery == false
+            else { return false }
+            return await RemoteServer(endpoint: endpoint, layout: layout).hasOtherWAL(
+                thanReplayed: control.minimumRecoveryEnd, on: control.minimumRecoveryTimeline, facts, within: limit)
+        }
+        return differs == true
     }
 
     /// Why nothing can be streamed from a server.

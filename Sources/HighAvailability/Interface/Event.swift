@@ -207,7 +207,7 @@ public enum JobEnd: Hashable, Sendable {
     case noCopy(CopyFailure)
     /// Only for a rewind: it cannot connect to its source, and has changed nothing. That says nothing about the data.
     case noSource(String)
-    /// Only for a rewind: it cannot succeed with this data, and has changed nothing.
+    /// Only for a rewind or a standby's start: it cannot succeed with this data, and has changed nothing.
     case needsClone(String)
     /// Only for a rewind: it has changed a part of the data, which is of no use any more.
     case damaged(String)

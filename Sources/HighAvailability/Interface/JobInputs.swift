@@ -29,6 +29,7 @@ package struct JobInputs: Sendable {
     package let replayed: LSN?
     /// Whether the data has left the leader's history at a position that is not known.
     package let isForked: Bool
+    package let referenceForStart: UpstreamTarget?
     /// Files that the archive should have.
     package let archivedSamples: [String]
     /// The timeline that the archive must not have, and the same if it does.
@@ -60,6 +61,7 @@ package struct JobInputs: Sendable {
         standbyTimeline = world.isRunningStandby ? world.sample?.timeline : nil
         replayed = world.sample?.replayLSN
         isForked = world.rejoin.isForked
+        referenceForStart = world.referenceForStart
         archivedSamples = world.archivedSamples
         foreignTimeline = world.foreignTimeline
         strayTimeline = world.strayTimeline

@@ -2,7 +2,7 @@ package import ClusterModel
 import PluginInterfaces
 import SystemServices
 
-/// Looks for proof that a running standby has replayed other WAL than a server has on the same timeline.
+/// Looks for proof that a standby has replayed other WAL than a server has on the same timeline.
 ///
 /// That happens if the server has gone back in time, and has continued its timeline once more. Two histories do not become equal
 /// again, so the last pages decide. But the WAL receiver overwrites the segment in which replay has stopped with the server's. What
@@ -30,7 +30,9 @@ struct WALComparison {
             if control.data.checkpoint > segment.start, await checkpointDiffers() { return true }
         }
         guard let own = await blocking({ lastPage(before: segment.start) }) else { return false }
-        return await serverPage(upTo: LSN(own.start.bytes + pageSize)).map { $0 != own } ?? false
+        // pg_rewind may have copied the page before the server had filled it.
+        let written = own.bytes.prefix(through: own.bytes.lastIndex { $0 != 0 } ?? 0)
+        return await serverPage(upTo: LSN(own.start.bytes + pageSize)).map { !$0.bytes.starts(with: written) } ?? false
     }
 
     /// Whether the server's history has this position on the standby's timeline. A standby can report an outdated timeline, so

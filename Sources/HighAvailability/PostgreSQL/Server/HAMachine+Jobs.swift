@@ -151,6 +151,7 @@ extension HAMachine {
         if !world.isServerUp { world.server.allowWrites(false) }
         // The server that came first is judged by its samples, like any other.
         if end == .overtaken { return }
+        if case .needsClone(let why) = end { return startFoundFork(why) }
         guard end == .done else {
             world.jobs.fail(as: .startFailed)
             // The settings are not at fault if a command was.

@@ -25,7 +25,25 @@ enum ForkRules {
     }
 }
 
+extension World {
+    /// The server with which a stopped standby is compared before it starts. Otherwise it could replay that server's WAL from the
+    /// archive over its own pages, and then stream without a trace of the fork. Nil if no server has that authority.
+    var referenceForStart: UpstreamTarget? {
+        guard !isPaused, !isLeaderOfThePast else { return nil }
+        guard isStandbyCluster else { return leaderTarget.flatMap { peers.isUnreachable($0.name) ? nil : $0 } }
+        // A timeline that this cluster may have created is a matter for ``StandbyClusterRules``.
+        return unverifiedTimeline == nil && dataTimeline.map(lineage.isMadeHere) == false ? remoteTarget : nil
+    }
+}
+
 extension HAMachine {
+    /// The comparison before a start has found a fork.
+    mutating func startFoundFork(_ why: String) {
+        record("follow.forked", .warning, "\(why): reinitializing this member")
+        noteForked(true)
+        world.jobs.wait(until: .distantPast)
+    }
+
     mutating func noteForked(_ isForked: Bool) {
         guard world.rejoin.isForked != isForked else { return }
         world.rejoin.noteForked(isForked)
