@@ -55,8 +55,8 @@ extension HAMachine {
             return world.degraded.pause(after: seenAt, least: least, most: most).spread(by: share)
         }
         if view.members.contains(where: { !$0.isMatriarch }) { return world.settings.loopWait }
-        // ZooKeeper does not notify about the positions that the leader's slots have reached.
-        if world.movesSlots { return world.settings.loopWait }
+        // ZooKeeper does not notify about the positions that the leader's slots and its archiving have reached.
+        if world.movesSlots || world.retainsWALForArchive { return world.settings.loopWait }
         return Self.quietReadInterval
     }
 
@@ -72,6 +72,12 @@ extension World {
     fileprivate var movesSlots: Bool {
         isRunningStandby && term == nil && !settings.tags.isNoFailover
             && !(settings.slots.permanent.isEmpty && leadersSlots.isEmpty)
+    }
+
+    /// Whether this standby retains a complete segment until it learns that the leader has archived it.
+    fileprivate var retainsWALForArchive: Bool {
+        guard isRunningStandby, let sample, let size = archiveLedger.survey?.segmentSize else { return false }
+        return sample.slots.contains { $0.name == ArchiveProgress.slot && sample.walKept(by: $0) > size }
     }
 
     /// Whether this is a follower that does not stream.
