@@ -68,7 +68,7 @@ extension HAMachine {
         status.tags = world.publishedTags
         status.keptFromLeadingBy = world.obstacles.map(\.reason)
         status.databases = world.databases
-        status.resumes = ResumeRules.wantsToResume(world)
+        status.resumes = ResumeRules.asksForHeadStart(world)
         status.watchdogFailed = world.reportsWatchdogFailure
         status.systemIdentifier = world.systemIdentifier
         status.pendingRestart = world.sample?.pendingRestart
@@ -137,7 +137,7 @@ extension HAMachine {
         status.tags = world.publishedTags
         status.keptFromLeadingBy = world.obstacles.map(\.reason)
         status.databases = world.databases
-        status.resumes = ResumeRules.wantsToResume(world)
+        status.resumes = ResumeRules.asksForHeadStart(world)
         status.watchdogFailed = world.reportsWatchdogFailure
         status.isPaused = world.isPaused
         status.guardCoverage = world.guardCoverage

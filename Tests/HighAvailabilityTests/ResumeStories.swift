@@ -81,9 +81,13 @@ struct ResumeStories {
         #expect(cluster.primary.map(others.contains) == true, "\(cluster.story())")
     }
 
-    @Test func `the standbys wait for it when a pause ends, and it is judged by its present data`() throws {
+    @Test(arguments: [.hasNothingLater, .unknown] as [DirectStartFacts.Archive])
+    func `the standbys wait for it when a pause ends, and it is judged by its present data`(
+        archive: DirectStartFacts.Archive
+    ) throws {
         let (cluster, leader, others) = try stoppedInPause()
         cluster[leader].hasUnloggedTables = false
+        cluster[leader].archiveAfterShutdown = archive
         // Work in single-user mode.
         cluster[leader].postgres.lsn = LSN(cluster[leader].postgres.lsn.bytes + 50_000)
         cluster[leader].postgres.checkpoint = cluster[leader].postgres.lsn

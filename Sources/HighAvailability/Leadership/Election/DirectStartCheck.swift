@@ -8,6 +8,8 @@ struct DirectStartCheck: Hashable, Sendable {
     let id: EffectID
     /// The shutdown that it is about.
     let checkpoint: LSN
+    /// Whether the data has WAL from single-user mode.
+    let hasOwnWork: Bool
     let deadline: Instant
     /// Nil until the answer is there.
     private(set) var isPassed: Bool?
@@ -29,16 +31,17 @@ extension World {
 extension HAMachine {
     mutating func checkDirectStart(_ control: ControlData) {
         let check = DirectStartCheck(
-            id: newID(), checkpoint: control.checkpoint, deadline: world.now + DirectStartCheck.limit + .seconds(1))
+            id: newID(), checkpoint: control.checkpoint, hasOwnWork: world.server.hasWorkedWhileDown,
+            deadline: world.now + DirectStartCheck.limit + .seconds(1))
         world.election.editVacancy { $0.directStart = check }
-        emit(.checkDirectStart(check.id, hasOwnWork: world.server.hasWorkedWhileDown, within: DirectStartCheck.limit))
+        emit(.checkDirectStart(check.id, hasOwnWork: check.hasOwnWork, within: DirectStartCheck.limit))
     }
 
     mutating func directStartChecked(_ id: EffectID, _ facts: DirectStartFacts) {
         guard let check = world.directStartCheck, check.id == id, !check.hasFailed(at: world.now) else { return }
         let losses = [
             facts.hasUnloggedTables ? "the unlogged tables will be empty" : nil,
-            world.server.hasWorkedWhileDown ? "the work in single-user mode is lost if another member is elected" : nil,
+            check.hasOwnWork ? "the work in single-user mode is lost if another member is elected" : nil,
         ].compactMap(\.self)
         let obstacle: String? =
             switch facts.archive {

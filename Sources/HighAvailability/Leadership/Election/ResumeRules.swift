@@ -22,6 +22,13 @@ enum ResumeRules {
             && world.ownObjections.allSatisfy { $0 == .noPosition || $0.isPreference }
     }
 
+    /// What this member reports to the others. If it starts as a standby with WAL that only it has, they wait for its position.
+    static func asksForHeadStart(_ world: World) -> Bool {
+        if wantsToResume(world) { return true }
+        return world.election.vacancy?.directStart?.hasOwnWork == true && world.jobs.failedState == nil
+            && world.sample?.hasReadOwnWAL != true
+    }
+
     /// Nil if this member takes part in the election as a standby instead.
     static func claim(_ world: World, _ control: ControlData) -> Verdict? {
         guard wantsToResume(world), let vacancy = world.election.vacancy else { return nil }
