@@ -29,7 +29,7 @@ extension World {
     /// The server with which a stopped standby is compared before it starts. Otherwise it could replay that server's WAL from the
     /// archive over its own pages, and then stream without a trace of the fork. Nil if no server has that authority.
     var referenceForStart: UpstreamTarget? {
-        guard !isPaused, !isLeaderOfThePast else { return nil }
+        if isPaused { return nil }
         guard isStandbyCluster else { return leaderTarget.flatMap { peers.isUnreachable($0.name) ? nil : $0 } }
         // A timeline that this cluster may have created is a matter for ``StandbyClusterRules``.
         return unverifiedTimeline == nil && dataTimeline.map(lineage.isMadeHere) == false ? remoteTarget : nil
