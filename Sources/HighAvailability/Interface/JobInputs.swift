@@ -29,6 +29,9 @@ package struct JobInputs: Sendable {
     package let replayed: LSN?
     /// Whether the data has left the leader's history at a position that is not known.
     package let isForked: Bool
+    /// Whether the data was found to have WAL that the leader lacks.
+    package let hasDiverged: Bool
+    /// The primary with which a standby is compared before it starts.
     package let referenceForStart: UpstreamTarget?
     /// Files that the archive should have.
     package let archivedSamples: [String]
@@ -61,6 +64,7 @@ package struct JobInputs: Sendable {
         standbyTimeline = world.isRunningStandby ? world.sample?.timeline : nil
         replayed = world.sample?.replayLSN
         isForked = world.rejoin.isForked
+        hasDiverged = world.rejoin.divergedFrom != nil
         referenceForStart = world.referenceForStart
         archivedSamples = world.archivedSamples
         foreignTimeline = world.foreignTimeline

@@ -106,7 +106,9 @@ extension JobRunner {
             var transactions: Int?
             if let wal {
                 transactions = await countTransactions(wal, in: old.path)
-            } else if leader != nil, [.inArchiveRecovery, .shutDownInRecovery].contains(control?.state) {
+            } else if leader != nil, !inputs.hasDiverged,
+                [.inArchiveRecovery, .shutDownInRecovery].contains(control?.state)
+            {
                 // A standby that only lagged behind, or a copy that never streamed.
                 transactions = 0
             }
