@@ -123,4 +123,14 @@ struct ResumeStories {
         #expect(cluster.said(leader, "race.noResume") == hasUnloggedTables, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
+
+    @Test func `an agent that finds a crashed primary begins a new timeline, although it still has the lease`() throws {
+        let (cluster, leader, _) = try calmCluster(ttl: .seconds(30))
+        cluster.killAgent(cluster[leader])
+        cluster.crashPostgres(cluster[leader])
+        cluster.start(cluster[leader])
+        cluster.run(for: .seconds(15))
+        #expect(cluster.primary == leader && cluster.said(leader, "primary.startAsStandby"), "\(cluster.story())")
+        #expect(cluster[leader].postgres.branch.timeline == Timeline(2) && cluster.isHealthy(3), "\(cluster.story())")
+    }
 }

@@ -65,7 +65,8 @@ enum LeaderRules {
         case .shutDownInRecovery, .inArchiveRecovery, .unrecognized: wasPrimary = false
         }
         let isCurrent = timeline >= current && !world.isTwin(on: timeline)
-        if wasPrimary, isCurrent, !world.server.isDemoted, AcknowledgedRules.mayStartAsPrimary(world, control) {
+        if wasPrimary, isCurrent, !needsNewTimeline(world, control), AcknowledgedRules.mayStartAsPrimary(world, control)
+        {
             if let verdict = PartnerRules.beforeWrites(world) { return verdict }
             if term.deadlines.finish <= world.now {
                 return .wait("lease.tooShort", "waiting for a lease renewal before PostgreSQL is started", facts)
@@ -84,6 +85,13 @@ enum LeaderRules {
         return Verdict(
             "primary.startAsStandby", .action, "starting as a standby, to promote it afterwards", facts,
             .startJob(.start(.standby(nil))))
+    }
+
+    /// An agent that has not seen the crash cannot tell it from a revert to a snapshot, after which the timeline may have been
+    /// continued before. A promotion loses nothing that the crash has left. In a pause, nothing is promoted.
+    private static func needsNewTimeline(_ world: World, _ control: ControlData) -> Bool {
+        if world.server.isDemoted { return true }
+        return !world.server.hasRun && control.state != .shutDown && !world.isPaused && !world.isMakingCluster
     }
 
     private static func primary(_ world: World, _ term: Term, _ sample: PostgresSample) -> Verdict? {
