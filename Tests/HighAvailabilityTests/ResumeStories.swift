@@ -133,4 +133,18 @@ struct ResumeStories {
         #expect(cluster.primary == leader && cluster.said(leader, "primary.startAsStandby"), "\(cluster.story())")
         #expect(cluster[leader].postgres.branch.timeline == Timeline(2) && cluster.isHealthy(3), "\(cluster.story())")
     }
+
+    @Test func `it waits for a starting standby, which may have later WAL`() throws {
+        let (cluster, leader, others) = try calmCluster(2, ttl: .seconds(6))
+        cluster[leader].hasUnloggedTables = true
+        stop(cluster, others + [leader])
+        let standby = cluster[others[0]]
+        standby.postgres.lsn = LSN(cluster[leader].postgres.lsn.bytes + 50_000)
+        standby.postgres.startTakes = .seconds(4)
+        cluster.start(standby)
+        cluster.run(for: .seconds(1))
+        cluster.start(cluster[leader])
+        cluster.run(for: .seconds(20))
+        #expect(cluster.primary == standby.name && !cluster.said(leader, "race.resume"), "\(cluster.story())")
+    }
 }

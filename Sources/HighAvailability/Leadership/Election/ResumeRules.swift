@@ -46,6 +46,13 @@ enum ResumeRules {
             return .wait("race.asking", "waiting for the other members' WAL positions", facts, until: answerBy)
         }
         if world.peers.all.contains(where: { isBeyond(control, $0, world) }) { return nil }
+        // A standby that is starting may have more, and was started without a comparison with this member.
+        let startedBy = vacancy.since + DirectStartCheck.limit
+        let answers = reachable.compactMap { world.peers[$0.name] }
+        if world.now < startedBy, answers.contains(where: { $0.timeline == control.timeline && $0.position == nil }) {
+            return Verdict.wait("race.asking", "waiting for the other members' WAL positions", facts, until: startedBy)
+                .askingAgain(world)
+        }
         return Claim(.primary, settling: world.dueRequest).authorize(
             Verdict(
                 "race.resume", .action,
