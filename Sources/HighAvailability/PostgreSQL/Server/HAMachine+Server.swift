@@ -256,8 +256,10 @@ extension HAMachine {
             let pause = world.degraded.pause(after: world.now, least: least, most: world.settings.loopWait)
             due = min(due, world.now + pause.spread(by: world.random))
         }
-        // Replaced data has to be known as complete before the leader is lost.
-        if world.rejoin.isIncomplete, world.isSynchronous || world.managesStandbySlots, world.sample?.receiver != nil {
+        // Replaced data has to be known as complete before the leader is lost. Only the leader's own stream shows that.
+        if world.rejoin.isIncomplete, world.isSynchronous || world.managesStandbySlots, world.sample?.receiver != nil,
+            world.settings.tags.replicateFrom == nil || world.assignedUpstream?.name == world.view?.leader?.name
+        {
             due = min(due, world.now + .milliseconds(300))
         }
         if world.isAwaitedAsFirst { due = min(due, world.now + .milliseconds(40)) }
