@@ -55,6 +55,7 @@ extension SimulatedCluster {
         {
             return "a timeline's number may have been used twice"
         }
+        if witness.hasHeardOfFork { return "its upstream has other WAL on the same timeline" }
         if witness.hasUnusableData { return "the WAL that it needs is gone, or its data is damaged" }
         return witness.exits > 1 ? "PostgreSQL keeps exiting on a part of a timeline" : nil
     }

@@ -8,7 +8,7 @@ extension SimulatedCluster {
         let witness = node.witness
         if decision.rule == "follow.twin" { node.witness.hasUnusableData = true }
         switch decision.rule {
-        case "follow.diverged", "follow.twin", "rejoin.rewind", "rejoin.clone":
+        case "follow.diverged", "follow.forked", "follow.twin", "rejoin.rewind", "rejoin.clone":
             // The agent's decision is about the leader that it knows.
             guard witness.leader == source else { return }
         case "standbyLeader.diverged", "standbyLeader.rewind", "standbyLeader.clone": source = remote?.name
@@ -42,6 +42,6 @@ extension ModelPostgres {
     /// Whether this data is an earlier state of the other's. A primary that has crashed is not: its recovery writes WAL.
     fileprivate func canFollow(_ other: ModelPostgres) -> Bool {
         identifier != nil && identifier == other.identifier && state != .inProduction && isPast(of: other)
-            && !isTwin(of: other)
+            && !isTwin(of: other) && !isForked(from: other)
     }
 }

@@ -36,7 +36,10 @@ package struct Witness {
     private(set) var hasFailedRewind = false
     /// The failover for a crash in its last view of the store.
     private(set) var crashFailover: CrashFailover?
+    /// Whether an upstream has other WAL than the present data on the same timeline.
+    private(set) var hasHeardOfFork = false
     private var rewind: EffectID?
+    private var start: EffectID?
     /// Whether the present data is half rewound, or the agent has logged that it gives it up.
     var hasUnusableData = false
 
@@ -67,6 +70,7 @@ package struct Witness {
             newestTerm = max(grants?.newestFence ?? .none, start.marker?.fence ?? .none)
             isPaused = start.cachedConfiguration?["pause"]?.flag == true
             hasUnusableData = start.isHalfRewound
+            hasHeardOfFork = start.isForked
         case .store(let link, .view(_, let view)) where link.store == home: note(view)
         case .store(let link, .disconnected) where link.store == home: disconnectedAt = now
         case .store(_, .committed(let id, _)), .store(_, .exchanged(let id, _, _)):
@@ -77,12 +81,15 @@ package struct Witness {
             handover = status.handover.map { (status.name, $0) }
         case .asked(_, .reinitialize): wasAskedToReinitialize = true
         case .exitExplained(.partOfTimeline): exits += 1
+        case .upstreamExamined(_, .facts(let facts)) where facts.hasOtherWAL: hasHeardOfFork = true
         case .jobEnded(_, .made):
+            hasHeardOfFork = false
             exits = 0
             hasUnusableData = false
             hasFailedRewind = false
         case .jobEnded(_, .noSource), .jobEnded(_, .cancelled): break
         case .jobEnded(let id, _) where id == rewind: hasFailedRewind = true
+        case .jobEnded(let id, .needsClone) where id == start: hasHeardOfFork = true
         default: break
         }
     }
@@ -116,6 +123,7 @@ package struct Witness {
         case .persistGrant(_, let record): grants = record
         case .changeStores: cutOverFrom = nil
         case .startJob(let id, .rewind): rewind = id
+        case .startJob(let id, .start), .startJob(let id, .restart): start = id
         case .store(let link, let effect): note(effect, in: link.store, session: session)
         default: break
         }

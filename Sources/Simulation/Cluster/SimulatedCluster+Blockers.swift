@@ -78,7 +78,8 @@ extension SimulatedCluster {
 
     package func askArchive(_ node: SimulatedMember, _ id: EffectID, _ timeline: Timeline, within limit: Duration) {
         let hangs = node.postgres.hangingCommand == .restore
-        let hasTimeline = !hangs && node.postgres.archive?.contains(timeline) == true
+        let isThere = archivedHistory?.hasHistory(of: timeline) ?? node.postgres.archive?.contains(timeline)
+        let hasTimeline = !hangs && isThere == true
         deliver(node, .archiveAsked(id, hasTimeline: hasTimeline), after: hangs ? limit : .milliseconds(30))
     }
 

@@ -61,7 +61,8 @@ extension SimulatedCluster {
         case .resumeReplay: resumeReplay(node)
         case .askArchive(let id, let timeline, let limit): askArchive(node, id, timeline, within: limit)
         case .checkDirectStart(let id, _, _):
-            let facts = DirectStartFacts(hasUnloggedTables: node.hasUnloggedTables, archive: node.archiveAfterShutdown)
+            let facts = DirectStartFacts(
+                hasUnloggedTables: node.hasUnloggedTables, archive: archiveAfterShutdown(of: node))
             deliver(node, .directStartChecked(id, facts), after: .milliseconds(2))
         case .startJob(let id, let job): startJob(node, id, job, fault)
         case .cancelJob(let id): cancelJob(node, id)
@@ -265,6 +266,7 @@ extension SimulatedCluster {
         sample?.synchronousNames = node.postgres.standbyNames.text
         sample?.archiveMode = walArchive == nil ? .off : .on
         sample?.senders = senders(of: node)
+        if hasCheckpoints { sample?.addCheckpoint() }
         deliver(node, sample.map(Event.sample) ?? .sampleFailed("it does not answer"), after: delay)
         if sample == nil { reportUnanswered(node, after: delay) }
     }

@@ -11,6 +11,7 @@ extension SimulatedCluster {
             for member in all {
                 guard let run = member.postgres.run, !run.isPrimary, run.isReady else { continue }
                 if member.isServerFrozen || member.isHostPaused { continue }
+                restoreWAL(on: member)
                 moved = stream(member, run) || moved
             }
             if !moved { return }
@@ -37,6 +38,7 @@ extension SimulatedCluster {
         // PostgreSQL starts a WAL receiver only when it has replayed everything.
         if !node.postgres.isStreaming, run.replay?.standsStill == true { return false }
         guard source.postgres.run?.isReady == true, node.postgres.isPast(of: source.postgres),
+            !node.postgres.isForked(from: source.postgres),
             node.postgres.identifier == source.postgres.identifier, keepsWAL(source, for: node),
             run.slot.map({ source.postgres.slots[$0] != nil }) ?? true,
             !run.hasFixedTimeline || node.postgres.branch == source.postgres.branch
@@ -65,11 +67,14 @@ extension SimulatedCluster {
             source.postgres.confirm(node.postgres.lsn, through: slot)
         }
         if node.postgres.isReplicationHeld || node.isDiskBroken { return false }
-        if node.postgres.lsn == source.postgres.lsn, node.postgres.branch == source.postgres.branch { return false }
+        let lag = node.postgres.branch == source.postgres.branch ? node.postgres.streamLag : 0
+        let end = LSN(source.postgres.lsn.bytes(aheadOf: LSN(lag)))
+        if node.postgres.lsn >= end, node.postgres.branch == source.postgres.branch { return false }
         if node.postgres.branch != source.postgres.branch, node.postgres.recoveryPoint == nil {
             node.postgres.recoveryPoint = (node.postgres.branch.timeline, node.postgres.lsn)
         }
-        node.postgres.lsn = source.postgres.lsn
+        node.postgres.lsn = end
+        node.postgres.content = source.postgres.content
         node.postgres.branch = source.postgres.branch
         node.postgres.past = source.postgres.past
         node.postgres.controlTimeline = source.postgres.controlTimeline
@@ -99,8 +104,16 @@ extension SimulatedCluster {
         var facts = UpstreamFacts(
             systemIdentifier: identifier, timeline: source.postgres.branch.timeline, position: source.postgres.lsn,
             isInRecovery: !run.isPrimary, history: source.postgres.history, hasWAL: keepsWAL(source, for: node))
+        facts.hasOtherWAL = node.postgres.hasOtherWAL(than: source.postgres)
         if source === remote, otherSite != nil { facts.apiURL = source.apiURL }
         return .facts(facts)
+    }
+
+    /// The comparison of a stopped standby with its primary, before a start.
+    func isForkedFromReference(_ node: SimulatedMember) -> Bool {
+        guard let reference = node.jobInputs?.referenceForStart, case .facts(let facts) = examine(node, reference)
+        else { return false }
+        return facts.isInRecovery == false && facts.hasOtherWAL
     }
 
     /// The slots of a server, and which members stream from them.

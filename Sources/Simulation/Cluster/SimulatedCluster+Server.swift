@@ -197,6 +197,7 @@ extension SimulatedCluster {
                     return self.end(node, id, .failed("PostgreSQL is not running"))
                 }
                 node.postgres.run?.bypassesArchive = bypasses
+                self.takeUpRecoverySettings(node)
                 if node.postgres.run?.follow(upstream) == true { self.connectReceiver(node) }
                 self.end(node, id, .done)
             }
@@ -204,7 +205,7 @@ extension SimulatedCluster {
             later(.milliseconds(5)) { [unowned self] in
                 self.takeUpNames(node)
                 node.postgres.run?.bypassesArchive = bypasses
-                if case .switchArchive = job { node.postgres.run?.leftOut = node.jobInputs?.leftOut ?? [] }
+                self.takeUpRecoverySettings(node)
                 // The files also name the upstream.
                 if case .standby(let upstream) = role, node.postgres.run?.isPrimary == false {
                     _ = node.postgres.run?.follow(upstream)
@@ -273,6 +274,9 @@ extension SimulatedCluster {
             if node.hasBadSettings, !node.startsWithLastSettings {
                 return self.end(node, id, .notStarted(StartFailure("bad settings", hasLastSettings: true)))
             }
+            if case .standby = role, self.isForkedFromReference(node) {
+                return self.end(node, id, .needsClone("this standby has replayed other WAL on the same timeline"))
+            }
             let started = self.newBranch()
             var fence: Fence?
             if case .primary(let term) = role { fence = term }
@@ -284,10 +288,13 @@ extension SimulatedCluster {
             let hasCrashed = fence != nil && node.postgres.state == .inProduction
             node.postgres.run?.recoversFromCrash = hasCrashed
             node.postgres.state = fence == nil ? .inArchiveRecovery : .inProduction
-            if fence != nil { self.lastPrimary = node }
+            if fence != nil {
+                self.lastPrimary = node
+                self.beginWriting(on: node, run: started)
+            }
             self.ask(node, MG_EVENT_STARTED, mode, fence)
             if case .standby(let upstream) = role { _ = node.postgres.run?.follow(upstream) }
-            node.postgres.run?.leftOut = node.jobInputs?.leftOut ?? []
+            self.takeUpRecoverySettings(node, isStart: true)
             self.takeUpNames(node, isStart: true)
             self.deliverInOrder(node, .server(.running(pid: 1, isAdopted: false)))
             self.becomeReady(node, id, started, node.postgres.startTakes)
@@ -335,7 +342,8 @@ extension SimulatedCluster {
             }
             self.ask(node, MG_EVENT_PROMOTING, MG_MODE_NONE, fence)
             // From now on the promotion happens, whether or not the agent waits for it.
-            let branch = ModelPostgres.Branch(timeline: timeline, number: self.newBranch())
+            let branch = ModelPostgres.Branch(
+                timeline: self.freeTimeline(from: timeline, on: node), number: self.newBranch())
             node.postgres.run?.isPromoting = true
             node.postgres.run?.recoversFromCrash = false
             node.postgres.beginReplay()
@@ -380,6 +388,7 @@ extension SimulatedCluster {
             self.judgePromotion(node)
             self.judgeNumber(of: branch, madeOn: node)
             node.postgres.promote(branchNumber: branch.number, to: branch.timeline)
+            self.beginWriting(on: node, run: started)
             if node.instance == instance { self.end(node, id, .done) }
         }
     }

@@ -79,6 +79,10 @@ package final class SimulatedCluster {
     package var wordsTwice: UInt64 = 0
     /// nil: segments are not modelled.
     package var walArchive: ModelArchive?
+    /// nil: standbys do not recover from an archive.
+    package var archivedHistory: ArchivedHistory?
+    /// Whether samples show ``ModelCheckpoints``, so that the agents retain WAL for rewinds.
+    package var hasCheckpoints = false
     /// From where the checks expect WAL to be archived, and whether a file may be torn.
     package var archivesFrom = LSN(.max)
     package var hasLostHost = false
@@ -142,7 +146,7 @@ package final class SimulatedCluster {
     package var hasLimitedSessions = false
 
     /// The branch that each timeline number belongs to. No number is used twice.
-    var makers: [Timeline: Int] = [:]
+    package var makers: [Timeline: Int] = [:]
     /// The branch of the last in-place restore that was committed, unless an operator has revoked it.
     package var restoredBranch: ModelPostgres.Branch?
     /// The branches that operators have created by promoting a standby.

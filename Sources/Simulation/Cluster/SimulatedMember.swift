@@ -73,7 +73,7 @@ package final class SimulatedMember {
     /// The value of `synchronized_standby_slots` that the running job writes.
     package var standbySlots: String?
     /// Those of the last job, from when it began.
-    var jobInputs: JobInputs?
+    package var jobInputs: JobInputs?
     /// PostgreSQL does not start with its configured settings.
     package var hasBadSettings = false
     /// The agent starts PostgreSQL with the settings with which it last ran.

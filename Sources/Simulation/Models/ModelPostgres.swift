@@ -20,7 +20,11 @@ package struct ModelPostgres {
         /// The name under which it logs in there; nil: the member's own.
         package var login: String?
         /// The commands of a recovery that it was started without.
-        var leftOut: Set<RecoveryCommand> = []
+        package var leftOut: Set<RecoveryCommand> = []
+        /// The timeline whose history file its `restore_command` does not return.
+        var hiddenTimeline: Timeline?
+        /// Whether its agent was told that `restore_command` runs.
+        var waitsForArchive = false
         /// Whether it has read settings without `restore_command` for a switchover.
         package var bypassesArchive = false
         /// How its replay lags behind what it has received; nil if it does not.
@@ -95,6 +99,10 @@ package struct ModelPostgres {
     package var branch = Branch(timeline: Timeline(1), number: 0)
     package var lsn = LSN(0x300_0000)
     package var past: [(branch: Branch, end: LSN)] = []
+    /// Recorded only in clusters that recover from an archive.
+    var content = WALContent()
+    /// Up to where it has offered its WAL to that archive.
+    var archivedTo = LSN.zero
     package var state = ControlData.State.shutDown
     package var checkpoint = LSN(0x300_0000)
     /// The timeline that pg_control shows until the first checkpoint after a promotion.
@@ -126,6 +134,10 @@ package struct ModelPostgres {
     package var scriptFailures = 0
     package var scriptTakes: Duration = .milliseconds(100)
     package var isReplicationHeld = false
+    /// How many bytes it stays behind while it streams.
+    package var streamLag: UInt64 = 0
+    /// How long after their archiving it replays segments, as with `recovery_min_apply_delay`.
+    package var restoreDelay = Duration.zero
     /// It cannot stream from any server.
     package var isCutOff = false
     /// A promotion waits for the WAL receiver until the server ends.
@@ -204,7 +216,7 @@ package struct ModelPostgres {
             sample.replayLSN = run.replay?.position(at: now, received: lsn) ?? max(lsn, run.switchedTo)
             sample.replayWait = run.replay?.wait
             sample.isReplayPaused = run.replay?.isPaused == true
-            sample.hasRestoreCommand = archive != nil && !run.bypassesArchive
+            sample.hasRestoreCommand = hasRestoreCommand
             sample.isWaitingForWAL = !isStreaming && !run.isPromoting
             sample.hasFixedTimeline = run.hasFixedTimeline
             if isStreaming {
@@ -313,6 +325,8 @@ package struct ModelPostgres {
         branch = other.branch
         lsn = other.lsn
         past = other.past
+        content = other.content
+        archivedTo = other.archivedTo
         checkpoint = other.checkpoint
         controlTimeline = other.controlTimeline
         updateControlFile()
