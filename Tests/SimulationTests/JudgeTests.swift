@@ -38,6 +38,26 @@ struct JudgeTests {
         #expect(cluster.violations.contains { $0.contains("no member outside its zone") })
     }
 
+    @Test func `an undisturbed cluster is normal, and one with a forgotten record is not`() throws {
+        let cluster = SimulatedCluster(2)
+        defer { cluster.end() }
+        cluster.startAll()
+        cluster.judgeAftermath()
+        try #require(cluster.violations.isEmpty, "\(cluster.story())")
+        cluster["pg2"].isIncomplete = true
+        cluster.judgeAftermath()
+        #expect(cluster.violations.contains { $0.contains("pg2 has a record of incomplete data") })
+    }
+
+    @Test func `a list that has grown in state_dir is not bounded`() throws {
+        let cluster = try cluster()
+        defer { cluster.end() }
+        cluster.judgeAftermath()
+        cluster["pg2"].slotNames = (1...200).map { "gone\($0)" }
+        cluster.judgeAftermath()
+        #expect(cluster.violations.contains { $0.contains("200 elements, in state_dir of pg2") })
+    }
+
     @Test func `an excuse is counted only when it is needed`() throws {
         let cluster = try cluster()
         defer { cluster.end() }

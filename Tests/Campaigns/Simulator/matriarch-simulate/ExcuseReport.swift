@@ -107,11 +107,11 @@ extension ExcuseReport.Kind {
         case .sites: ExcuseCounts(runs: 400, [.stopDelayed: 2])
         case .schedules:
             ExcuseCounts(
-                runs: 646,
+                runs: 845,
                 [
-                    .residualRisk: 10, .paused: 21, .serverByHand: 4, .replacedLeader: 172, .orderedFailover: 6,
-                    .lagOfSynchronousStandby: 5, .synchronyTurnedOff: 30, .onlyAwaitedMembersAreDown: 1,
-                    .unknownTerm: 3, .unlistedName: 1, .notInFailsafeList: 1,
+                    .residualRisk: 10, .paused: 21, .serverByHand: 4, .replacedLeader: 172, .orderedFailover: 30,
+                    .lagOfSynchronousStandby: 4, .synchronyTurnedOff: 30, .onlyAwaitedMembersAreDown: 1,
+                    .unknownTerm: 43, .unlistedName: 1, .behindPublishedPosition: 24, .notInFailsafeList: 1,
                 ])
         }
     }

@@ -38,6 +38,14 @@ struct Recovery {
         loseThePrimary(cluster, living)
     }
 
+    /// Also repairs what ``judge(_:)`` has left broken. Then no trace of the faults may remain.
+    func judgeAftermath(_ cluster: SimulatedCluster) {
+        cluster.onLine?("HEAL all members")
+        let isWhole = cluster.all.allSatisfy { !$0.isFrozen && !$0.isStoreCut && !$0.postgres.isReplicationHeld }
+        if !isWhole || !cluster.isHealthy(cluster.all) { cluster.heal(except: nil) }
+        if awaitHealth("after the last repair", cluster, cluster.all) { cluster.judgeAftermath() }
+    }
+
     /// Returns true if the cluster is healthy in time, and no promise was broken.
     private func awaitHealth(_ what: String, _ cluster: SimulatedCluster, _ living: [SimulatedMember]) -> Bool {
         func wait() -> Bool {

@@ -43,10 +43,11 @@ struct MemberBackup {
 extension SimulatedMember {
     /// Returns a function that puts the present records of `state_dir` back.
     fileprivate func stateDirectorySnapshot() -> (SimulatedMember) -> Void {
-        { [marker, twin, isIncomplete, grants, turnedAwayFrom, slotNames, bootstrapVersion] node in
+        { [marker, twin, isIncomplete, isForked, grants, turnedAwayFrom, slotNames, bootstrapVersion] node in
             node.marker = marker
             node.twin = twin
             node.isIncomplete = isIncomplete
+            node.isForked = isForked
             node.grants = grants
             node.turnedAwayFrom = turnedAwayFrom
             node.slotNames = slotNames

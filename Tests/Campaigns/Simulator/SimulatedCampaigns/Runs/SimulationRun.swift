@@ -35,7 +35,7 @@ package struct SimulationRun {
         /// The latest decisions before the end, if a promise was broken.
         package var story: [String] = []
 
-        /// Adds the result of the other site.
+        /// Adds the result of another cluster.
         fileprivate mutating func add(_ other: Outcome) {
             violations += other.violations
             story += other.story
@@ -82,10 +82,19 @@ package struct SimulationRun {
             if cluster.violations.isEmpty { chaos(cluster) }
             if cluster.violations.isEmpty, mode == .liveness { Recovery(scenario: scenario).judge(cluster) }
             if cluster.violations.isEmpty, mode == .liveness { backups?.judgeRecovery() }
+            if cluster.violations.isEmpty, mode == .liveness { Recovery(scenario: scenario).judgeAftermath(cluster) }
         }
         if !cluster.violations.isEmpty { for line in cluster.summary { cluster.onLine?(line) } }
         defer { cluster.end() }
-        return outcome(cluster)
+        var result = outcome(cluster)
+        if result.violations.isEmpty, mode == .liveness, let (schedule, placing) = scenario.sequel {
+            let sequel = schedule.run(placing, onLine: onLine)
+            let violations = sequel.violations.map { "\($0) (in the schedule '\(schedule.name)')" }
+            let story = sequel.story.split(separator: "\n").map(String.init)
+            // The campaign of the schedules counts their excuses. Here they would raise the ceilings of the random runs.
+            result.add(Outcome(violations: violations, story: story))
+        }
+        return result
     }
 
     // MARK: - Parts
@@ -159,6 +168,7 @@ package struct SimulationRun {
         cluster.grantsLost = scenario.grantsLost
         cluster.diskBusy = scenario.ttl / 8
         cluster.keepsStory = false
+        cluster.hasCheckpoints = scenario.hasCheckpoints
         cluster.jitter = scenario.jitter
         cluster.storeDelay = scenario.storeDelay
         cluster.lingers = scenario.lingers
@@ -166,6 +176,7 @@ package struct SimulationRun {
         var random = SplitMix(seed: scenario.seed ^ 0xC10C)
         for member in cluster.all {
             member.isSupervised = true
+            member.hasUnloggedTables = scenario.seed % 7 < 4
             member.isViaFollower = scenario.viaFollower >> UInt64(member.index) & 1 == 1
             if scenario.clocksDrift {
                 member.clockOffset = Int64(random.below(UInt64(3_600_000_000_000)))

@@ -54,6 +54,10 @@ package struct Scenario: Sendable {
     package var staysBroken: Int?
     /// A fault that is never healed. Such a run has no other faults.
     package var lasting: LastingFault?
+    /// Whether the agents retain WAL for rewinds from the start. In the other runs, they begin before the last checks.
+    var hasCheckpoints = false
+    /// A schedule that follows on a new cluster, because it needs other timeouts or an archive.
+    var sequel: (schedule: FaultSchedule, placing: Int)?
 
     package init(seed: UInt64) {
         self.seed = seed
@@ -135,12 +139,23 @@ package struct Scenario: Sendable {
             addCrashes(to: &scenario)
         }
         scenario.drawLogicalClient()
+        if limits.hosts, limits.kinds == FaultKind.usual { scenario.drawSequel() }
         return scenario
     }
 
     /// Adds the client if the agents can make it wait, which requires a primary and the members' slots.
     package mutating func addLogicalClient() {
         hasLogicalClient = !isStandbyCluster && tuning.slots.isOn && lasting == nil
+    }
+
+    /// Drawn apart, so that the rest of a seed's scenario stays the same.
+    private mutating func drawSequel() {
+        var random = SplitMix(seed: seed &* 0xD1B5_4A32_D192_ED03 ^ 0x5E9)
+        hasCheckpoints = seed % 17 == 3
+        guard random.percent(10),
+            let schedule = random.pick(FaultSchedule.reverts + [.manyCheckpoints, .hungRestoreCommand])
+        else { return }
+        sequel = (schedule, random.below(1 << 20))
     }
 
     /// Uses no random number, so that the other seeds stay the same.

@@ -172,6 +172,8 @@ extension FaultSchedule {
             stage.expectWrites(seconds: 60)
         },
         majority("a Patroni joins") { stage in
+            // It leaves for good, and its slot must be gone by the end.
+            stage.configure { settings, _ in settings.slots.memberTTL = .seconds(30) }
             let session = stage.cluster.store.open(lifetime: .seconds(30), at: stage.cluster.now)
             var patroni = Member(name: "patroni", state: .running)
             patroni.apiURL = "http://patroni:8008/patroni"

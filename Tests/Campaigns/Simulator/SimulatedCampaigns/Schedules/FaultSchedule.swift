@@ -5,7 +5,7 @@ package import Simulation
 /// A fixed sequence of faults: around the takeover of a silent leader, a leader that goes on by majority, or a
 /// host whose disks fail.
 ///
-/// `ttl` is 30 s, and in a synchronous mode a second of silence is enough. Each placing moves the steps against each other. Clients write all the time,
+/// `ttl` is normally 30 s, and in a synchronous mode a second of silence is enough. Each placing moves the steps against each other. Clients write all the time,
 /// and every promise is checked at every step. In the end everything is repaired, and the cluster must be whole again.
 package struct FaultSchedule: Sendable {
     /// What a schedule works with.
@@ -49,7 +49,7 @@ package struct FaultSchedule: Sendable {
 
     package static let all =
         takeovers + majorities + hosts + stalls + blockers + excuses + logicalClients + rollingRestarts + restores
-        + archives + orders + timelines + migrations + grants + successions + crashes
+        + archives + orders + timelines + migrations + grants + successions + crashes + longRuns + remedies + reverts
 
     package var name: String
     var members = 3
@@ -58,6 +58,10 @@ package struct FaultSchedule: Sendable {
     var hasFailsafe = false
     var hasMajority = false
     var hasLogicalClient = false
+    /// A third of `ttl`.
+    var loopWait: Duration = .seconds(10)
+    /// Nil: often enough to measure the gaps between commits.
+    var writeEvery: Duration?
     /// In how many ways its steps may follow each other.
     package var placings: Int
     var play: @Sendable (Stage) -> Void
@@ -67,7 +71,8 @@ package struct FaultSchedule: Sendable {
     package func run(_ placing: Int, onLine: ((String) -> Void)? = nil) -> (
         violations: [String], story: String, excuses: [Excuse: Int], costs: [Cost: Int]
     ) {
-        let cluster = SimulatedCluster(members, ttl: .seconds(30), seed: UInt64(placing + 1)) { settings, _ in
+        let cluster = SimulatedCluster(members, ttl: loopWait * 3, seed: UInt64(placing + 1)) { settings, _ in
+            settings.loopWait = loopWait
             settings.takeoverAfter = .seconds(1)
             settings.synchronous = SynchronousSettings(mode: mode, isStrict: isStrict, count: 1)
             settings.bootstrapConfiguration?["synchronous_mode"] = mode == .quorum ? "quorum" : .bool(mode == .on)
@@ -87,17 +92,18 @@ package struct FaultSchedule: Sendable {
         func isReady(_ cluster: SimulatedCluster) -> Bool {
             cluster.isHealthy(cluster.all) && cluster.store.sync?.value.standbys.count ?? 0 == wanted
         }
-        guard cluster.run(until: isReady, within: .seconds(120)) != nil, let leader = cluster.leader else {
+        guard cluster.run(until: isReady, within: cluster.ttl * 4) != nil, let leader = cluster.leader else {
             return (
-                ["the cluster is not healthy two minutes after its start"], cluster.story(), cluster.excuses,
+                ["the cluster is not healthy four leases after its start"], cluster.story(), cluster.excuses,
                 cluster.costs
             )
         }
         // After its first start a member grants nothing for one lease, because it cannot know what it has granted before.
-        cluster.run(for: hasFailsafe || hasMajority ? .seconds(35) : .seconds(3))
+        cluster.run(for: hasFailsafe || hasMajority ? cluster.ttl + .seconds(5) : .seconds(3))
+        var pause = writeEvery ?? .milliseconds(hasMajority ? 100 : 10)
         func write() {
             cluster.clientsWrite(4096)
-            cluster.after(.milliseconds(hasMajority ? 100 : 10), write)
+            cluster.after(pause, write)
         }
         write()
         if hasLogicalClient {
@@ -111,6 +117,8 @@ package struct FaultSchedule: Sendable {
                 until: { $0.isHealthy($0.all) || !$0.violations.isEmpty }, within: .seconds(120))
             if healed == nil { cluster.complain("the cluster is not whole two minutes after the repair") }
             if hasLogicalClient, cluster.violations.isEmpty { cluster.judgeSettledLogicalClient(cluster.all) }
+            pause = max(pause, .seconds(1))
+            cluster.judgeAftermath()
         }
         return (
             cluster.violations, cluster.violations.isEmpty ? "" : cluster.story(last: 60), cluster.excuses,
