@@ -128,7 +128,7 @@ struct ResumeStories {
         let (cluster, leader, _) = try calmCluster(ttl: .seconds(30))
         cluster.killAgent(cluster[leader])
         cluster.crashPostgres(cluster[leader])
-        cluster.start(cluster[leader])
+        cluster.start(cluster[leader], resume: true)
         cluster.run(for: .seconds(15))
         #expect(cluster.primary == leader && cluster.said(leader, "primary.startAsStandby"), "\(cluster.story())")
         #expect(cluster[leader].postgres.branch.timeline == Timeline(2) && cluster.isHealthy(3), "\(cluster.story())")
