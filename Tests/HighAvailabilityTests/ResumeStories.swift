@@ -147,4 +147,15 @@ struct ResumeStories {
         cluster.run(for: .seconds(20))
         #expect(cluster.primary == standby.name && !cluster.said(leader, "race.resume"), "\(cluster.story())")
     }
+
+    @Test func `primary_start_timeout limits the recovery before that promotion`() throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(30))
+        cluster[leader].settings.primaryStartTimeout = .seconds(5)
+        cluster[leader].postgres.replayTakes = .seconds(100)
+        cluster.killAgent(cluster[leader])
+        cluster.crashPostgres(cluster[leader])
+        cluster.start(cluster[leader], resume: true)
+        cluster.run(for: .seconds(15))
+        #expect(cluster.primary.map(others.contains) == true && cluster.violations.isEmpty, "\(cluster.story())")
+    }
 }

@@ -10,6 +10,10 @@ enum JobRules {
         case .promote(let fence, _, _), .start(.primary(let fence)), .restart(.primary(let fence)):
             if world.term?.fence != fence, world.handover == nil { return termOver(name) }
             return becomingPrimary(world, running)
+        // The leader's crash recovery has its limit also if a promotion is to follow it.
+        case .start(.standby) where world.term != nil && !world.isStandbyCluster && !world.isPaused:
+            let limit = PrimaryStartTimeout.recovering(world)
+            if limit != nil { return limit.otherwise(.wait("job.running", "in progress: \(name)")) }
         case .prePromote, .postBootstrap:
             if world.term == nil { return termOver(name) }
         case .clone(let source, _):

@@ -91,7 +91,7 @@ enum LeaderRules {
     /// continued before. A promotion loses nothing that the crash has left. In a pause, nothing is promoted.
     private static func needsNewTimeline(_ world: World, _ control: ControlData) -> Bool {
         if world.server.isDemoted { return true }
-        return !world.server.hasRun && control.state != .shutDown && !world.isPaused && !world.isMakingCluster
+        return !world.server.mayHaveWritten && control.state != .shutDown && !world.isPaused && !world.isMakingCluster
     }
 
     private static func primary(_ world: World, _ term: Term, _ sample: PostgresSample) -> Verdict? {

@@ -53,8 +53,8 @@ package struct LocalServer: Hashable, Sendable {
     private(set) var wasStoppedByAgent = false
     /// Whether the server was a primary when it last answered this instance of the agent.
     private(set) var hasRunAsPrimary = false
-    /// Whether a server has run since this instance of the agent started.
-    private(set) var hasRun = false
+    /// Whether a server may have accepted writes since this instance of the agent started.
+    private(set) var mayHaveWritten = false
     /// Whether the stopped data has got WAL without a postmaster, as in single-user mode. No standby has that WAL.
     private(set) var hasWorkedWhileDown = false
     /// Since when the stopped data is being read again; nil if it is not.
@@ -140,7 +140,6 @@ package struct LocalServer: Hashable, Sendable {
         isStopAsked = false
         lastStop = nil
         isDemoted = false
-        hasRun = true
         hasWorkedWhileDown = false
         receiving.started()
         recovery.started()
@@ -235,6 +234,7 @@ package struct LocalServer: Hashable, Sendable {
 
     package mutating func allowWrites(_ isAllowed: Bool) {
         mayAcknowledge = isAllowed
+        mayHaveWritten = mayHaveWritten || isAllowed
         if isAllowed { run.shutDown = nil }
     }
 
