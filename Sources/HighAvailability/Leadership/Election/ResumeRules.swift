@@ -9,7 +9,7 @@ import ClusterModel
 /// done before, and only the archive shows it. Standbys would replay the abandoned WAL, which has the same file names.
 enum ResumeRules {
     /// How long the other members leave a free leader key to such a member, as long as it reports that it wants it.
-    static let headStart = DirectStartCheck.limit + .seconds(2)
+    static let headStart = DirectStartCheck.limit + .seconds(5)
     /// The shutdown checkpoint with a page header in its middle is shorter than this.
     private static let longestCheckpoint: UInt64 = 256
 
@@ -48,7 +48,7 @@ enum ResumeRules {
         if world.peers.all.contains(where: { isBeyond(control, $0, world) }) { return nil }
         // A standby that is starting may have more, and was started without a comparison with this member.
         let startedBy = vacancy.since + DirectStartCheck.limit
-        let answers = reachable.compactMap { world.peers[$0.name] }
+        let answers = reachable.compactMap { world.peers[$0.name] }.filter { $0.state != .startFailed }
         if world.now < startedBy, answers.contains(where: { $0.timeline == control.timeline && $0.position == nil }) {
             return Verdict.wait("race.asking", "waiting for the other members' WAL positions", facts, until: startedBy)
                 .askingAgain(world)
