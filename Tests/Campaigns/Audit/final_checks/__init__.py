@@ -1,0 +1,1 @@
+"""The three checks with which a campaign ends: bounded, back to normal, and back in time. See README.md."""
