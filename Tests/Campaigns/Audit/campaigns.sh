@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# campaigns.sh audit|archive|crashes|backups [OPTION...]
+# campaigns.sh audit|archive|crashes|backups|bounded|normal|reverts [OPTION...]
 # Builds Matriarch, unless --bin or MATRIARCH_BIN names a directory with its programs, and runs that campaign.
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -7,10 +7,13 @@ ROOT=$(cd "$HERE/../../.." && pwd)
 # shellcheck source=prepare.sh
 source "$HERE/prepare.sh"
 
-script=$HERE/campaign.py
-if [[ ${1:-} == archive ]]; then script=$HERE/archiving.py; fi
-if [[ ${1:-} == crashes ]]; then script=$HERE/crashes.py; fi
-if [[ ${1:-} == backups ]]; then script=$HERE/backups.py; fi
+case ${1:-} in
+archive) script=$HERE/archiving.py ;;
+bounded) script=$HERE/checkpoints.py ;;
+normal) script=$HERE/repairs.py ;;
+crashes | backups | reverts) script=$HERE/$1.py ;;
+*) script=$HERE/campaign.py ;;
+esac
 programs=${MATRIARCH_BIN:-} options=()
 shift
 while (($#)); do
@@ -29,6 +32,7 @@ set -- ${options[@]+"${options[@]}"}
 
 begin_campaign "$script" "$@"
 if [[ " $* " == *' --profile'[\ =]'production '* ]]; then ensure_installed "${NEEDS_PROFILE[@]}"; fi
+if [[ $script == */@(checkpoints|repairs|reverts).py ]]; then ensure_installed "${NEEDS_ETCD[@]}"; fi
 python=python3
 if [[ $script == */archiving.py ]]; then
     ensure_installed 'pgbackrest|command -v pgbackrest' 'barman|command -v barman' 'rsync|command -v rsync' \
