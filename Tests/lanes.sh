@@ -42,7 +42,11 @@ run_part() {
         rm -f "$report"/{embedded,zooKeeper,etcd,consul}-*.{svg,tsv,log}
         "$programs/fault-campaign" --report "$report"
         ;;
-    few-faults) "$programs/fault-campaign" --report "$stage/report" --fault takeover-lost-host --fault stall-server --fault isolate-primary-3.0 ;;
+    few-faults)
+        "$programs/fault-campaign" --report "$stage/report" --no-final-checks \
+            --fault takeover-lost-host --fault stall-server --fault isolate-primary-3.0
+        ;;
+    final-checks) PYTHONPATH=$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Audit/final_checks_test.py" ;;
     audit) python3 -B "$ROOT/Tests/Campaigns/Audit/audit_test.py" ;;
     evidence) python3 -B "$ROOT/Tests/Tools/Evidence/evidence_test.py" ;;
     judge) python3 -B "$ROOT/Tests/Support/Python/judge_test.py" ;;
@@ -127,7 +131,7 @@ run_in_lanes() {
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
-        names+=(audit judge evidence ansible-filters demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
+        names+=(audit final-checks judge evidence ansible-filters demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
     fi
     for name in "${names[@]}"; do
         kind=short

@@ -16,6 +16,9 @@ final class Campaign {
     private let hasKerberos: Bool
     /// Whether the clusters have the production profile, where their faults allow it.
     private let hasProfile: Bool
+    private let hasFinalChecks: Bool
+    /// Only the first cluster that ends goes back in time, because that takes two restarts of everything.
+    private var hasGoneBackInTime = false
     private let report: Report
     private var cluster: TestCluster?
     /// The runs that this cluster has had with a stall limit.
@@ -23,8 +26,9 @@ final class Campaign {
 
     init(
         store: StoreKind, ttl: Int, hasNetwork: Bool, synchronousMode: String?, hasKerberos: Bool, hasProfile: Bool,
-        report: Report
+        hasFinalChecks: Bool, report: Report
     ) {
+        self.hasFinalChecks = hasFinalChecks
         self.hasProfile = hasProfile
         self.hasKerberos = hasKerberos
         self.synchronousMode = synchronousMode
@@ -165,6 +169,8 @@ final class Campaign {
         let cluster = try TestCluster(plan)
         do {
             if plan.hasProfile { try cluster.startWithProfile() } else { try cluster.startAll() }
+            if hasFinalChecks { try cluster.recordNormal() }
+            if plan.hasProfile { try cluster.startProfileClients() }
         } catch {
             let words = cluster.lastWords()
             cluster.end()
@@ -183,6 +189,7 @@ final class Campaign {
             report.complain("the data of the \(store.rawValue) cluster: \(error)")
             tell("FAILED at the end: \(error)")
         }
+        if hasFinalChecks { runFinalChecks(cluster) }
         do {
             try cluster.stopAll()
         } catch {
@@ -190,6 +197,23 @@ final class Campaign {
             tell("FAILED to stop: \(error)")
         }
         cluster.end()
+    }
+
+    private func runFinalChecks(_ cluster: TestCluster) {
+        func judge(_ title: String, _ check: () throws -> Void) {
+            do {
+                try check()
+            } catch {
+                report.complain("the \(store.rawValue) cluster, \(title): \(error)\n\(cluster.lastWords())")
+                tell("FAILED at the end: \(title): \(error)")
+            }
+        }
+        judge("back to normal", cluster.checkBackToNormal)
+        judge("bounded", cluster.checkBounded)
+        // The hanging archive keeps no files.
+        guard !hasGoneBackInTime, !cluster.plan.archives else { return }
+        hasGoneBackInTime = true
+        judge("back in time", cluster.checkBackInTime)
     }
 
     // MARK: One run

@@ -49,6 +49,9 @@ struct FaultCampaign: AsyncParsableCommand {
     @Flag(help: "Do without network namespaces even where the machine allows them.")
     var loopback = false
 
+    @Flag(help: "End each cluster with the audit alone, without the checks bounded, back to normal and back in time.")
+    var noFinalChecks = false
+
     @OptionGroup(title: "With a subscriber")
     var subscriber: SubscriberOptions
 
@@ -117,7 +120,7 @@ struct FaultCampaign: AsyncParsableCommand {
             for store in stores {
                 let campaign = Campaign(
                     store: store, ttl: ttl, hasNetwork: hasNetwork, synchronousMode: mode, hasKerberos: kerberos,
-                    hasProfile: hasProfile, report: report)
+                    hasProfile: hasProfile, hasFinalChecks: !noFinalChecks, report: report)
                 try campaign.run(faults, rounds: rounds, missing: reasons)
             }
             for summary in report.gaps { tell(summary.line) }

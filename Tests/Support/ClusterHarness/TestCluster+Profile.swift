@@ -58,7 +58,7 @@ extension TestCluster {
 
     // MARK: Starting and auditing
 
-    /// Like `startAll`, for a plan with the profile. It also makes a backup, and starts the profile's clients.
+    /// Like `startAll`, for a plan with the profile. It also makes a backup.
     package func startWithProfile() throws {
         // A standby that replayed CREATE TABLESPACE would use the primary's directory. A base backup maps it.
         let first = members[0]
@@ -72,6 +72,10 @@ extension TestCluster {
         for member in members { try runProfile(member, ["alter-system", connectionString(member)]) }
         let primary = try leader()
         try runProfile(primary, ["back-up"])
+    }
+
+    /// Starts the profile's load and its reports.
+    package func startProfileClients() throws {
         for member in members {
             let client = try LocalProcess(
                 "client of \(member.name)", [profileScript(member), "client", connectionString(member)],

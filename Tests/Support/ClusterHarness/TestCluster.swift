@@ -65,6 +65,8 @@ package final class TestCluster {
 
     package var store: StoreKind { plan.store }
     package var ttl: Int { plan.ttl }
+    /// What `matriarch` needs in its environment to get a ticket.
+    var kerberosVariables: [String: String] { realm?.environment.filter { $0.key == "KRB5_CONFIG" } ?? [:] }
 
     /// Makes the files; nothing runs yet but the store. Where the plan has networks, the calling thread is outside of
     /// them until the end.
@@ -325,8 +327,7 @@ package final class TestCluster {
         _ member: Member, of programs: String? = nil, environment more: [String: String] = [:],
         through wrapper: [String] = []
     ) throws {
-        var more = more
-        if let realm { more["KRB5_CONFIG"] = realm.environment["KRB5_CONFIG"] }
+        let more = more.merging(kerberosVariables) { _, realm in realm }
         // Set for the agent alone, not for the program that changes the account before it.
         let variables = more.isEmpty ? [] : ["/usr/bin/env"] + more.map { "\($0.key)=\($0.value)" }
         member.agent = try LocalProcess(
