@@ -57,6 +57,9 @@ def start(leader):
     perform(leader, "create", conninfo(leader), TABLESPACE)
     on_each(MEMBERS, lambda host: perform(host, "alter-system", conninfo(host)))
     back_up(leader)
+
+
+def start_clients():
     for host in MEMBERS:
         APPLICATION.start_job(f"profile-{host.name}", SCRIPT, "client", conninfo(host))
 

@@ -13,8 +13,8 @@ from database import sql, value
 from hosts import APPLICATION, MEMBERS, ROOT, Failure, wait
 
 
-def build(has_profile=False):
-    """Returns the cluster, and the ledger of its writers."""
+def build(has_profile=False, before_reports=lambda: None):
+    """Returns the cluster, and the ledger of its writers. `before_reports` is called while nothing holds up replay."""
     cluster = Cluster(production_site.VARIANT if has_profile else Variant())
     if has_profile:
         production_site.install()
@@ -34,6 +34,9 @@ def build(has_profile=False):
     APPLICATION.run(manual.commands("Connect through a load balancer"))
     if not has_profile:
         leader.as_postgres(manual.all_commands("Make backups"))
+    before_reports()
+    if has_profile:
+        production_site.start_clients()
     application.start_reports()
     print("ok: the cluster has a backup, writers on four paths, "
           f"{'the production profile' if has_profile else 'a subscriber'}, and reports on the standbys")

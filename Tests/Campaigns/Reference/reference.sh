@@ -158,7 +158,7 @@ download_update() {
 
 # drive PROGRAM: runs it on the hosts' network. The hosts must not inherit the lock.
 drive() {
-    PYTHONPATH=$ROOT/Tests/Support/Profile:$ROOT/Tests/Support/Python \
+    PYTHONPATH=$ROOT/Tests/Support/Profile:$ROOT/Tests/Support/Python:$ROOT/Tests/Campaigns/Audit \
         MATRIARCH_HOSTS=$place MATRIARCH_PACKAGE=$(realpath "$package") \
         "${hosts[@]}" net "$venv/bin/python3" -u "$HERE/$1" "${arguments[@]}" </dev/null 9>&- &
     driver=$!

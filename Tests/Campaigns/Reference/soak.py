@@ -7,6 +7,7 @@ import time
 
 import application
 import bounds
+import ending
 import ensemble
 import manual
 import production_site
@@ -33,7 +34,9 @@ def shuffled(acts, chance):
 class Soak:
     def __init__(self, options):
         self.traces = options.trace
-        self.cluster, self.ledger = reference.build(has_profile=options.profile != "plain")
+        self.undisturbed = {}
+        self.cluster, self.ledger = reference.build(
+            has_profile=options.profile != "plain", before_reports=lambda: self.undisturbed.update(ending.record()))
         self.leader = application.settle(self.cluster, self.ledger)
         reference.make_ready(self.cluster, self.leader)
         self.began = self.watched_until = time.monotonic()
@@ -102,7 +105,7 @@ class Soak:
             lines[:] = re.findall(r"^ \S.*(?:\n  .*)*", text, re.M)
             if not self.cluster.variant.has_profile:
                 # Before PostgreSQL 17, every failover leaves this warning until an operator dismisses it.
-                lines[:] = [line for line in lines if "may be ahead of the primary" not in line]
+                lines[:] = [line for line in lines if "may have received changes that were lost" not in line]
             return not lines
 
         try:
@@ -140,4 +143,5 @@ def run(acts, options):
     verdicts.append(soak.has_no_findings())
     if soak.cluster.variant.has_profile:
         verdicts.append(production_site.is_at_work())
-    return reference.judge(soak.cluster, soak.ledger) and all(verdicts)
+    verdicts.append(reference.judge(soak.cluster, soak.ledger))
+    return ending.judge(soak.cluster, soak.undisturbed) and all(verdicts)
