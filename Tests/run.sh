@@ -10,6 +10,7 @@
 #   Tests/run.sh audit [--seed N] [--rounds N] [--upgrade-to DIR] ...   (Tests/run.sh audit --help)
 #   Tests/run.sh archive [--archiver NAME] [--events N] [--seed N] ...  (Tests/run.sh archive --help)
 #   Tests/run.sh crashes [--events N] [--seed N] ...                    (Tests/run.sh crashes --help)
+#   Tests/run.sh bounded|normal|reverts [--only NAME]...                (Tests/run.sh bounded --help, and so on)
 #   Tests/run.sh backups [--bin DIR]                                    (scheduled backups with pgBackRest and S3)
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/run.sh sanitize --help)
@@ -27,7 +28,7 @@
 #   stores   the tests that start a ZooKeeper, an etcd, a Consul, a PostgreSQL or the guard of their own
 #   system   real clusters of three members on each store, with faults
 #   faults   real faults on real clusters on a ZooKeeper ensemble of three, judged by their clients, with a report and a
-#            picture for each (Tests/Campaigns/FaultCampaign/README.md): a short list of some three minutes
+#            picture for each (Tests/Campaigns/FaultCampaign/README.md): a short list of some ten minutes
 #   simulate twenty thousand seeds of the simulator, in a release build; other options are those of matriarch-simulate,
 #            such as --lasting for runs in which one fault is never repaired
 #   upgrade  a living cluster of the previous release becomes one of this release, member by member, and goes back. REF is
@@ -52,6 +53,7 @@
 #                    with --change KIND, --slot KIND, --seed N and --unmanaged
 #   --profile NAME   plain (the default), or production: the clusters are as sites run them (Tests/Support/Profile/README.md)
 #   --kerberos       ZooKeeper requires a Kerberos ticket
+#   --no-final-checks  leaves out the checks after the audit: bounded, back to normal and back in time
 #   --report DIR     where the report goes (.build/fault-report)
 #   --loopback       no network namespaces even where the machine allows them: the cuts are not run
 #
@@ -93,7 +95,7 @@ sanitize) exec bash "$ROOT/Tests/Tools/Sanitizers/sanitize.sh" "${@:2}" ;;
 versions) exec bash "$ROOT/Tests/Tools/Versions/versions.sh" "${@:2}" ;;
 extras) exec bash "$ROOT/Tests/Campaigns/Extras/extras.sh" "${@:2}" ;;
 sites) exec bash "$ROOT/Tests/Campaigns/Sites/sites.sh" "${@:2}" ;;
-audit | archive | crashes | backups) exec bash "$ROOT/Tests/Campaigns/Audit/campaigns.sh" "$@" ;;
+audit | archive | crashes | backups | bounded | normal | reverts) exec bash "$ROOT/Tests/Campaigns/Audit/campaigns.sh" "$@" ;;
 evidence) exec python3 -B "$ROOT/Tests/Tools/Evidence/evidence.py" "${@:2}" ;;
 fuzz) exec bash "$ROOT/Tests/Campaigns/Fuzzing/fuzz.sh" "${@:2}" ;;
 planted) exec python3 -B "$ROOT/Tests/Campaigns/Mutations/mutate.py" "${@:2}" ;;
@@ -139,7 +141,7 @@ while (($#)); do
         shift
         ;;
     --filter=*) narrowed=${1#*=} ;;
-    --list | --full | --loopback | --kerberos | --unmanaged)
+    --list | --full | --loopback | --kerberos | --no-final-checks | --unmanaged)
         campaign+=("$1")
         if [[ $1 == --list ]]; then lists=1; fi
         ;;
