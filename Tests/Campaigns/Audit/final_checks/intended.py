@@ -30,7 +30,8 @@ EXCEPTIONS = {
     "An agent takes a record back by emptying it.": tuple(
         f"empty record {name}" for name in ("incomplete", "forked", "twin", "complete_slots")),
     "The store names the latest backup.": (
-        "key status.x_matriarch.archive.backup", "key status.x_matriarch.backup_timeline"),
+        "key status.x_matriarch.archive.backup", "key status.x_matriarch.backup_timeline",
+        "key status.x_matriarch.backups.*"),
     "An agent looks for unlogged tables only now and then.": ("status.x_matriarch.unlogged_tables",),
     "The list of members stays when failsafe mode is turned off.": ("key failsafe, unused.*",),
     "Another standby may be the synchronous one. The leader's senders show that there is one.": (
