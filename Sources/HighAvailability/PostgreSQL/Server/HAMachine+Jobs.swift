@@ -164,7 +164,8 @@ extension HAMachine {
         world.server.noteOwnStop(at: nil)
         world.server.accepts()
         if case .standby(let upstream) = role { world.server.receiving.follow(upstream, at: world.now) }
-        world.server.forgetCrash()
+        // The start of a standby ends after `pg_ctl_timeout`, even if the leader's crash recovery has not.
+        if world.sample != nil || !world.recoversBeforePromotion { world.server.forgetCrash() }
         // Scripts hear of a new cluster once it is complete.
         if world.isMakingCluster { return }
         let new = world.role(startedAs: role)

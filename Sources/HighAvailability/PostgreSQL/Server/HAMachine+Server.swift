@@ -235,6 +235,7 @@ extension HAMachine {
     private mutating func noteStandby(_ sample: PostgresSample, before: PostgresSample?) {
         // A server on its way to be a primary may be one in the next moment.
         if !world.isBecomingPrimary, !world.server.isPromoteSignalled { world.server.allowWrites(false) }
+        world.server.forgetCrash()
         noteLineage(ofStandby: sample)
         noteUnknownUpstream(sample)
         if before?.receiver?.status == "streaming", sample.receiver == nil, !world.election.isUnderWay,

@@ -11,7 +11,7 @@ enum JobRules {
             if world.term?.fence != fence, world.handover == nil { return termOver(name) }
             return becomingPrimary(world, running)
         // The leader's crash recovery has its limit also if a promotion is to follow it.
-        case .start(.standby) where world.term != nil && !world.isStandbyCluster && !world.isPaused:
+        case .start(.standby) where world.recoversBeforePromotion:
             let limit = PrimaryStartTimeout.recovering(world)
             if limit != nil { return limit.otherwise(.wait("job.running", "in progress: \(name)")) }
         case .prePromote, .postBootstrap:

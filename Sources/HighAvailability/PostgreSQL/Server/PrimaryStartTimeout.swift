@@ -55,6 +55,11 @@ enum PrimaryStartTimeout {
 }
 
 extension World {
+    /// Whether this leader's PostgreSQL has crashed, and recovers as a standby.
+    var recoversBeforePromotion: Bool {
+        term != nil && server.crashedSince != nil && !server.mayAcknowledge && !isStandbyCluster && !isPaused
+    }
+
     /// The failover for a crash that keeps the next crash from causing another.
     var crashFailover: CrashFailover? { view?.crashFailover(at: wall) }
 

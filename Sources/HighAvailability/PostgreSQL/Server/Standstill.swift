@@ -51,7 +51,7 @@ enum Standstill {
             world, "primary.hangs",
             "PostgreSQL has neither responded nor made progress for \(limit.milliseconds / 1000) s",
             since: since, limit: limit
-        ).otherwise(isRecovering ? PrimaryStartTimeout.recovering(world) : nil)
+        ).otherwise(isRecovering || world.recoversBeforePromotion ? PrimaryStartTimeout.recovering(world) : nil)
     }
 
     private static func giveWay(
