@@ -119,6 +119,8 @@ extension HAMachine {
         case .siteAnswered(let url, let askedAt, let answer): siteAnswered(url, askedAt: askedAt, answer)
         case .upstreamExamined(let id, let answer):
             upstreamExamined(id, answer)
+            let now = world.now
+            world.server.receiving.startCheck?.answered(id, answer, at: now)
             world.leaderHistory.answered(id, answer, world.moment)
         case .serverAsked(let id, let isThere):
             world.leaderHealth.probeAnswered(id, isThere: isThere, at: world.now)

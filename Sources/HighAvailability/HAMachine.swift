@@ -178,7 +178,7 @@ public struct HAMachine: Sendable {
 
         // The standby's stream and replay, and the positions for an election.
         deadlines += [keepLeaderHistory(), keepRewindTurn()]
-        deadlines += [keepReceiver(), keepUpstreamCheck(), keepTimelineProof(), keepElection()]
+        deadlines += [keepReceiver(), keepUpstreamCheck(), keepStreamStartCheck(), keepTimelineProof(), keepElection()]
         keepReplay()
 
         // The member's key and the leader's record contain the result.

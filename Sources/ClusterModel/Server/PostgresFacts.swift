@@ -91,6 +91,8 @@ public struct PostgresSample: Hashable, Sendable {
         public var port: Int?
         public var slotName: String?
         public var latestEndLSN: LSN?
+        /// The beginning of the segment with which it began to stream.
+        public var startLSN: LSN?
 
         public init(
             status: String, receivedTimeline: Timeline, host: String? = nil, port: Int? = nil, slotName: String? = nil,

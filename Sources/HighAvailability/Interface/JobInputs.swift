@@ -25,7 +25,7 @@ package struct JobInputs: Sendable {
     package let archiveProgress: ArchiveProgress?
     /// The timeline of a running standby.
     package let standbyTimeline: Timeline?
-    /// How far a running standby has replayed.
+    /// How far a running standby has replayed, without its present stream.
     package let replayed: LSN?
     /// Whether the data has left the leader's history at a position that is not known.
     package let isForked: Bool
@@ -62,7 +62,7 @@ package struct JobInputs: Sendable {
         leftOut = world.server.recovery.leftOut
         archiveProgress = world.view?.status?.archive
         standbyTimeline = world.isRunningStandby ? world.sample?.timeline : nil
-        replayed = world.sample?.replayLSN
+        replayed = world.streamStart ?? world.sample?.replayLSN
         isForked = world.rejoin.isForked
         hasDiverged = world.rejoin.divergedFrom != nil
         referenceForStart = world.referenceForStart

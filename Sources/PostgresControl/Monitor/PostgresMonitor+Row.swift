@@ -41,6 +41,7 @@ extension PostgresMonitor {
                 status: receiver["status"]?.string ?? "", receivedTimeline: Timeline(timeline),
                 host: receiver["host"]?.string, port: receiver["port"]?.integer.map { Int($0) },
                 slotName: receiver["slot"]?.string, latestEndLSN: position("end"))
+            sample.receiver?.startLSN = position("start")
             // A standby that has diverged fetches the last segment of its timeline again and again, which looks like streaming on
             // a slow link. At a segment's end, the archive may only have been ahead of the upstream's last message.
             if let end = position("end"), let replayed = sample.replayLSN, end < replayed,

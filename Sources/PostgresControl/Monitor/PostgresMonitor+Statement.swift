@@ -42,7 +42,7 @@ extension PostgresMonitor {
             AS recovery_timeline,
           CASE WHEN recovering THEN (SELECT json_build_object('status', r.status, 'timeline', r.received_tli, 'host',
             r.sender_host, 'port', r.sender_port, 'slot', r.slot_name, 'end', r.latest_end_lsn, 'written',
-            r.written_lsn, 'flushed', r.flushed_lsn) FROM \(connectedReceiver) r) END AS receiver,
+            r.written_lsn, 'flushed', r.flushed_lsn, 'start', r.receive_start_lsn) FROM \(connectedReceiver) r) END AS receiver,
           (SELECT json_agg(json_build_object('application', s.application_name, 'user', s.usename, 'address',
             host(s.client_addr), 'state', s.state, 'sync', s.sync_state, 'priority', s.sync_priority, 'sent', s.sent_lsn,
             'flushed', coalesce(s.flush_lsn, l.confirmed_flush_lsn), 'replayed', s.replay_lsn, 'pid', s.pid, 'slot',

@@ -22,6 +22,7 @@ package struct Receiving: Hashable, Sendable {
     var calls = ReceiverCalls()
     var catchUp = CatchUp()
     var check = UpstreamCheck()
+    var startCheck: StreamStartCheck?
     var proof = TimelineProof()
 
     package init() {}
@@ -55,6 +56,7 @@ package struct Receiving: Hashable, Sendable {
         notStreamingSince = nil
         streamingSince = nil
         catchUp = CatchUp()
+        startCheck = nil
         proof = TimelineProof()
     }
 

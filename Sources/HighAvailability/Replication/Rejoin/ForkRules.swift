@@ -6,10 +6,10 @@ import ClusterModel
 /// reinitialized, and cannot lead until then. A restart of PostgreSQL can destroy the proof, so it is recorded in `state_dir`.
 enum ForkRules {
     static func stop(_ world: World, _ facts: [Fact]) -> Verdict? {
-        let check = world.server.receiving.check
+        let receiving = world.server.receiving
         guard let target = world.assignedUpstream ?? world.leaderTarget,
-            case .facts(let theirs)? = check.answer(of: target), theirs.hasOtherWAL,
-            hasClustersWAL(target, theirs, world)
+            case .facts(let theirs)? = receiving.check.answer(of: target) ?? receiving.startCheck?.answer(of: target),
+            theirs.hasOtherWAL, hasClustersWAL(target, theirs, world)
         else { return nil }
         return Verdict(
             "follow.forked", .warning,
