@@ -4,8 +4,8 @@ import SystemServices
 
 /// Looks for proof that a standby has replayed other WAL than a server has on the same timeline.
 ///
-/// That happens if the server has gone back in time, and has continued its timeline once more. Two histories do not become equal
-/// again, so the last pages decide. But the WAL receiver overwrites the segment in which replay has stopped with the server's. What
+/// That happens if the server has gone back in time, and has continued its timeline once more. Two histories differ in every
+/// commit, so the last pages decide. But the WAL receiver overwrites the segment in which replay has stopped with the server's. What
 /// remains of that segment is where the standby's last record ended, and where its last checkpoint began.
 struct WALComparison {
     let dataDirectory: String
@@ -16,6 +16,7 @@ struct WALComparison {
     /// Reads so many bytes of the server's WAL; nil if that fails.
     let fetch: @Sendable (LSN, Int) async -> [UInt8]?
 
+    private static let mostSegments: UInt64 = 8
     private var pageSize: UInt64 { UInt64(control.geometry.walBlockSize) }
     private var segmentSize: UInt64 { UInt64(control.geometry.walSegmentSize) }
 
@@ -29,10 +30,21 @@ struct WALComparison {
             if await lastRecordDiffers() { return true }
             if control.data.checkpoint > segment.start, await checkpointDiffers() { return true }
         }
-        guard let own = await blocking({ lastPage(before: segment.start) }) else { return false }
-        // pg_rewind may have copied the page before the server had filled it.
-        let written = own.bytes.prefix(through: own.bytes.lastIndex { $0 != 0 } ?? 0)
-        return await serverPage(upTo: LSN(own.start.bytes + pageSize)).map { !$0.bytes.starts(with: written) } ?? false
+        return await earlierSegmentsDiffer(before: segment.start)
+    }
+
+    /// Segments without a commit can be equal in both histories, so this goes back until it has compared one.
+    private func earlierSegmentsDiffer(before start: LSN) async -> Bool {
+        for index in 0..<min(Self.mostSegments, start.bytes / segmentSize) {
+            guard let own = await blocking({ lastPage(before: LSN(start.bytes - index * segmentSize)) }),
+                let other = await serverPage(upTo: LSN(own.start.bytes + pageSize))
+            else { return false }
+            // pg_rewind may have copied the page before the server had filled it.
+            let written = own.bytes.prefix(through: own.bytes.lastIndex { $0 != 0 } ?? 0)
+            if !other.bytes.starts(with: written) { return true }
+            if own.hasCommit { return false }
+        }
+        return false
     }
 
     /// Whether the server's history has this position on the standby's timeline. A standby can report an outdated timeline, so

@@ -26,19 +26,25 @@ struct WALPage: Equatable {
     /// The timeline on which it was begun.
     var timeline: Timeline { Timeline(UInt32(number(at: 4, size: 4))) }
 
-    /// Whether one record ends at this offset, so that the next one begins there.
-    func hasBoundary(at end: Int) -> Bool {
+    /// The offsets at which one record ends, so that the next one begins. The last one may be beyond the bytes.
+    private var boundaries: [Int] {
         func aligned(_ length: UInt64) -> Int { Int((length + 7) / 8 * 8) }
         let flags = number(at: 2, size: 2)
         let (continuesRecord, hasLongHeader) = (flags & 1 != 0, flags & 2 != 0)
-        var offset = hasLongHeader ? Self.longHeader : Self.shortHeader
-        if continuesRecord { offset += aligned(number(at: 16, size: 4)) }
-        while offset < end {
+        var first = hasLongHeader ? Self.longHeader : Self.shortHeader
+        if continuesRecord { first += aligned(number(at: 16, size: 4)) }
+        let offsets = sequence(first: first) { offset in
             let length = number(at: offset, size: 4)
-            guard length >= Self.recordHeader else { return false }
-            offset += aligned(length)
+            return length >= Self.recordHeader ? offset + aligned(length) : nil
         }
-        return offset == end
+        return Array(offsets)
+    }
+
+    func hasBoundary(at end: Int) -> Bool { boundaries.contains(end) }
+
+    /// Whether it has a commit. That contains the time, so no other history has the same page.
+    var hasCommit: Bool {
+        boundaries.contains { number(at: $0 + 17, size: 1) == 1 && number(at: $0 + 16, size: 1) & 0x70 == 0 }
     }
 
     /// Whether the record of a checkpoint begins at this offset, as far as this page has its header.
