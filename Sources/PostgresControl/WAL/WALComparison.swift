@@ -13,6 +13,8 @@ struct WALComparison {
     let timeline: Timeline
     let replayed: LSN
     let theirs: RemoteServer.Facts
+    /// Whether the server still has the segment with a position; nil if it does not say.
+    let hasSegment: @Sendable (LSN) async -> Bool?
     /// Reads so many bytes of the server's WAL; nil if that fails.
     let fetch: @Sendable (LSN, Int) async -> [UInt8]?
 
@@ -35,9 +37,14 @@ struct WALComparison {
 
     /// Segments without a commit can be equal in both histories, so this goes back until it has compared one.
     private func earlierSegmentsDiffer(before start: LSN) async -> Bool {
+        var isThere: Bool? = true
         for index in 0..<min(Self.mostSegments, start.bytes / segmentSize) {
-            guard let own = await blocking({ lastPage(before: LSN(start.bytes - index * segmentSize)) }),
-                let other = await serverPage(upTo: LSN(own.start.bytes + pageSize))
+            guard let own = await blocking({ lastPage(before: LSN(start.bytes - index * segmentSize)) }) else {
+                return false
+            }
+            // The server logs an error for a segment that it has removed, and for each question that it refuses.
+            if isThere != nil { isThere = await hasSegment(own.start) }
+            guard isThere != false, let other = await serverPage(upTo: LSN(own.start.bytes + pageSize))
             else { return false }
             // pg_rewind may have copied the page before the server had filled it.
             let written = own.bytes.prefix(through: own.bytes.lastIndex { $0 != 0 } ?? 0)
@@ -123,7 +130,9 @@ extension RemoteServer {
         let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
         let comparison = WALComparison(
             dataDirectory: layout.dataDirectory, control: control, timeline: timeline, replayed: replayed, theirs: facts
-        ) { start, count in
+        ) { position in
+            await hasWAL(from: position, within: (until - SystemClock.now()) / 4)
+        } fetch: { start, count in
             try? await PostgresConnection.with(target, within: until - SystemClock.now()) {
                 connection throws(PostgresError) in
                 try await connection.wal(from: start, count: count, on: timeline, until: until)
