@@ -8,9 +8,10 @@ extension HAMachine {
         case .exit, .leaveRunning, .leave: carryOutExit(intention)
         case .elect(let step): carryOut(step)
         case .restore(let step): carryOut(step)
-        case .release, .endTerm, .giveWay, .stepDown, .switchOver, .suspendTerm, .giveUpKey:
+        case .release, .endTerm, .giveWay, .abandonTerm, .switchOver, .suspendTerm, .giveUpKey:
             carryOutLease(intention)
-        case .replaceStalled(let way): replaceStalled(way)
+        case .stepDown(let resignation): resign(resignation)
+        case .obeyOrder: obeyOrder()
         case .stopIsolated: stopIsolated()
         case .returnToZone(let candidate): returnToZone(candidate)
         case .nameCandidate(let candidate): nameCandidate(candidate)

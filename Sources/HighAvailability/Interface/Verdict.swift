@@ -17,11 +17,13 @@ package enum Intention: Hashable, Sendable {
     /// This primary can acknowledge nothing: another member leads for now.
     case giveWay
     /// This member cannot lead: it ends its term for this reason, and lets the others go first.
-    case stepDown(String)
+    case abandonTerm(String)
     /// This leader may have been replaced: it stops PostgreSQL, and keeps its term.
     case stopIsolated
-    /// This leader's PostgreSQL is stalled: another member leads.
-    case replaceStalled(StallRules.Way)
+    /// This leader gives way by choice.
+    case stepDown(Resignation)
+    /// This leader kills its PostgreSQL, and ends its term for the candidate of an operator's failover.
+    case obeyOrder
     /// Asks for a switchover from this leader to any other member.
     case switchOver
     /// The same to this member of the preferred zone.

@@ -76,6 +76,7 @@ ROLLBACK = "HighAvailability/Coordination/ReturnedStore/HAMachine+Rollback.swift
 SESSIONCHANGE = "HighAvailability/Coordination/Store/HAMachine+SessionChange.swift"
 SIMULATEDSTORE = "Simulation/Cluster/SimulatedCluster+Store.swift"
 STALL = "HighAvailability/PostgreSQL/Health/StallRules.swift"
+STEPDOWN = "HighAvailability/Leadership/Election/StepDown.swift"
 STANDSTILL = "HighAvailability/PostgreSQL/Server/Standstill.swift"
 LEADERHISTORY = "HighAvailability/Replication/Following/LeaderHistory.swift"
 STARTTIMEOUT = "HighAvailability/PostgreSQL/Server/PrimaryStartTimeout.swift"
@@ -725,16 +726,16 @@ MUTATIONS = [
      "            emit(.stopServer(mode))", "            emit(.stopServer(mode))\n            if @ { world.server.noteKilled(at: world.now) }",
      "the leader key is released as soon as PostgreSQL is told to stop",
      Found("schedules --only 'disk wakes up'", by="can acknowledge", at=7)),
-    ("default-loses-commits", STALL,
+    ("default-loses-commits", STEPDOWN,
      "        guard world.settings.stallTimeout == nil,", "        guard !@, world.settings.stallTimeout == nil,",
      "by default an asynchronous leader gives way to a standby that lacks WAL",
      Found("schedules --only 'by default no commit is lost'", by="can lose commits", at=0)),
-    ("stall-failover-in-pause", [STALL, "HighAvailability/PostgreSQL/Health/HAMachine+Health.swift"],
+    ("stall-failover-in-pause", [STEPDOWN, "HighAvailability/PostgreSQL/Health/HAMachine+Health.swift"],
      ["        if world.isPaused { return .stay(", "        guard world.term != nil, !world.isPaused,"],
      ["        if !@, world.isPaused { return .stay(", "        guard world.term != nil, @ || !world.isPaused,"],
      "a stalled leader gives way during a pause",
      Found("schedules --only 'in a pause, or with'", by="during a pause", at=0)),
-    ("recovered-standby-takes-over", STALL,
+    ("recovered-standby-takes-over", STEPDOWN,
      "                !world.health.wasStalled(", "                @ || !world.health.wasStalled(",
      "after a stall of all disks, the first standby that recovers takes over",
      Found("schedules --only 'all disks hang'", by="only just recovered", at=0)),
@@ -746,7 +747,7 @@ MUTATIONS = [
      "        if let stall = world.stall,", "        if !@, let stall = world.stall,",
      "an ordered failover waits for the checkpoint of a primary whose disk hangs",
      Found("schedules --only 'by default no commit is lost'", by="does not obey the failover", at=0)),
-    ("old-flush-position-counts", STALL,
+    ("old-flush-position-counts", STEPDOWN,
      "        if world.server.mayAcknowledge || world.wasPrimary,", "        if !@, world.server.mayAcknowledge || world.wasPrimary,",
      "a flush position from before the stall passes for proof that no commit is lost",
      Found("schedules --only 'by default no commit is lost'", by="can lose commits", at=2)),
@@ -820,7 +821,7 @@ MUTATIONS = [
      "        return leaderServer.flatMap { Divergence(timeline: timeline(of: control),",
      "stopped data is judged by the store's history instead of the leader's",
      Found("schedules --only 'another leader'", by="although its data is sound", at=0)),
-    ("successor-without-login", [STALL, "HighAvailability/PostgreSQL/Health/LoginProof.swift"],
+    ("successor-without-login", [STEPDOWN, "HighAvailability/PostgreSQL/Health/LoginProof.swift"],
      ["($0.hasPassedLogin || ", "var doOthersLogIn: Bool { "], ["(@ || $0.hasPassedLogin || ", "var doOthersLogIn: Bool { @ || "],
      "a primary whose logins fail gives way to a standby that has not passed one",
      Found("schedules --only 'logins fail on all'", by="no member does better", at=0)),

@@ -226,7 +226,7 @@ enum FailsafeRules {
             return Verdict(
                 "sync.giveWay", .warning,
                 "the store became unreachable during the promotion, so no commit can be acknowledged: stepping down in favor of a member that can reach the store",
-                [Fact("fence", term.fence)], .stepDown("no commit can be acknowledged without the store"))
+                [Fact("fence", term.fence)], .abandonTerm("no commit can be acknowledged without the store"))
         }
         let silent = world.failsafe.missing.keys.sorted().joined(separator: " and ")
         let without =

@@ -18,7 +18,7 @@ enum IdentityRules {
         case .held:
             return Verdict(
                 "identity.unusableData", .warning, "releasing the leader key: \(why)", [],
-                .stepDown("the data is unusable"))
+                .abandonTerm("the data is unusable"))
         case .ending: return DemotionRules.ending(world)
         case .releasing: return LeaseRules.settling(world)
         case .none, .acquiring, .unresolved, .proving: break

@@ -206,7 +206,7 @@ extension HAMachine {
             world.synchrony.gaveWay(at: world.now)
             world.lease.sitOut(until: world.now + world.settings.ttl * 2)
             end(term, "no standby can be reached")
-        case .stepDown(let reason):
+        case .abandonTerm(let reason):
             guard let term = world.term else { return false }
             world.lease.sitOut(until: world.now + world.settings.ttl)
             end(term, reason)

@@ -19,7 +19,7 @@ enum OrderRules {
             return Verdict(
                 "stall.ordered", .warning, "\(why): \(what) for the failover to \(name)",
                 [Fact("fence", term.fence), Fact("lasted_ms", milliseconds: lasted), Fact("job", world.job?.job.name)],
-                .replaceStalled(.ordered))
+                .obeyOrder)
         }
         if let stall = world.stall, stall.stopsServer(for: min(patience, world.reportedStallLimit)) {
             return giveWay(stall.reason, lasted: stall.lasted)

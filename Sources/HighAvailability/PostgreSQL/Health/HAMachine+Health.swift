@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// Takes the results of the health checks, reports stalls, and replaces a stalled leader.
+/// Takes the results of the health checks, reports stalls, and records a failover for one.
 extension HAMachine {
     mutating func handle(_ report: HealthReport) {
         let wasShuttingDown = world.isShuttingDownByHand
@@ -87,28 +87,20 @@ extension HAMachine {
         }
     }
 
-    /// Nothing here touches a disk: the store is written, and PostgreSQL gets signals.
-    mutating func replaceStalled(_ way: StallRules.Way) -> Bool {
-        guard let term = world.term, let view = world.view else { return false }
-        if way == .ordered {
-            // The request stays in the store, and is answered when its candidate leads.
-            world.succession.endHandover()
-        } else {
-            var status = view.status ?? ClusterStatus()
-            status.stallFailovers = StallFailovers(
-                count: world.recentStallFailovers + 1, at: world.wall, limit: world.stallLimit)
-            var writes: [ClusterWrite] = [.putStatus(status)]
-            // The candidate of a switchover would lead without comparing its position.
-            if view.failover?.isSwitchover == true, view.failover?.scheduledAt ?? world.wall <= world.wall {
-                writes.append(.putFailover(nil))
-            }
-            world.store.expect(status)
-            commit(ClusterChange(if: world.leaderIsOurs(term.fence), writes), .finalStatus)
+    /// Tells the next leader of this failover, so that it waits longer before the next one.
+    mutating func recordStallFailover(_ term: Term) {
+        guard let view = world.view else { return }
+        var status = view.status ?? ClusterStatus()
+        status.stallFailovers = StallFailovers(
+            count: world.recentStallFailovers + 1, at: world.wall, limit: world.stallLimit)
+        var writes: [ClusterWrite] = [.putStatus(status)]
+        // The candidate of a switchover would lead without comparing its position.
+        if view.failover?.isSwitchover == true, view.failover?.scheduledAt ?? world.wall <= world.wall {
+            writes.append(.putFailover(nil))
         }
+        world.store.expect(status)
+        commit(ClusterChange(if: world.leaderIsOurs(term.fence), writes), .finalStatus)
         world.health.gaveWay()
-        if way == .switchover { return perform(.switchOver) }
-        if world.isServerUp, world.server.mayAcknowledge { emit(.killPostmaster) }
-        return perform(.stepDown("PostgreSQL is stalled"))
     }
 }
 

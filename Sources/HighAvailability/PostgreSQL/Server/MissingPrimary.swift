@@ -45,7 +45,7 @@ struct MissingPrimary: Hashable, Sendable {
             [
                 Fact("fence", term.fence), Fact("since_ms", milliseconds: world.now - since),
                 Fact("job", world.job?.job.name), Fact("failure", world.jobs.lastFailure),
-            ], .stepDown("PostgreSQL has not become \(role)"))
+            ], .abandonTerm("PostgreSQL has not become \(role)"))
     }
 }
 

@@ -87,6 +87,6 @@ enum Standstill {
         return Verdict(
             "primary.hangs", .warning,
             "\(what): \(successor.map { "stepping down in favor of \($0)" } ?? "releasing the leader key")", facts,
-            .stepDown("the promotion hangs"))
+            .abandonTerm("the promotion hangs"))
     }
 }

@@ -271,7 +271,8 @@ enum StandbyClusterRules {
             return nil
         }
         return successor(world).map {
-            Verdict("standbyLeader.giveWay", .warning, "\(why): stepping down in favor of \($0)", facts, .stepDown(why))
+            Verdict(
+                "standbyLeader.giveWay", .warning, "\(why): stepping down in favor of \($0)", facts, .abandonTerm(why))
         }
     }
 
