@@ -8,6 +8,8 @@ struct StepDown {
     enum Cause: Hashable, Sendable {
         case stall(Stall)
         case healthCheck(Stall)
+        case slowRecovery
+        case crashLoop
     }
 
     enum Answer: Hashable {
@@ -25,6 +27,7 @@ struct StepDown {
     /// Which members may succeed.
     private enum Successors {
         case healthy(Stall)
+        case running
     }
 
     private struct Terms {
@@ -38,6 +41,7 @@ struct StepDown {
         switch cause {
         case .stall(let stall): Terms(successors: .healthy(stall), exit: .kill, sitsOut: 1)
         case .healthCheck(let stall): Terms(successors: .healthy(stall), exit: .switchover)
+        case .slowRecovery, .crashLoop: Terms(successors: .running, exit: .stop)
         }
     }
 
@@ -69,6 +73,7 @@ struct StepDown {
         let successor: String?
         switch terms.successors {
         case .healthy(let stall): return Self.healthySuccessor(stall, world)
+        case .running: successor = world.likelySuccessor
         }
         return successor.map { .stepDown(for: $0) } ?? .stay(because: "no other member can be promoted")
     }

@@ -17,7 +17,9 @@ extension HAMachine {
         case .stop: break
         }
         if resignation.sitsOut > 0 { world.lease.sitOut(until: world.now + world.settings.ttl * resignation.sitsOut) }
-        end(term, resignation.reason)
+        // Nothing has to be stopped.
+        let isDown = world.control != nil && world.job == nil && resignation.sitsOut == 0
+        if isDown { release() } else { end(term, resignation.reason) }
         return true
     }
 

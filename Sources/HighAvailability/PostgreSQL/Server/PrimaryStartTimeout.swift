@@ -5,52 +5,46 @@ import ClusterModel
 /// The recovery after a crash is the only work that is ended although it makes progress. ``Standstill`` limits all other work.
 enum PrimaryStartTimeout {
     /// PostgreSQL recovers from a crash. Nil if it has not crashed, or if no other member could lead.
-    static func recovering(_ world: World) -> Verdict? {
-        overdue(world, [], .endTerm(.immediate, reason: "primary_start_timeout"))
-    }
-
-    /// PostgreSQL is down.
-    static func down(_ world: World, _ facts: [Fact]) -> Verdict? {
-        guard let successor = world.likelySuccessor else { return nil }
-        let facts = facts + [Fact("successor", successor)]
-        // A standby that does not start has not crashed, and keeps the cluster without a primary all the same.
-        if world.jobs.failures >= 3, world.server.crashedSince != nil || world.jobs.failedState == .startFailed {
-            return Verdict(
-                "primary.crashLoop", .warning,
-                "PostgreSQL failed to start \(world.jobs.failures) times: stepping down in favor of \(successor)",
-                facts + [Fact("failure", world.jobs.lastFailure)], .release)
-        }
-        guard world.server.crashedSince != nil, world.crashFailover == nil else { return nil }
-        // If a restart does not cure the crash, there is no reason to wait for the timeout while others could lead.
-        if world.server.crashes.count >= 4 {
-            return Verdict(
-                "primary.crashLoop", .warning,
-                "PostgreSQL crashed \(world.server.crashes.count) times within a minute: stepping down in favor of \(successor)",
-                facts + [Fact("crashes", number: world.server.crashes.count)], .release)
-        }
-        return overdue(world, facts, .release)
-    }
-
-    private static func overdue(_ world: World, _ facts: [Fact], _ intention: Intention) -> Verdict? {
-        guard let crashed = world.server.crashedSince, let successor = world.likelySuccessor else { return nil }
+    static func recovering(_ world: World, _ facts: [Fact] = []) -> Verdict? {
+        guard let crashed = world.server.crashedSince else { return nil }
         let limit = world.settings.primaryStartTimeout
-        if let later = world.later(crashed + limit) { return later }
+        let stepDown = StepDown(.slowRecovery, at: crashed + limit)
         let facts =
             facts + [
                 Fact("since_ms", milliseconds: world.now - crashed),
                 Fact("primary_start_timeout_ms", milliseconds: limit),
             ]
         if let last = world.crashFailover {
-            return Verdict(
-                "primary.recoversInPlace", .warning,
-                "recovering in place despite primary_start_timeout: the failover after the crash of \(last.member) has not helped",
-                facts + [Fact("failover_at", last.at.iso8601(fractionDigits: 0))])
+            guard case .stepDown = stepDown.answer(world) else { return nil }
+            return world.later(crashed + limit)
+                ?? Verdict(
+                    "primary.recoversInPlace", .warning,
+                    "recovering in place despite primary_start_timeout: the failover after the crash of \(last.member) has not helped",
+                    facts + [Fact("failover_at", last.at.iso8601(fractionDigits: 0))])
         }
         let what =
             limit == .zero
             ? "PostgreSQL crashed and primary_start_timeout is 0"
             : "PostgreSQL did not come back within primary_start_timeout"
-        return Verdict("primary.giveWay", .warning, "\(what): stepping down in favor of \(successor)", facts, intention)
+        return stepDown.decide("primary.giveWay", what, facts, world)
+    }
+
+    /// PostgreSQL is down.
+    static func down(_ world: World, _ facts: [Fact]) -> Verdict? {
+        // A standby that does not start has not crashed, and keeps the cluster without a primary all the same.
+        if world.jobs.failures >= 3, world.server.crashedSince != nil || world.jobs.failedState == .startFailed {
+            return StepDown(.crashLoop).decide(
+                "primary.crashLoop", "PostgreSQL failed to start \(world.jobs.failures) times",
+                facts + [Fact("failure", world.jobs.lastFailure)], world)
+        }
+        guard world.server.crashedSince != nil, world.crashFailover == nil else { return nil }
+        // If a restart does not cure the crash, there is no reason to wait for the timeout while others could lead.
+        if world.server.crashes.count >= 4 {
+            return StepDown(.crashLoop).decide(
+                "primary.crashLoop", "PostgreSQL crashed \(world.server.crashes.count) times within a minute",
+                facts + [Fact("crashes", number: world.server.crashes.count)], world)
+        }
+        return recovering(world, facts)
     }
 }
 
