@@ -10,6 +10,8 @@ struct StepDown {
         case healthCheck(Stall)
         case slowRecovery
         case crashLoop
+        case slowRestart
+        case standstill
     }
 
     enum Answer: Hashable {
@@ -42,6 +44,7 @@ struct StepDown {
         case .stall(let stall): Terms(successors: .healthy(stall), exit: .kill, sitsOut: 1)
         case .healthCheck(let stall): Terms(successors: .healthy(stall), exit: .switchover)
         case .slowRecovery, .crashLoop: Terms(successors: .running, exit: .stop)
+        case .slowRestart, .standstill: Terms(successors: .running, exit: .stop)
         }
     }
 

@@ -19,7 +19,7 @@ enum Standstill {
         let name = running.job.name
         if let asked = running.limit {
             return giveWay(
-                world, "primary.giveWay", "\(name) takes longer than the restart's timeout", since: running.since,
+                world, .slowRestart, "\(name) takes longer than the restart's timeout", since: running.since,
                 limit: asked, [Fact("timeout_ms", milliseconds: asked)])
         }
         var limit = limit(world)
@@ -31,7 +31,7 @@ enum Standstill {
             if since <= running.since { limit = max(limit, leastForShutdown) }
         }
         return giveWay(
-            world, "primary.hangs", "\(name) has made no progress for \(limit.milliseconds / 1000) s",
+            world, .standstill, "\(name) has made no progress for \(limit.milliseconds / 1000) s",
             since: max(running.progressedAt ?? running.since, stepBegan), limit: limit
         ).otherwise(PrimaryStartTimeout.recovering(world))
     }
@@ -48,20 +48,18 @@ enum Standstill {
         // After the crash of one backend, the postmaster recovers by itself.
         let isRecovering = world.server.mayAcknowledge && (world.isRecoveringFromCrash || !hasServed)
         return giveWay(
-            world, "primary.hangs",
+            world, .standstill,
             "PostgreSQL has neither responded nor made progress for \(limit.milliseconds / 1000) s",
             since: since, limit: limit
         ).otherwise(isRecovering || world.recoversBeforePromotion ? PrimaryStartTimeout.recovering(world) : nil)
     }
 
     private static func giveWay(
-        _ world: World, _ rule: RuleCode, _ what: String, since: Instant, limit: Duration, _ facts: [Fact] = []
+        _ world: World, _ cause: StepDown.Cause, _ what: String, since: Instant, limit: Duration, _ facts: [Fact] = []
     ) -> Verdict? {
-        guard let successor = world.likelySuccessor else { return nil }
-        return world.later(since + limit)
-            ?? Verdict(
-                rule, .warning, "\(what): stepping down in favor of \(successor)",
-                [Fact("since_ms", milliseconds: world.now - since)] + facts, .endTerm(.immediate, reason: what))
+        StepDown(cause, at: since + limit).decide(
+            cause == .slowRestart ? "primary.giveWay" : "primary.hangs", what,
+            [Fact("since_ms", milliseconds: world.now - since)] + facts, world)
     }
 
     // MARK: - Promotion
