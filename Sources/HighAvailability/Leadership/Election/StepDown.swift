@@ -12,6 +12,7 @@ struct StepDown {
         case crashLoop
         case slowRestart
         case standstill
+        case recoveryCommand
     }
 
     enum Answer: Hashable {
@@ -45,6 +46,7 @@ struct StepDown {
         case .healthCheck(let stall): Terms(successors: .healthy(stall), exit: .switchover)
         case .slowRecovery, .crashLoop: Terms(successors: .running, exit: .stop)
         case .slowRestart, .standstill: Terms(successors: .running, exit: .stop)
+        case .recoveryCommand: Terms(successors: .running, exit: .stop)
         }
     }
 

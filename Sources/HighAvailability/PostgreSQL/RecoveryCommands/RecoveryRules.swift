@@ -68,11 +68,9 @@ enum RecoveryRules {
     }
 
     private static func giveWay(_ world: World, _ wait: RecoveryCommands.Wait) -> Verdict? {
-        guard world.term != nil, !world.isStandbyCluster, let successor = world.likelySuccessor else { return nil }
-        let what = "\(wait.call.command.rawValue) has not finished"
-        return Verdict(
-            "primary.giveWay", .warning, "\(what): stepping down in favor of \(successor)", facts(world, wait),
-            .endTerm(.immediate, reason: what))
+        guard world.term != nil, !world.isStandbyCluster else { return nil }
+        return StepDown(.recoveryCommand).decide(
+            "primary.giveWay", "\(wait.call.command.rawValue) has not finished", facts(world, wait), world)
     }
 
     private static func stopping(_ world: World) -> Verdict {
