@@ -24,9 +24,7 @@ package enum Intention: Hashable, Sendable {
     case stepDown(Resignation)
     /// This leader kills its PostgreSQL, and ends its term for the candidate of an operator's failover.
     case obeyOrder
-    /// Asks for a switchover from this leader to any other member.
-    case switchOver
-    /// The same to this member of the preferred zone.
+    /// Asks for a switchover from this leader to this member of the preferred zone.
     case returnToZone(String)
     /// Replaces a request for a switchover to a zone with one to this member.
     case nameCandidate(String)

@@ -13,6 +13,8 @@ struct StepDown {
         case slowRestart
         case standstill
         case recoveryCommand
+        case poorHost
+        case diskFull
     }
 
     enum Answer: Hashable {
@@ -31,6 +33,7 @@ struct StepDown {
     private enum Successors {
         case healthy(Stall)
         case running
+        case onGoodHost
     }
 
     private struct Terms {
@@ -47,6 +50,8 @@ struct StepDown {
         case .slowRecovery, .crashLoop: Terms(successors: .running, exit: .stop)
         case .slowRestart, .standstill: Terms(successors: .running, exit: .stop)
         case .recoveryCommand: Terms(successors: .running, exit: .stop)
+        case .poorHost: Terms(successors: .onGoodHost, exit: .switchover)
+        case .diskFull: Terms(successors: .onGoodHost, exit: .stop)
         }
     }
 
@@ -79,6 +84,7 @@ struct StepDown {
         switch terms.successors {
         case .healthy(let stall): return Self.healthySuccessor(stall, world)
         case .running: successor = world.likelySuccessor
+        case .onGoodHost: successor = world.successors.filter(world.hasGoodHost).min()
         }
         return successor.map { .stepDown(for: $0) } ?? .stay(because: "no other member can be promoted")
     }

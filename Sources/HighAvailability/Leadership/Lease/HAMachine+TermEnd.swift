@@ -210,10 +210,6 @@ extension HAMachine {
             guard let term = world.term else { return false }
             world.lease.sitOut(until: world.now + world.settings.ttl)
             end(term, reason)
-        case .switchOver:
-            world.upkeep.moved(nextAt: world.now + DiskSpaceSwitchover.nextMove)
-            requestSwitchover(to: nil)
-            return false
         case .suspendTerm:
             if let term = world.term { suspend(term) }
         case .giveUpKey(let fence): giveUpKey(fence)

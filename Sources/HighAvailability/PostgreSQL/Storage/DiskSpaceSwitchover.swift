@@ -11,18 +11,12 @@ enum DiskSpaceSwitchover {
 
     /// A primary on a bad host switches over, if another member can take over and has no such trouble.
     static func move(_ world: World, _ term: Term) -> Verdict? {
-        guard let obstacle = world.obstacles.first, world.view?.failover == nil, let successor = betterSuccessor(world)
-        else {
-            return nil
-        }
+        guard let obstacle = world.obstacles.first, world.view?.failover == nil else { return nil }
         var due = world.upkeep.nextMoveAt
         if !obstacle.isStrict {
             due = max(due, world.disks.shortSince + shortageLimit, heldUntil(world).map(world.instant(of:)) ?? due)
         }
-        if let later = world.later(due) { return later }
-        return Verdict(
-            "leader.move", .warning, "\(obstacle.text): switching over to another member",
-            [Fact("fence", term.fence), Fact("successor", successor)], .switchOver)
+        return StepDown(.poorHost, at: due).decide("leader.move", obstacle.text, [Fact("fence", term.fence)], world)
     }
 
     /// Why a leader that is short of space does not switch over.
@@ -38,7 +32,7 @@ enum DiskSpaceSwitchover {
         }
         let why: String
         let until = heldUntil(world)
-        if betterSuccessor(world) == nil {
+        if case .stay = StepDown(.poorHost).answer(world) {
             why = "a member with enough space can take over"
         } else if let until {
             why =
@@ -64,18 +58,11 @@ enum DiskSpaceSwitchover {
     static func diskFull(_ world: World, _ term: Term) -> Verdict? {
         guard world.settings.minimumFreeSpace > 0, let space = world.disks.full, world.sample == nil,
             // The start removes temporary files, which may be enough.
-            world.server.crashedSince != nil || world.jobs.failedState == .startFailed, world.jobs.failures > 0,
-            let successor = betterSuccessor(world)
+            world.server.crashedSince != nil || world.jobs.failedState == .startFailed, world.jobs.failures > 0
         else { return nil }
-        return Verdict(
-            "primary.diskFull", .warning,
-            "PostgreSQL does not start, and the disk of \(space.path) is full: stepping down in favor of \(successor)",
-            [Fact("fence", term.fence), Fact("free_bytes", number: space.bytes)],
-            .endTerm(.immediate, reason: "the disk is full"))
-    }
-
-    private static func betterSuccessor(_ world: World) -> String? {
-        world.successors.filter(world.hasGoodHost).min()
+        return StepDown(.diskFull).decide(
+            "primary.diskFull", "PostgreSQL does not start, and the disk of \(space.path) is full",
+            [Fact("fence", term.fence), Fact("free_bytes", number: space.bytes)], world)
     }
 }
 
