@@ -15,6 +15,8 @@ struct StepDown {
         case recoveryCommand
         case poorHost
         case diskFull
+        case noPrimary
+        case noStandbyLeader
     }
 
     enum Answer: Hashable {
@@ -34,6 +36,8 @@ struct StepDown {
         case healthy(Stall)
         case running
         case onGoodHost
+        case orLastPrimary
+        case any
     }
 
     private struct Terms {
@@ -52,6 +56,8 @@ struct StepDown {
         case .recoveryCommand: Terms(successors: .running, exit: .stop)
         case .poorHost: Terms(successors: .onGoodHost, exit: .switchover)
         case .diskFull: Terms(successors: .onGoodHost, exit: .stop)
+        case .noPrimary: Terms(successors: .orLastPrimary, exit: .stop, sitsOut: 1)
+        case .noStandbyLeader: Terms(successors: .any, exit: .stop, sitsOut: 1)
         }
     }
 
@@ -85,6 +91,8 @@ struct StepDown {
         case .healthy(let stall): return Self.healthySuccessor(stall, world)
         case .running: successor = world.likelySuccessor
         case .onGoodHost: successor = world.successors.filter(world.hasGoodHost).min()
+        case .orLastPrimary: successor = world.likelySuccessor ?? world.stoppedSuccessor
+        case .any: successor = world.likelySuccessor ?? world.anySuccessor
         }
         return successor.map { .stepDown(for: $0) } ?? .stay(because: "no other member can be promoted")
     }
@@ -191,5 +199,37 @@ package struct Resignation: Hashable, Sendable {
         self.exit = exit
         self.sitsOut = sitsOut
         self.reason = reason
+    }
+}
+
+extension World {
+    /// A former primary does not start while this member holds the leader key. It may win the election if this member's standby
+    /// does not come up. One on an older timeline would discard all commits since. A stopped standby may lack commits too, so
+    /// only the timeline's primary counts if the store names it.
+    fileprivate var stoppedSuccessor: String? {
+        guard isServerUp ? sample == nil : control?.isStandby == true, !server.mayAcknowledge,
+            view?.promotions.restore?.isOpen != true
+        else { return nil }
+        // After a crash, `pg_control` may not show a timeline that this standby has streamed.
+        let streamed = lineage.marker.flatMap { isStreamed($0) ? $0.timeline : nil }
+        let timeline = [view?.currentTimeline, dataTimeline, streamed].compactMap(\.self).max() ?? Timeline(1)
+        let primary = view?.promotions.records[timeline].map { presentName(of: $0.leader) }
+        return peers.all.filter { peer in
+            [.stopped, .crashed].contains(peer.state) && peer.timeline ?? Timeline(0) >= timeline
+                && (primary == nil || primary == peer.name)
+                // These objections come from a stopped server, which reports no position.
+                && objections(to: peer).allSatisfy {
+                    $0.isPreference || [.notStandby, .noPosition, .lacksCommits].contains($0)
+                }
+        }.map(\.name).min()
+    }
+
+    /// A member that could lead a standby cluster. Its PostgreSQL may be down and wait for ours: as the leader it gets the remote
+    /// cluster's data, however old or diverged its own is.
+    fileprivate var anySuccessor: String? {
+        peers.all.filter { peer in
+            peer.name != me && peer.systemIdentifier == systemIdentifier
+                && !objections(to: peer).contains(where: \.barsMember)
+        }.map(\.name).min()
     }
 }

@@ -33,19 +33,16 @@ struct MissingPrimary: Hashable, Sendable {
 
     static func giveWay(_ world: World) -> Verdict? {
         guard let since = world.missingPrimary.since, world.now - since >= limit(world), world.isPrimaryMissing,
-            let term = world.term,
-            let successor = world.isStandbyCluster
-                ? StandbyClusterRules.successor(world) : world.likelySuccessor ?? world.stoppedSuccessor
+            let term = world.term
         else { return nil }
         let (rule, role): (RuleCode, String) =
             world.isStandbyCluster ? ("standbyLeader.giveWay", "a running standby") : ("primary.giveWay", "the primary")
-        return Verdict(
-            rule, .warning,
-            "PostgreSQL has not become \(role) within \(limit(world).milliseconds / 1000) s: stepping down in favor of \(successor)",
+        return StepDown(world.isStandbyCluster ? .noStandbyLeader : .noPrimary).decide(
+            rule, "PostgreSQL has not become \(role) within \(limit(world).milliseconds / 1000) s",
             [
                 Fact("fence", term.fence), Fact("since_ms", milliseconds: world.now - since),
                 Fact("job", world.job?.job.name), Fact("failure", world.jobs.lastFailure),
-            ], .abandonTerm("PostgreSQL has not become \(role)"))
+            ], world)
     }
 }
 
@@ -73,27 +70,6 @@ extension World {
         case .start(.primary)?, .restart(.primary)?, .promote?, .prePromote?: return false
         default: return earliest(copyStallsAt) == nil
         }
-    }
-
-    /// A former primary does not start while this member holds the leader key. It may win the election if this member's standby
-    /// does not come up. One on an older timeline would discard all commits since. A stopped standby may lack commits too, so
-    /// only the timeline's primary counts if the store names it.
-    fileprivate var stoppedSuccessor: String? {
-        guard isServerUp ? sample == nil : control?.isStandby == true, !server.mayAcknowledge,
-            view?.promotions.restore?.isOpen != true
-        else { return nil }
-        // After a crash, `pg_control` may not show a timeline that this standby has streamed.
-        let streamed = lineage.marker.flatMap { isStreamed($0) ? $0.timeline : nil }
-        let timeline = [view?.currentTimeline, dataTimeline, streamed].compactMap(\.self).max() ?? Timeline(1)
-        let primary = view?.promotions.records[timeline].map { presentName(of: $0.leader) }
-        return peers.all.filter { peer in
-            [.stopped, .crashed].contains(peer.state) && peer.timeline ?? Timeline(0) >= timeline
-                && (primary == nil || primary == peer.name)
-                // These objections come from a stopped server, which reports no position.
-                && objections(to: peer).allSatisfy {
-                    $0.isPreference || [.notStandby, .noPosition, .lacksCommits].contains($0)
-                }
-        }.map(\.name).min()
     }
 
     /// A leader's copy or rewind takes as long as the data is large, so only the time without progress counts.

@@ -270,20 +270,7 @@ enum StandbyClusterRules {
         } else {
             return nil
         }
-        return successor(world).map {
-            Verdict(
-                "standbyLeader.giveWay", .warning, "\(why): stepping down in favor of \($0)", facts, .abandonTerm(why))
-        }
-    }
-
-    /// A member that could lead instead. Its PostgreSQL may be down and wait for ours: as the leader it gets the remote
-    /// cluster's data, however old or diverged its own is.
-    static func successor(_ world: World) -> String? {
-        world.likelySuccessor
-            ?? world.peers.all.filter { peer in
-                peer.name != world.me && peer.systemIdentifier == world.systemIdentifier
-                    && !world.objections(to: peer).contains(where: \.barsMember)
-            }.map(\.name).min()
+        return StepDown(.noStandbyLeader).decide("standbyLeader.giveWay", why, facts, world)
     }
 
     private static func clone(_ world: World, _ target: UpstreamTarget, _ why: String, _ facts: [Fact]) -> Verdict {
