@@ -8,7 +8,7 @@ extension HAMachine {
         case .exit, .leaveRunning, .leave: carryOutExit(intention)
         case .elect(let step): carryOut(step)
         case .restore(let step): carryOut(step)
-        case .release, .endTerm, .giveWay, .abandonTerm, .suspendTerm, .giveUpKey:
+        case .release, .endTerm, .abandonTerm, .suspendTerm, .giveUpKey:
             carryOutLease(intention)
         case .stepDown(let resignation): resign(resignation)
         case .obeyOrder: obeyOrder()

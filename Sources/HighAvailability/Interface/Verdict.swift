@@ -14,8 +14,6 @@ package enum Intention: Hashable, Sendable {
     case release
     /// The term is over: PostgreSQL is stopped this way, then the leader key is released.
     case endTerm(StopMode, reason: String)
-    /// This primary can acknowledge nothing: another member leads for now.
-    case giveWay
     /// This member cannot lead: it ends its term for this reason, and lets the others go first.
     case abandonTerm(String)
     /// This leader may have been replaced: it stops PostgreSQL, and keeps its term.

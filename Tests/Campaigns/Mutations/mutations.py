@@ -85,7 +85,6 @@ SERVEREVENTS = "HighAvailability/PostgreSQL/Server/HAMachine+Server.swift"
 STATEDISK = "HighAvailability/PostgreSQL/Storage/StateDisk.swift"
 STOPPING = "HighAvailability/Maintenance/Stopping/StoppingRules.swift"
 SYNCHRONY = "HighAvailability/Replication/Synchrony/HAMachine+Synchrony.swift"
-SYNCHRONYRULES = "HighAvailability/Replication/Synchrony/SynchronyRules.swift"
 TAKEOVER = "HighAvailability/Leadership/Election/TakeoverRules.swift"
 SYNCHRONYSTATE = "HighAvailability/Replication/Synchrony/Synchrony.swift"
 TERMEND = "HighAvailability/Leadership/Lease/HAMachine+TermEnd.swift"
@@ -628,11 +627,11 @@ MUTATIONS = [
      "        guard job == nil, !stopping.isAsked,", "        guard !@ || end(of: question.timeline) != nil, job == nil, !stopping.isAsked,",
      "a standby whose timeline is no longer in the store's history never notices that it has diverged",
      Found("schedules --only 'max_timelines_history'", by="not whole two minutes after the repair", at=0)),
-    ("strict-leader-stays", SYNCHRONYRULES,
+    ("strict-leader-stays", STEPDOWN,
      "        guard others.count > (areAlive", "        guard !@, others.count > (areAlive",
      "a strict leader that reaches no standby keeps the leader key",
      Found("schedules --only 'strict leader is cut off'", by="clients can write", at=0)),
-    ("strict-leader-stays-for-ever", SYNCHRONYRULES,
+    ("strict-leader-stays-for-ever", STEPDOWN,
      "&& world.syncInForce.admits($0.name) })", "&& !@ && world.syncInForce.admits($0.name) })",
      "a strict leader stays although `/sync` names other members that could commit",
      Found("schedules --only 'strict leader is cut off'", by="clients can write", at=0)),

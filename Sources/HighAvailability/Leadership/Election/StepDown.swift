@@ -17,6 +17,7 @@ struct StepDown {
         case diskFull
         case noPrimary
         case noStandbyLeader
+        case blockedCommits(since: Instant)
     }
 
     enum Answer: Hashable {
@@ -38,6 +39,7 @@ struct StepDown {
         case onGoodHost
         case orLastPrimary
         case any
+        case cutOff(since: Instant)
     }
 
     private struct Terms {
@@ -58,6 +60,7 @@ struct StepDown {
         case .diskFull: Terms(successors: .onGoodHost, exit: .stop)
         case .noPrimary: Terms(successors: .orLastPrimary, exit: .stop, sitsOut: 1)
         case .noStandbyLeader: Terms(successors: .any, exit: .stop, sitsOut: 1)
+        case .blockedCommits(let since): Terms(successors: .cutOff(since: since), exit: .stop, sitsOut: 2)
         }
     }
 
@@ -93,6 +96,7 @@ struct StepDown {
         case .onGoodHost: successor = world.successors.filter(world.hasGoodHost).min()
         case .orLastPrimary: successor = world.likelySuccessor ?? world.stoppedSuccessor
         case .any: successor = world.likelySuccessor ?? world.anySuccessor
+        case .cutOff(let since): successor = Self.cutOffSuccessor(since, world)
         }
         return successor.map { .stepDown(for: $0) } ?? .stay(because: "no other member can be promoted")
     }
@@ -184,6 +188,20 @@ struct StepDown {
     private static func position(_ peer: PeerStatus, _ world: World) -> LSN {
         let position = peer.position ?? .zero
         return min(position, peer.timeline.flatMap(world.end(of:)) ?? position)
+    }
+
+    private static func cutOffSuccessor(_ since: Instant, _ world: World) -> String? {
+        guard let view = world.view, let term = world.term else { return nil }
+        // The network may fail in one direction only. A member may be down because it cannot rewind to this one.
+        // A host that is lost is unreachable too, and only the expiry of its key tells the difference.
+        let areAlive = view.requestedAt >= SynchronyRules.keysExpire(after: since, world)
+        let others = view.members.filter { member in
+            member.name != world.me && (areAlive || member.state == .running)
+                && (world.peers.isUnreachable(member.name) || world.peers[member.name]?.silentTerm == term.fence)
+        }
+        // One of them leads, and it needs a standby of its own. One is enough, whatever `synchronous_node_count` is.
+        guard others.count > (areAlive ? 1 : max(1, world.settings.synchronous.count)) else { return nil }
+        return others.first(where: { !$0.tags.isNoFailover && world.syncInForce.admits($0.name) })?.name
     }
 }
 

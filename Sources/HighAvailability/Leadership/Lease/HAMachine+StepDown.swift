@@ -6,6 +6,7 @@ extension HAMachine {
         guard let term = world.term else { return false }
         switch resignation.cause {
         case .stall, .healthCheck: recordStallFailover(term)
+        case .blockedCommits: world.synchrony.gaveWay(at: world.now)
         default: break
         }
         switch resignation.exit {

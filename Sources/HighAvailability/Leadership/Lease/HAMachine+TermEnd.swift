@@ -201,11 +201,6 @@ extension HAMachine {
         case .release: release()
         case .endTerm(let mode, let reason):
             if let term = world.term { end(term, reason, mode) }
-        case .giveWay:
-            guard let term = world.term else { return false }
-            world.synchrony.gaveWay(at: world.now)
-            world.lease.sitOut(until: world.now + world.settings.ttl * 2)
-            end(term, "no standby can be reached")
         case .abandonTerm(let reason):
             guard let term = world.term else { return false }
             world.lease.sitOut(until: world.now + world.settings.ttl)

@@ -8,26 +8,14 @@ enum SynchronyRules {
     /// In strict mode a primary without standbys takes no writes. If it is only cut off from members that reach the store,
     /// one of them can do better.
     static func blocked(_ world: World, _ term: Term) -> Verdict? {
-        guard let since = world.synchrony.blockedSince, let view = world.view, world.settings.synchronous.isStrict
+        guard let since = world.synchrony.blockedSince, world.settings.synchronous.isStrict
         else { return nil }
         if let later = world.later(max(since + blockedPatience, world.synchrony.nextGivingWayAt)) { return later }
         // Commits wait for another zone, and this member is not the one that is cut off.
         if world.settings.synchronous.isZoneStrict, world.sample?.senders.isEmpty == false { return nil }
-        // The network may fail in one direction only. A member may be down because it cannot rewind to this one.
-        // A host that is lost is unreachable too, and only the expiry of its key tells the difference.
-        let areAlive = view.requestedAt >= keysExpire(after: since, world)
-        let others = view.members.filter { member in
-            member.name != world.me && (areAlive || member.state == .running)
-                && (world.peers.isUnreachable(member.name) || world.peers[member.name]?.silentTerm == term.fence)
-        }
-        // One of them leads, and it needs a standby of its own. One is enough, whatever `synchronous_node_count` is.
-        guard others.count > (areAlive ? 1 : max(1, world.settings.synchronous.count)),
-            others.contains(where: { !$0.tags.isNoFailover && world.syncInForce.admits($0.name) })
-        else { return nil }
-        return Verdict(
-            "sync.giveWay", .warning,
-            "no standby can be reached, so no commit can be acknowledged: stepping down in favor of a member that can be promoted",
-            [Fact("others", .array(others.map { .string($0.name) })), Fact("fence", term.fence)], .giveWay)
+        return StepDown(.blockedCommits(since: since)).decide(
+            "sync.giveWay", "no standby can be reached, so no commit can be acknowledged", [Fact("fence", term.fence)],
+            world)
     }
 
     /// When the store has removed the keys of members that were lost at this time.
