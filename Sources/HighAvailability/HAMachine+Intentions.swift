@@ -11,6 +11,7 @@ extension HAMachine {
         case .release, .endTerm, .abandonTerm, .suspendTerm, .giveUpKey:
             carryOutLease(intention)
         case .stepDown(let resignation): resign(resignation)
+        case .stay(let stay): noteStay(stay)
         case .obeyOrder: obeyOrder()
         case .stopIsolated: stopIsolated()
         case .returnToZone(let candidate): returnToZone(candidate)

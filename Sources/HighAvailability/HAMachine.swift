@@ -167,6 +167,7 @@ public struct HAMachine: Sendable {
     private mutating func keepRoutine() -> Instant? {
         // What this member observes comes first, because the member key reports it.
         var deadlines = [keepHealth(), keepLoginProof(), keepStateDisk(), keepMissingPrimary(), keepRecovery()]
+        deadlines += [keepSuccessorsAsked()]
         noteObstacles()
         noteLeadersDisk()
 

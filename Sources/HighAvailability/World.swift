@@ -28,6 +28,7 @@ package struct World: Sendable {
     var zoneReturn = ZoneReturn()
     var isolation = Isolation()
     var missingPrimary = MissingPrimary()
+    var stays = Stays()
 
     // This member's PostgreSQL.
     @Shared package internal(set) var guardian = GuardState()

@@ -54,7 +54,7 @@ struct EligibilityTests {
         (peer.isInRecovery, peer.timeline, peer.position) = (true, Timeline(1), world.position)
         peer.keepsTimeline = keepsTimeline
         world.peers.heard(peer)
-        #expect(world.successors.contains(peer.name) == !keepsTimeline)
+        #expect(world.eligibleStandbys.map(\.name).contains(peer.name) == !keepsTimeline)
         let view = try #require(world.view)
         var member = try #require(view.member(peer.name))
         member.keepsTimeline = keepsTimeline

@@ -35,8 +35,10 @@ struct GivingWayStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
-    @Test func `also if that primary returns under another name`() throws {
-        let (cluster, first, _) = try calmCluster(2, ttl: .seconds(6))
+    @Test func `if that primary returns under another name, an operator decides`() throws {
+        let (cluster, first, _) = try calmCluster(2, ttl: .seconds(6)) { settings, _ in
+            settings.primaryStartTimeout = .seconds(30)
+        }
         let former = try heir(of: first, in: cluster)
         cluster.startHost(cluster[first])
         try #require(cluster.run(until: { $0.isHealthy(2) }, within: .seconds(60)) != nil)
@@ -46,7 +48,13 @@ struct GivingWayStories {
         former.name = "renamed"
         cluster.members[former.name] = former
         cluster.startHost(former)
-        #expect(cluster.run(until: { $0.primary == "renamed" }, within: .seconds(400)) != nil, "\(cluster.story())")
+        cluster.run(for: .seconds(45))
+        let advice = cluster.decisions(node.name, "primary.stays").last?.text ?? ""
+        #expect(
+            cluster.leader == node.name && advice.hasSuffix("stop this agent until renamed leads"), "\(cluster.story())"
+        )
+        cluster.deliver(node, .stopAsked)
+        #expect(cluster.run(until: { $0.primary == "renamed" }, within: .seconds(30)) != nil, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 

@@ -174,6 +174,10 @@ extension RuleTable {
         The crash recovery has exceeded `primary_start_timeout`, but the leader stays. Another leader has given way after a crash within the last ten minutes, or is still rejoining, so the cause probably moves with the clients. A recovery that fails or hangs still causes a failover.
         Read PostgreSQL's log to find the query that causes the crashes, and look for the OOM killer in the kernel's log.
 
+        primary.stays
+        The leader's PostgreSQL has not come back in time, but the leader does not step down, because no other member could be elected. The message gives the reason. The agent goes on with the recovery or the start, and steps down as soon as an election can succeed.
+        Read PostgreSQL's log on this member, or bring back the members that the message names. `matriarch failover --candidate` promotes a standby without an election, which can lose commits.
+
         primary.crashLoop primary.giveWay primary.hangs
         The leader's PostgreSQL crashes repeatedly, hangs, or does not become the primary in time. The leader steps down so that another member can be promoted.
         Read PostgreSQL's log on this member.

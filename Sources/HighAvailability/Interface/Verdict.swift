@@ -20,6 +20,8 @@ package enum Intention: Hashable, Sendable {
     case stopIsolated
     /// This leader gives way by choice.
     case stepDown(Resignation)
+    /// This leader stays for this reason, which is logged once.
+    case stay(Stay)
     /// This leader kills its PostgreSQL, and ends its term for the candidate of an operator's failover.
     case obeyOrder
     /// Asks for a switchover from this leader to this member of the preferred zone.

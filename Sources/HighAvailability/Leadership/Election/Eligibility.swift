@@ -162,10 +162,8 @@ extension World {
     /// Whether another member would compete in an election.
     func isEligible(_ peer: PeerStatus) -> Bool { objections(to: peer).allSatisfy(\.isPreference) }
 
-    /// The members that would take over if this one gave way.
-    var successors: [String] { peers.all.filter(isEligible).map(\.name) }
-
-    var likelySuccessor: String? { successors.min() }
+    /// The other members that would compete in an election. Whether one of them would win is a question for ``StepDown``.
+    var eligibleStandbys: [PeerStatus] { peers.all.filter(isEligible) }
 
     /// Whether this standby cannot follow a later timeline, so that its promotion would discard all commits there. With an order,
     /// or after a revoked restore, an operator has accepted that.

@@ -34,7 +34,7 @@ enum HeadStart {
             return verdict
         }
         // A switchover to any member but this one.
-        if let request, request.candidate == nil, request.leader == world.me, world.likelySuccessor != nil {
+        if let request, request.candidate == nil, request.leader == world.me, !world.eligibleStandbys.isEmpty {
             return holdBack(
                 for: ofNamed, "race.gaveWay",
                 "this member has stepped down for a switchover: leaving the leader key to the other members")

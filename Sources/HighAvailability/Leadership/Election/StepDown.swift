@@ -1,67 +1,67 @@
 import ClusterModel
 
-/// A leader's reason to give up the leader key, so that another member serves the clients.
+/// A leader's wish to give up the leader key, so that another member serves the clients, and its cause.
 ///
 /// Rules only name a cause and its deadline. ``answer(_:)`` decides, and nothing else can create the ``Resignation`` with which
-/// the machine ends the term.
+/// the machine ends the term. Stepping down ends sessions and recoveries, and repairs nothing unless another member then leads.
+/// So the leader steps down only if **an election could succeed**, as far as it knows:
+///
+/// 1. **There would be an election.** There is none during a pause, or without the store.
+/// 2. **Another member would compete.** It responds, and has none of the objections of ``Eligibility``: its PostgreSQL is a
+///    running standby, it has no tag `nofailover`, and the key `sync` names it or, in asynchronous mode, it lags by at most
+///    `maximum_lag_on_failover`. Commits within that lag are lost, as with Patroni. Only a stall has a stricter default.
+/// 3. **It would get its votes.** In quorum mode it needs those of `sync.quorum` other synchronous standbys: with three members
+///    and one confirmation for each commit, both standbys must take part.
+///
+/// `terms` has all differences between the causes. They follow from one thing: work that may still succeed is ended only on
+/// evidence that the election can, and work that has failed is ended unless there is evidence that it cannot.
+///
+/// A leader that stays goes on with its work, and asks again at every event. So it steps down as soon as the missing member
+/// is back. Several causes may apply at once, and the first one that passes ends the term. The former leader stays eligible.
+///
+/// A wrong answer keeps a useless leader, or causes a useless election. It cannot make two primaries, because ``Claim`` judges
+/// the successor, and because **these never pass through here**:
+///
+/// - What protects data: fencing, the loss of the lease, an isolated leader (``Isolation``), and data that is unusable or has
+///   gone back in time (``AcknowledgedRules``).
+/// - The undoing of a bootstrap, or of a promotion that fails or is stuck (``PromotionRules``, `Standstill.promoting`, and
+///   `FailsafeRules.leading` if the store is lost before the first commit).
+/// - What an operator has asked for: a failover (``OrderRules``), a switchover, `preferred_zone`, and a stop of the agent.
 struct StepDown {
+    /// What is wrong, and when the rules report it.
     enum Cause: Hashable, Sendable {
+        /// PostgreSQL or its disk has not served clients for `primary_stall_timeout` (20 s if absent; 0: never). That includes
+        /// the postmaster's recovery from the crash of a backend, if it stands still.
         case stall(Stall)
+        /// The operator's `health_check` has failed for as long, but PostgreSQL works.
         case healthCheck(Stall)
-        case slowRecovery
-        case crashLoop
-        case slowRestart
-        case standstill
-        case recoveryCommand
+        /// The primary works, but its host has an ``Obstacle``, such as a disk that has been nearly full for 10 s.
         case poorHost
+        /// PostgreSQL has crashed, and is not back after `primary_start_timeout`, whether or not it makes progress. Not reported
+        /// for ten minutes after a failover for a crash.
+        case slowRecovery
+        /// A restart has exceeded the `timeout` of its request.
+        case slowRestart
+        /// PostgreSQL has failed to start three times, or has crashed four times within a minute.
+        case crashLoop
+        /// A start, a restart or a crash recovery has made no progress for `primary_start_timeout`, but at least 30 s.
+        case standstill
+        /// The same for `restore_command`, or another command that a promotion waits for.
+        case recoveryCommand
+        /// PostgreSQL has failed to start, and its disk is full.
         case diskFull
+        /// All steps between the leader key and a running primary together have taken as long as a standstill may.
         case noPrimary
+        /// The same in a standby cluster, or the leader's standby keeps failing or has no room for a copy.
         case noStandbyLeader
+        /// In a strict synchronous mode, the primary has had no standby for 5 s.
         case blockedCommits(since: Instant)
     }
 
     enum Answer: Hashable {
+        /// With the member that is most likely to win.
         case stepDown(for: String)
         case stay(because: String)
-    }
-
-    /// How the term ends.
-    enum Exit: Hashable, Sendable {
-        case switchover
-        case stop
-        case kill
-    }
-
-    /// Which members may succeed.
-    private enum Successors {
-        case healthy(Stall)
-        case running
-        case onGoodHost
-        case orLastPrimary
-        case any
-        case cutOff(since: Instant)
-    }
-
-    private struct Terms {
-        let successors: Successors
-        let exit: Exit
-        /// For how many leases this member does not compete afterwards.
-        var sitsOut = 0
-    }
-
-    private var terms: Terms {
-        switch cause {
-        case .stall(let stall): Terms(successors: .healthy(stall), exit: .kill, sitsOut: 1)
-        case .healthCheck(let stall): Terms(successors: .healthy(stall), exit: .switchover)
-        case .slowRecovery, .crashLoop: Terms(successors: .running, exit: .stop)
-        case .slowRestart, .standstill: Terms(successors: .running, exit: .stop)
-        case .recoveryCommand: Terms(successors: .running, exit: .stop)
-        case .poorHost: Terms(successors: .onGoodHost, exit: .switchover)
-        case .diskFull: Terms(successors: .onGoodHost, exit: .stop)
-        case .noPrimary: Terms(successors: .orLastPrimary, exit: .stop, sitsOut: 1)
-        case .noStandbyLeader: Terms(successors: .any, exit: .stop, sitsOut: 1)
-        case .blockedCommits(let since): Terms(successors: .cutOff(since: since), exit: .stop, sitsOut: 2)
-        }
     }
 
     let cause: Cause
@@ -73,135 +73,175 @@ struct StepDown {
         self.due = due
     }
 
+    // MARK: - The differences between the causes
+
+    private var terms: Terms {
+        switch cause {
+        // The server may still do its work.
+        case .stall(let stall): Terms(.healthy(stall), votes: .healthy, needsStore: true, .kill, sitsOut: 1)
+        case .slowRecovery, .slowRestart: Terms(.running, votes: .running, needsStore: true, .stop)
+        // It has failed.
+        case .crashLoop, .standstill, .recoveryCommand: Terms(.running, votes: .responding, .stop)
+        case .diskFull: Terms(.onGoodHost, votes: .responding, .stop)
+        case .noPrimary: Terms(.runningOrLastPrimary, votes: .responding, .stop, sitsOut: 1)
+        case .noStandbyLeader: Terms(.responding, votes: nil, .stop, sitsOut: 1)
+        case .blockedCommits(let since): Terms(.cutOff(since: since), votes: .inStore, .stop, sitsOut: 2)
+        // It works, and hands over all WAL. The switchover is refused or taken back if that fails.
+        case .healthCheck(let stall): Terms(.healthy(stall), votes: nil, needsStore: true, .switchover)
+        case .poorHost: Terms(.onGoodHost, votes: nil, .switchover)
+        }
+    }
+
+    private struct Terms {
+        let successors: Successors
+        /// Nil if the successor needs no votes.
+        let voters: Voters?
+        /// Whether the leader stays while it does not reach the store. Otherwise it assumes that the others do.
+        let needsStore: Bool
+        let exit: Exit
+        /// For how many times `ttl`, and two minutes at most, this member does not compete afterwards.
+        let sitsOut: Int
+
+        init(_ successors: Successors, votes: Voters?, needsStore: Bool = false, _ exit: Exit, sitsOut: Int = 0) {
+            self.successors = successors
+            self.voters = votes
+            self.needsStore = needsStore
+            self.exit = exit
+            self.sitsOut = sitsOut
+        }
+    }
+
+    /// The members that count as successors.
+    private enum Successors {
+        /// An eligible standby that has just passed its own health checks, and to which `harm` has no objection.
+        case healthy(Stall)
+        /// Any eligible standby.
+        case running
+        /// One whose host has no ``Obstacle``.
+        case onGoodHost
+        /// Or else the stopped primary of the newest timeline, which starts only once the leader key is free.
+        case runningOrLastPrimary
+        /// Or else any member whose agent responds, because it can copy the remote cluster's data.
+        case responding
+        /// A member that reaches the store but not this leader, if another such member can be its standby.
+        case cutOff(since: Instant)
+    }
+
+    /// The synchronous standbys that are expected to vote.
+    private enum Voters {
+        case healthy
+        /// Those whose PostgreSQL runs as a standby, and is not stalled.
+        case running
+        /// All but those whose agent is unreachable. A server that is down may start once the leader key is free.
+        case responding
+        /// Those that have a key in the store.
+        case inStore
+    }
+
+    /// How the term ends.
+    enum Exit: Hashable, Sendable {
+        case switchover
+        /// An immediate shutdown, without a checkpoint. Then the leader key is released.
+        case stop
+        /// The same with SIGKILL, because a stalled server does not obey.
+        case kill
+    }
+
+    // MARK: - The decision
+
+    /// The verdict that ends the term, or that logs why it goes on. Nil if that has been logged.
+    ///
+    /// - Parameter what: the cause, in words.
     func decide(_ rule: RuleCode, _ what: String, _ facts: [Fact], _ world: World) -> Verdict? {
-        guard case .stepDown(let successor) = answer(world) else { return nil }
         if let later = world.later(due) { return later }
-        let action =
-            switch terms.exit {
-            case .switchover: "switching over to another member"
-            case .stop: "stepping down in favor of \(successor)"
-            case .kill:
-                "\(world.server.mayAcknowledge ? "killing PostgreSQL" : "releasing the leader key"), so that a standby can take over"
-            }
-        return Verdict(
-            rule, .warning, "\(what): \(action)", facts + [Fact("successor", successor)],
-            .stepDown(Resignation(cause: cause, exit: terms.exit, sitsOut: terms.sitsOut, reason: what)))
+        switch answer(world) {
+        case .stay(let why):
+            let stay = Stay(cause: cause, reason: why)
+            guard world.isOutOfService, world.stays.isNews(stay) else { return nil }
+            return Verdict("primary.stays", .warning, "staying the leader although \(what): \(why)", facts, .stay(stay))
+        case .stepDown(let successor):
+            let action =
+                switch terms.exit {
+                case .switchover: "switching over to another member"
+                case .stop: "stepping down in favor of \(successor)"
+                case .kill:
+                    "\(world.server.mayAcknowledge ? "killing PostgreSQL" : "releasing the leader key"), so that a standby can take over"
+                }
+            return Verdict(
+                rule, .warning, "\(what): \(action)", facts + [Fact("successor", successor)],
+                .stepDown(Resignation(cause: cause, exit: terms.exit, sitsOut: terms.sitsOut, reason: what)))
+        }
     }
 
     func answer(_ world: World) -> Answer {
-        let successor: String?
-        switch terms.successors {
-        case .healthy(let stall): return Self.healthySuccessor(stall, world)
-        case .running: successor = world.likelySuccessor
-        case .onGoodHost: successor = world.successors.filter(world.hasGoodHost).min()
-        case .orLastPrimary: successor = world.likelySuccessor ?? world.stoppedSuccessor
-        case .any: successor = world.likelySuccessor ?? world.anySuccessor
-        case .cutOff(let since): successor = Self.cutOffSuccessor(since, world)
-        }
-        return successor.map { .stepDown(for: $0) } ?? .stay(because: "no other member can be promoted")
-    }
-
-    /// For how long a member's answer counts.
-    private static let answerLasts: Duration = .seconds(3)
-    /// For how long a flush position counts. During a stall it is read twice a second.
-    private static let positionLasts: Duration = .milliseconds(1500)
-    /// Disks that have stalled together recover one after another. The leader's gets so much longer.
-    private static let recoveryPatience: Duration = .seconds(5)
-
-    private static func healthySuccessor(_ stall: Stall, _ world: World) -> Answer {
         if world.isPaused { return .stay(because: "the cluster is paused") }
-        guard let view = world.view, world.isLeaderKeyOurs, world.store.trouble == nil, !world.failsafe.isActive,
-            world.migration == nil
-        else { return .stay(because: "no election is possible, because the store is unreachable or is being changed") }
-        let healthy = healthyStandbys(world, view)
-        if healthy.isEmpty { return .stay(because: "no standby is healthy") }
-        let sync = world.syncToRestore ?? world.syncInForce
-        let fit = healthy.filter { mayLead($0, sync, world) && ($0.hasPassedLogin || !stall.isOfLogins) }
-        guard let best = fit.max(by: { (position($0, world), $1.name) < (position($1, world), $0.name) }) else {
-            return .stay(because: "no healthy standby can be promoted")
+        if terms.needsStore, !world.hasSettledStore {
+            return .stay(because: "no election is possible, because the store is unreachable or is being changed")
         }
-        return objection(to: best, among: healthy, sync, stall, world).map(Answer.stay) ?? .stepDown(for: best.name)
+        let successors = successors(world)
+        guard let best = successors.max(by: world.isLessLikelyToWin) else { return .stay(because: noSuccessor(world)) }
+        if let why = missingVotes(for: successors, world) { return .stay(because: why) }
+        if case .healthy(let stall) = terms.successors, let why = world.harm(of: best, in: stall) {
+            return .stay(because: why)
+        }
+        return .stepDown(for: best.name)
     }
 
-    /// Why a change of leader would not bring writes back, or would lose too much.
-    private static func objection(
-        to best: PeerStatus, among healthy: [PeerStatus], _ sync: SyncState, _ stall: Stall, _ world: World
-    ) -> String? {
-        if !stall.isOwnCheck {
-            if healthy.count(where: { sync.hasVoter($0.name) }) <= sync.quorum, sync.quorum > 0 {
-                return "too few synchronous standbys are healthy to elect a leader"
+    /// Condition 2.
+    private func successors(_ world: World) -> [PeerStatus] {
+        let running = world.eligibleStandbys
+        switch terms.successors {
+        case .healthy(let stall):
+            return world.healthyStandbys.filter {
+                world.mayReplaceStalled($0) && ($0.hasPassedLogin || !stall.isOfLogins)
             }
-            if world.isSynchronous, world.settings.synchronous.isStrict,
-                !healthy.contains(where: { $0.name != best.name && !$0.tags.isNoSync })
-            {
-                return "a new leader would have no standby, and synchronous_mode_strict is on"
+        case .running: return running
+        case .onGoodHost: return running.filter { world.hasGoodHost($0.name) }
+        case .runningOrLastPrimary: return running.isEmpty ? world.stoppedMembers.filter(world.isLastPrimary) : running
+        case .responding: return running.isEmpty ? world.membersThatCouldCopy : running
+        case .cutOff(let since): return world.successorsOutOfReach(since: since)
+        }
+    }
+
+    private func noSuccessor(_ world: World) -> String {
+        switch terms.successors {
+        case .healthy:
+            return world.healthyStandbys.isEmpty ? "no standby is healthy" : "no healthy standby can be promoted"
+        case .runningOrLastPrimary:
+            guard let stopped = world.stoppedMembers.map(\.name).min(), let primary = world.lastPrimary else { break }
+            return
+                "\(stopped) is stopped, and may lack commits of the last primary, \(primary). If it has them, for example "
+                + "because it is that member under another name, stop this agent until \(stopped) leads"
+        case .running, .onGoodHost, .responding, .cutOff: break
+        }
+        let reasons = world.peers.all.compactMap { peer in
+            let objections = world.objections(to: peer)
+            return (objections.first { !$0.isPreference } ?? objections.first).map { "\(peer.name): \($0.steadyText)" }
+        }
+        return "no other member can be promoted"
+            + (reasons.isEmpty ? "" : " (\(reasons.sorted().joined(separator: "; ")))")
+    }
+
+    /// Condition 3: why none of these members would get its votes; nil if one would.
+    private func missingVotes(for successors: [PeerStatus], _ world: World) -> String? {
+        // A leader that has not been promoted restores the former `sync` with the release of the key.
+        let sync = world.syncBeforePromotion ?? world.syncInForce
+        guard sync.quorum > 0, let voters = terms.voters else { return nil }
+        let present: [String] =
+            switch voters {
+            case .healthy: world.healthyStandbys.map(\.name)
+            case .running: world.peers.all.filter(world.isWorkingStandby).map(\.name)
+            case .responding: world.otherMembers.map(\.name).filter { !world.peers.isUnreachable($0) } + [world.me]
+            case .inStore: world.view?.members.map(\.name).filter { $0 != world.me } ?? []
             }
-        }
-        // In the synchronous modes, an eligible standby has every acknowledged commit.
-        return world.acknowledged == nil ? possibleLoss(with: best, sync, stall, world) : nil
-    }
-
-    /// Why a failover to this standby could lose more commits than the site has accepted.
-    private static func possibleLoss(with best: PeerStatus, _ sync: SyncState, _ stall: Stall, _ world: World)
-        -> String?
-    {
-        let report = world.health.report
-        let flushed = [report.flushed, world.confirmations.reached, world.view?.status?.optime].compactMap(\.self).max()
-        let lag = (flushed ?? .zero).bytes(aheadOf: position(best, world))
-        if lag > world.settings.maximumLagOnFailover {
-            return "the replication lag of the healthy standbys exceeds maximum_lag_on_failover"
-        }
-        // A site that has not chosen a limit has not agreed to lose commits for it.
-        guard world.settings.stallTimeout == nil, sync.isEmpty, !stall.isOwnCheck, !world.isStandbyCluster else {
-            return nil
-        }
-        let remedy = ". To accept a loss of commits, set primary_stall_timeout or run `matriarch failover`"
-        if world.server.mayAcknowledge || world.wasPrimary,
-            report.flushedAt < max(stall.since, world.now - positionLasts)
-        {
-            return "its flush position is unknown, and replication is asynchronous" + remedy
-        }
-        if world.now - report.advancedAt < answerLasts + world.checkInterval {
-            return "its sessions are still writing, and replication is asynchronous" + remedy
-        }
-        return lag > 0 ? "no healthy standby has all of its WAL" + remedy : nil
-    }
-
-    private static func healthyStandbys(_ world: World, _ view: ClusterView) -> [PeerStatus] {
-        view.members.compactMap { member in
-            guard member.name != world.me, !world.peers.isUnreachable(member.name),
-                let peer = world.peers.answer(of: member.name, since: world.now - answerLasts), peer.state == .running,
-                peer.isInRecovery == true, peer.position != nil, !peer.isStalled,
-                !world.health.wasStalled(peer.name, since: world.now - min(world.stallLimit, recoveryPatience))
-            else { return nil }
-            return peer
-        }
-    }
-
-    /// Whether a standby would compete for the leader key. Its lag is judged by what this leader has flushed.
-    private static func mayLead(_ peer: PeerStatus, _ sync: SyncState, _ world: World) -> Bool {
-        sync.admits(peer.name)
-            && world.objections(to: peer).allSatisfy { if case .lag = $0 { true } else { $0.isPreference } }
-    }
-
-    /// WAL beyond the end of a timeline is not the cluster's.
-    private static func position(_ peer: PeerStatus, _ world: World) -> LSN {
-        let position = peer.position ?? .zero
-        return min(position, peer.timeline.flatMap(world.end(of:)) ?? position)
-    }
-
-    private static func cutOffSuccessor(_ since: Instant, _ world: World) -> String? {
-        guard let view = world.view, let term = world.term else { return nil }
-        // The network may fail in one direction only. A member may be down because it cannot rewind to this one.
-        // A host that is lost is unreachable too, and only the expiry of its key tells the difference.
-        let areAlive = view.requestedAt >= SynchronyRules.keysExpire(after: since, world)
-        let others = view.members.filter { member in
-            member.name != world.me && (areAlive || member.state == .running)
-                && (world.peers.isUnreachable(member.name) || world.peers[member.name]?.silentTerm == term.fence)
-        }
-        // One of them leads, and it needs a standby of its own. One is enough, whatever `synchronous_node_count` is.
-        guard others.count > (areAlive ? 1 : max(1, world.settings.synchronous.count)) else { return nil }
-        return others.first(where: { !$0.tags.isNoFailover && world.syncInForce.admits($0.name) })?.name
+        // The leader that `sync` names needs no votes.
+        let contenders = voters == .responding ? present : successors.map(\.name)
+        if let last = sync.leader, last != world.me, contenders.contains(last) { return nil }
+        // The successor is one of them, and does not vote for itself.
+        if present.count(where: sync.hasVoter) > sync.quorum { return nil }
+        let missing = sync.standbys.filter { !present.map(SynchronousNames.fold).contains(SynchronousNames.fold($0)) }
+        return
+            "too few synchronous standbys could vote in an election (missing: \(missing.sorted().joined(separator: ", ")))"
     }
 }
 
@@ -220,34 +260,142 @@ package struct Resignation: Hashable, Sendable {
     }
 }
 
+// MARK: - What the leader knows
+
 extension World {
-    /// A former primary does not start while this member holds the leader key. It may win the election if this member's standby
-    /// does not come up. One on an older timeline would discard all commits since. A stopped standby may lack commits too, so
-    /// only the timeline's primary counts if the store names it.
-    fileprivate var stoppedSuccessor: String? {
+    /// For how long a member's answer shows that it is healthy.
+    private static let answerLasts: Duration = .seconds(3)
+    /// For how long a flush position counts. During a stall it is read twice a second.
+    private static let positionLasts: Duration = .milliseconds(1500)
+    /// Disks that have stalled together recover one after another. The leader's gets so much longer.
+    private static let recoveryPatience: Duration = .seconds(5)
+
+    fileprivate var hasSettledStore: Bool {
+        isLeaderKeyOurs && store.trouble == nil && !failsafe.isActive && migration == nil
+    }
+
+    /// The order of an election: by WAL, then by ``Rank``.
+    fileprivate func isLessLikelyToWin(_ one: PeerStatus, than other: PeerStatus) -> Bool {
+        func order(_ peer: PeerStatus) -> (LSN, Int, Int, Int64) {
+            let rank = rank(of: peer)
+            return (clusterPosition(of: peer), rank.host, rank.zone, rank.priority)
+        }
+        return order(one) == order(other) ? one.name > other.name : order(one) < order(other)
+    }
+
+    /// WAL beyond the end of a timeline is not the cluster's.
+    private func clusterPosition(of peer: PeerStatus) -> LSN {
+        let position = peer.position ?? .zero
+        return min(position, peer.timeline.flatMap(end(of:)) ?? position)
+    }
+
+    fileprivate func isWorkingStandby(_ peer: PeerStatus) -> Bool {
+        !peers.isUnreachable(peer.name) && peer.state == .running && peer.isInRecovery == true && peer.position != nil
+            && !peer.isStalled
+    }
+
+    fileprivate var healthyStandbys: [PeerStatus] {
+        (view?.members ?? []).compactMap { peers.answer(of: $0.name, since: now - Self.answerLasts) }.filter { peer in
+            isWorkingStandby(peer) && !health.wasStalled(peer.name, since: now - min(stallLimit, Self.recoveryPatience))
+        }
+    }
+
+    /// A promotion that is stalled may still complete, and then the former `sync` is not restored.
+    private var syncAfterStall: SyncState { syncToRestore ?? syncInForce }
+
+    /// Whether a standby would compete for the leader key. `harm` judges its lag, by what this leader has flushed.
+    fileprivate func mayReplaceStalled(_ peer: PeerStatus) -> Bool {
+        syncAfterStall.admits(peer.name)
+            && objections(to: peer).allSatisfy { if case .lag = $0 { true } else { $0.isPreference } }
+    }
+
+    /// Why replacing a stalled leader, which may recover with all its sessions, would not bring writes back or would lose too much.
+    fileprivate func harm(of best: PeerStatus, in stall: Stall) -> String? {
+        if !stall.isOwnCheck, isSynchronous, settings.synchronous.isStrict,
+            !healthyStandbys.contains(where: { $0.name != best.name && !$0.tags.isNoSync })
+        {
+            return "a new leader would have no standby, and synchronous_mode_strict is on"
+        }
+        // In the synchronous modes, an eligible standby has every acknowledged commit.
+        guard acknowledged == nil else { return nil }
+        let flushed = [health.report.flushed, confirmations.reached, view?.status?.optime].compactMap(\.self).max()
+        let lag = (flushed ?? .zero).bytes(aheadOf: clusterPosition(of: best))
+        if lag > settings.maximumLagOnFailover {
+            return "the replication lag of the healthy standbys exceeds maximum_lag_on_failover"
+        }
+        // A site that has not set `primary_stall_timeout` has not agreed to lose commits for a stall.
+        guard settings.stallTimeout == nil, syncAfterStall.isEmpty, !stall.isOwnCheck, !isStandbyCluster,
+            let doubt = doubtAboutCommits(lag: lag, in: stall)
+        else { return nil }
+        let remedy = "set primary_stall_timeout or run `matriarch failover`"
+        // A crash recovery, a start and a restart have causes of their own, which accept the loss.
+        return isRunningPrimary && !isBecomingPrimary
+            ? "\(doubt). To accept a loss of commits, \(remedy)"
+            : "\(doubt). If PostgreSQL does not come back, primary_start_timeout causes a failover that can lose commits. "
+                + "To accept that loss sooner, \(remedy)"
+    }
+
+    private func doubtAboutCommits(lag: UInt64, in stall: Stall) -> String? {
+        let isPositionOld = health.report.flushedAt < max(stall.since, now - Self.positionLasts)
+        if server.mayAcknowledge || wasPrimary, isPositionOld {
+            return "its flush position is unknown, and replication is asynchronous"
+        }
+        if now - health.report.advancedAt < Self.answerLasts + checkInterval {
+            return "its sessions are still writing, and replication is asynchronous"
+        }
+        return lag > 0 ? "no healthy standby has all of its WAL" : nil
+    }
+
+    /// The newest timeline. After a crash, `pg_control` may not show one that this standby has streamed.
+    private var newestTimeline: Timeline {
+        let streamed = lineage.marker.flatMap { isStreamed($0) ? $0.timeline : nil }
+        return [view?.currentTimeline, dataTimeline, streamed].compactMap(\.self).max() ?? Timeline(1)
+    }
+
+    /// The member that has created the newest timeline; nil if the store has no record of that.
+    fileprivate var lastPrimary: String? { view?.promotions.records[newestTimeline]?.leader }
+
+    /// Any other stopped member may lack commits, and a stopped server reports no position.
+    fileprivate func isLastPrimary(_ peer: PeerStatus) -> Bool { (lastPrimary ?? peer.name) == peer.name }
+
+    /// The stopped members that might win an election if this member's standby does not come up. One on an older timeline would
+    /// discard all commits since.
+    fileprivate var stoppedMembers: [PeerStatus] {
         guard isServerUp ? sample == nil : control?.isStandby == true, !server.mayAcknowledge,
             view?.promotions.restore?.isOpen != true
-        else { return nil }
-        // After a crash, `pg_control` may not show a timeline that this standby has streamed.
-        let streamed = lineage.marker.flatMap { isStreamed($0) ? $0.timeline : nil }
-        let timeline = [view?.currentTimeline, dataTimeline, streamed].compactMap(\.self).max() ?? Timeline(1)
-        let primary = view?.promotions.records[timeline].map { presentName(of: $0.leader) }
+        else { return [] }
         return peers.all.filter { peer in
-            [.stopped, .crashed].contains(peer.state) && peer.timeline ?? Timeline(0) >= timeline
-                && (primary == nil || primary == peer.name)
-                // These objections come from a stopped server, which reports no position.
+            [.stopped, .crashed].contains(peer.state) && (peer.timeline ?? Timeline(0)) >= newestTimeline
                 && objections(to: peer).allSatisfy {
                     $0.isPreference || [.notStandby, .noPosition, .lacksCommits].contains($0)
                 }
-        }.map(\.name).min()
+        }
     }
 
-    /// A member that could lead a standby cluster. Its PostgreSQL may be down and wait for ours: as the leader it gets the remote
-    /// cluster's data, however old or diverged its own is.
-    fileprivate var anySuccessor: String? {
-        peers.all.filter { peer in
-            peer.name != me && peer.systemIdentifier == systemIdentifier
-                && !objections(to: peer).contains(where: \.barsMember)
-        }.map(\.name).min()
+    fileprivate var membersThatCouldCopy: [PeerStatus] {
+        peers.all.filter {
+            $0.systemIdentifier == systemIdentifier && !objections(to: $0).contains(where: \.barsMember)
+        }
+    }
+
+    /// The network may fail in one direction only, and a member may be down because it cannot rewind to this one.
+    fileprivate func successorsOutOfReach(since: Instant) -> [PeerStatus] {
+        guard let view, let term else { return [] }
+        // A host that is lost is unreachable too, and only the expiry of its key tells the difference.
+        let areAlive = view.requestedAt >= SynchronyRules.keysExpire(after: since, self)
+        let others = view.members.filter { member in
+            member.name != me && (areAlive || member.state == .running)
+                && (peers.isUnreachable(member.name) || peers[member.name]?.silentTerm == term.fence)
+        }
+        // One of them leads, and it needs a standby of its own. One is enough, whatever `synchronous_node_count` is.
+        guard others.count > (areAlive ? 1 : max(1, settings.synchronous.count)) else { return [] }
+        return others.filter { !$0.tags.isNoFailover && syncInForce.admits($0.name) }.map(PeerStatus.init)
+    }
+}
+
+extension Objection {
+    /// Without the figure that changes with each answer.
+    fileprivate var steadyText: String {
+        if case .lag = self { "its lag exceeds maximum_lag_on_failover" } else { text }
     }
 }

@@ -146,7 +146,7 @@ extension World {
     /// Whether a promotion that fails or hangs is repeated: once in a term, if no other member can take over.
     var mayRepeatPromotion: Bool {
         guard let term, !isPaused, !stopping.isAsked else { return false }
-        return promotion.repeatedTerm != term.fence && likelySuccessor == nil
+        return promotion.repeatedTerm != term.fence && eligibleStandbys.isEmpty
     }
 
     /// The records of promotions with the one that this member is about to make.

@@ -4,18 +4,16 @@ import ClusterModel
 ///
 /// The recovery after a crash is the only work that is ended although it makes progress. ``Standstill`` limits all other work.
 enum PrimaryStartTimeout {
-    /// PostgreSQL recovers from a crash. Nil if it has not crashed, or if no other member could lead.
+    /// PostgreSQL recovers from a crash. Nil if it has not crashed, or if the leader stays.
     static func recovering(_ world: World, _ facts: [Fact] = []) -> Verdict? {
         guard let crashed = world.server.crashedSince else { return nil }
         let limit = world.settings.primaryStartTimeout
-        let stepDown = StepDown(.slowRecovery, at: crashed + limit)
         let facts =
             facts + [
                 Fact("since_ms", milliseconds: world.now - crashed),
                 Fact("primary_start_timeout_ms", milliseconds: limit),
             ]
         if let last = world.crashFailover {
-            guard case .stepDown = stepDown.answer(world) else { return nil }
             return world.later(crashed + limit)
                 ?? Verdict(
                     "primary.recoversInPlace", .warning,
@@ -26,7 +24,7 @@ enum PrimaryStartTimeout {
             limit == .zero
             ? "PostgreSQL crashed and primary_start_timeout is 0"
             : "PostgreSQL did not come back within primary_start_timeout"
-        return stepDown.decide("primary.giveWay", what, facts, world)
+        return StepDown(.slowRecovery, at: crashed + limit).decide("primary.giveWay", what, facts, world)
     }
 
     /// PostgreSQL is down.

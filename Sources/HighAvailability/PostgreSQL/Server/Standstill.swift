@@ -70,12 +70,12 @@ enum Standstill {
     /// member that is down starts only when the key is free.
     static func promoting(_ world: World, _ running: RunningJob) -> Verdict? {
         guard world.server.recovery.waiting == nil, !world.server.recovery.isPending else { return nil }
-        let successor = world.likelySuccessor
-        guard successor != nil || !world.isPaused else { return nil }
+        let isAlone = world.eligibleStandbys.isEmpty
+        guard !isAlone || !world.isPaused else { return nil }
         var limit =
             world.stallLimit > .zero && !world.isPaused ? max(world.stallLimit, leastForPromotion) : limit(world)
         // Work that only looks like a standstill, such as one long fsync, must get its time in the end.
-        if successor == nil { limit *= 1 << min(world.promotion.repetitions, 6) }
+        if isAlone { limit *= 1 << min(world.promotion.repetitions, 6) }
         let progressedAt = max(running.progressedAt ?? running.since, world.server.replayedAt)
         let since = max(world.promotion.waitsForWALSince ?? progressedAt, world.promotion.restartedAt ?? .distantPast)
         if let later = world.later(since + limit) { return later }
@@ -84,7 +84,7 @@ enum Standstill {
         if world.mayRepeatPromotion { return PromotionRules.repetition(because: what, facts) }
         return Verdict(
             "primary.hangs", .warning,
-            "\(what): \(successor.map { "stepping down in favor of \($0)" } ?? "releasing the leader key")", facts,
+            "\(what): releasing the leader key", facts,
             .abandonTerm("the promotion hangs"))
     }
 }

@@ -70,7 +70,7 @@ extension World {
     /// Why this standby cannot write the marker of a promotion; nil if it can, or needs none.
     var stateDiskTrouble: String? {
         guard isRunningStandby, !isStandbyCluster, let trouble = stateDisk.trouble(at: now) else { return nil }
-        guard term != nil, !stateDisk.hasFailed, likelySuccessor == nil else { return trouble }
+        guard term != nil, !stateDisk.hasFailed, eligibleStandbys.isEmpty else { return trouble }
         // A slow disk is better than no leader. But a former primary does not start while this member holds the key.
         let hasWaited = stateDisk.hangsAt.map { now >= $0 + StateDisk.lastPatience } == true
         return hasWaited && otherMembers.contains { !$0.tags.isNoFailover } ? trouble : nil

@@ -184,7 +184,7 @@ enum StandbyClusterRules {
         guard world.remoteTarget != nil, !world.settings.tags.isNoFailover, world.guardian.isReady,
             let free = world.election.vacancy?.since
         else { return nil }
-        return max(free, world.lease.sitOutUntil) + .seconds(world.likelySuccessor == nil ? 10 : 30)
+        return max(free, world.lease.sitOutUntil) + .seconds(world.eligibleStandbys.isEmpty ? 10 : 30)
     }
 
     /// Only a member whose PostgreSQL is down takes the leader key for a copy.
@@ -260,7 +260,7 @@ enum StandbyClusterRules {
     private static func giveWay(_ world: World, isHealing: Bool, _ facts: [Fact]) -> Verdict? {
         let why: String
         if let lack = world.rejoin.lackOfRoom,
-            world.now < lack.nextAt || world.likelySuccessor != nil
+            world.now < lack.nextAt || !world.eligibleStandbys.isEmpty
         {
             why = lack.text
         } else if let useless = world.jobs.uselessBackup {
