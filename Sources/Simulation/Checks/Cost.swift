@@ -60,7 +60,7 @@ extension SimulatedCluster {
         return witness.exits > 1 ? "PostgreSQL keeps exiting on a part of a timeline" : nil
     }
 
-    private func isMakingProgress(_ node: SimulatedMember) -> Bool {
+    func isMakingProgress(_ node: SimulatedMember) -> Bool {
         guard let run = node.postgres.run, now - node.impededAt > .seconds(3) else { return false }
         return run.workLeft > .zero || node.canAcknowledge
     }

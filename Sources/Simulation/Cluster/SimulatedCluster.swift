@@ -327,6 +327,7 @@ package final class SimulatedCluster {
         judgeHaste(member)
         observe(member, event, reaction)
         judgeCosts(member, reaction)
+        judgeStepDowns(member, reaction)
         for decision in reaction.decisions {
             note(member, decision)
             judgeSoundData(member, decision)

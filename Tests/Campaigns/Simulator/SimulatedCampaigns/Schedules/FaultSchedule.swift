@@ -48,7 +48,8 @@ package struct FaultSchedule: Sendable {
     }
 
     package static let all =
-        takeovers + majorities + hosts + stalls + blockers + excuses + logicalClients + rollingRestarts + restores
+        takeovers + majorities + hosts + stalls + stepDowns + blockers + excuses + logicalClients + rollingRestarts
+        + restores
         + archives + orders + timelines + migrations + grants + successions + crashes + longRuns + remedies + reverts
 
     package var name: String
@@ -58,6 +59,7 @@ package struct FaultSchedule: Sendable {
     var hasFailsafe = false
     var hasMajority = false
     var hasLogicalClient = false
+    var isStandbyCluster = false
     /// A third of `ttl`.
     var loopWait: Duration = .seconds(10)
     /// Nil: often enough to measure the gaps between commits.
@@ -80,7 +82,12 @@ package struct FaultSchedule: Sendable {
             if hasLogicalClient { settings.maximumLagOnFailover = 1 << 40 }
             if hasFailsafe { settings.bootstrapConfiguration?["failsafe_mode"] = true }
             if hasMajority { settings.bootstrapConfiguration?["failsafe_majority"] = true }
+            if isStandbyCluster {
+                settings.standbyCluster = RemoteCluster(host: "remote", port: "5432")
+                settings.bootstrapConfiguration?["standby_cluster"] = ["host": "remote", "port": 5432]
+            }
         }
+        if isStandbyCluster { cluster.addRemote() }
         defer { cluster.end() }
         if let onLine {
             cluster.onLine = { [unowned cluster] line in onLine("\(cluster.elapsed.milliseconds) ms  \(line)") }
