@@ -3,40 +3,56 @@ import Testing
 
 @testable import HighAvailability
 
-/// Data is compared with a server on timeline 4, whose history leaves timeline 1 at 100 and timeline 3 at 200.
+/// Data is compared with a server at position 300 of timeline 4, whose history leaves timeline 1 at 100 and timeline 3 at 200.
 struct DivergenceTests {
-    private static func history(_ ends: [(UInt32, UInt64)], of timeline: UInt32) -> TimelineHistory {
+    private static func history(_ ends: [UInt32: UInt64], of timeline: UInt32) -> TimelineHistory {
         TimelineHistory(
-            rows: ends.map { .init(timeline: Timeline($0), switchLSN: LSN($1), reason: "") },
-            timeline: Timeline(timeline))
+            rows: ends.sorted { $0.key < $1.key }.map {
+                .init(timeline: Timeline($0.key), switchLSN: LSN($0.value), reason: "")
+            }, timeline: Timeline(timeline))
     }
 
-    private func compare(_ timeline: UInt32, at position: UInt64, own: [(UInt32, UInt64)]? = nil) -> Divergence? {
-        let server = UpstreamFacts(
-            systemIdentifier: "1", timeline: Timeline(4), position: LSN(300),
-            history: Self.history([(1, 100), (3, 200)], of: 4))
-        return Divergence(
-            timeline: Timeline(timeline), position: LSN(position), history: own.map { Self.history($0, of: timeline) },
-            from: server)
+    private static func path(_ timeline: UInt32, at position: UInt64, after ends: [UInt32: UInt64] = [:]) -> WALPath {
+        WALPath(timeline: Timeline(timeline), position: LSN(position), history: history(ends, of: timeline))
     }
 
-    @Test(arguments: [(1, 99), (1, 100), (3, 200), (4, 250), (4, 400)] as [(UInt32, UInt64)])
-    func `data on the server's history can follow it`(timeline: UInt32, position: UInt64) {
-        #expect(compare(timeline, at: position) == nil)
+    private static let server = UpstreamFacts(
+        systemIdentifier: "1", timeline: Timeline(4), position: LSN(300), history: history([1: 100, 3: 200], of: 4))
+
+    static let rows: [(data: WALPath, result: Divergence?)] = [
+        (path(1, at: 99), nil),
+        (path(1, at: 100), nil),
+        (path(3, at: 200), nil),
+        (path(3, at: 150, after: [1: 100]), nil),
+        (path(4, at: 300, after: [1: 100, 3: 200]), nil),
+        (path(1, at: 101), .beyond(Timeline(1), end: LSN(100))),
+        (path(3, at: 201), .beyond(Timeline(3), end: LSN(200))),
+        (path(4, at: 301), .ahead(of: LSN(300))),
+        (path(2, at: 150), .otherTimeline(Timeline(2))),
+        (path(5, at: 150), .laterTimeline(Timeline(5))),
+        (path(3, at: 150, after: [1: 90]), .otherSwitchpoint(Timeline(3), ancestor: Timeline(1))),
+        (path(4, at: 250, after: [1: 100, 3: 210]), .otherSwitchpoint(Timeline(4), ancestor: Timeline(3))),
+        (path(5, at: 250, after: [1: 90]), .otherSwitchpoint(Timeline(5), ancestor: Timeline(1))),
+        (path(4, at: 250, after: [1: 100]), .otherAncestors(Timeline(4))),
+    ]
+
+    @Test(arguments: rows.indices) func `the result says which condition fails`(_ index: Int) {
+        let row = Self.rows[index]
+        #expect(Divergence(of: row.data, from: WALPath(Self.server)) == row.result)
     }
 
-    @Test func `data beyond the end of its timeline has diverged`() {
-        #expect(compare(1, at: 101) == .beyond(Timeline(1), end: LSN(100)))
-        #expect(compare(3, at: 201) == .beyond(Timeline(3), end: LSN(200)))
+    @Test func `the position in the leader's answer may be old, and does not count`() {
+        #expect(Divergence(of: Self.path(4, at: 400), fromLeader: Self.server) == nil)
+        #expect(Divergence(of: Self.path(3, at: 400), fromLeader: Self.server) == .beyond(Timeline(3), end: LSN(200)))
     }
 
-    @Test(arguments: [2, 5] as [UInt32]) func `so has data on a timeline that the history omits`(timeline: UInt32) {
-        #expect(compare(timeline, at: 150) == .otherTimeline(Timeline(timeline)))
+    @Test func `the history file of another timeline does not count`() {
+        let data = WALPath(timeline: Timeline(3), position: LSN(150), history: Self.history([1: 90], of: 2))
+        #expect(Divergence(of: data, from: WALPath(Self.server)) == nil)
     }
 
-    @Test func `a timeline with the same number is another one if it began elsewhere`() {
-        #expect(compare(3, at: 150, own: [(1, 100)]) == nil)
-        #expect(compare(3, at: 150, own: [(1, 90)]) == .otherHistory(Timeline(3)))
-        #expect(compare(4, at: 250, own: [(1, 100), (3, 210)]) == .otherHistory(Timeline(4)))
+    @Test func `a history that begins with the data's timeline is no proof against the data`() {
+        let data = Self.path(3, at: 150, after: [1: 100])
+        #expect(Divergence(of: data, from: Self.path(4, at: 300, after: [3: 200])) == nil)
     }
 }

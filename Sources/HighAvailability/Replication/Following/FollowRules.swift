@@ -94,33 +94,31 @@ enum FollowRules {
         if let verdict = ForkRules.stop(world, facts) { return verdict }
         guard let theirs = world.leaderTimeline else { return nil }
         let isStuck = world.server.receiving.notStreamingSince.map { world.now - $0 >= divergencePatience } == true
-        if let divergence = world.divergence(of: sample) {
-            let isCertain =
-                switch divergence {
-                case .beyond(_, let end): isStuck && world.server.receiving.proof.shows(sample, beyond: end)
-                case .otherTimeline, .otherHistory: sample.timeline <= theirs || isLeaderAhead(world, leader.name)
-                }
-            if isCertain { return stop(divergence, leader, facts) }
+        func isCertain(_ divergence: Divergence) -> Bool {
+            switch divergence {
+            case .beyond(_, let end): isStuck && world.server.receiving.proof.shows(sample, beyond: end)
+            case .ahead: isStuck && sample.timeline == theirs && !isContradictedByUpstream(leader, world)
+            case .laterTimeline, .otherTimeline, .otherSwitchpoint, .otherAncestors:
+                sample.timeline <= theirs || isLeaderAhead(world, leader.name)
+            }
         }
-        // A standby never has more WAL than the primary that it follows had a moment later.
-        if isStuck, sample.timeline == theirs, let position = laterPosition(of: leader, than: sample, world),
-            let replayed = sample.replayLSN, replayed > position, !isContradictedByUpstream(leader, world)
-        {
-            return Verdict(
-                "follow.diverged", .warning, "this member's WAL goes beyond the leader's: stopping to rejoin",
-                facts + [Fact("leader_position", position)], .stopDiverged(leader.fence))
-        }
+        let found = [world.divergence(of: sample), divergence(of: sample, fromReportOf: leader, world)]
+        if let divergence = found.compactMap(\.self).first(where: isCertain) { return stop(divergence, leader, facts) }
         return world.later(world.server.receiving.notStreamingSince.map { $0 + divergencePatience })
     }
 
-    /// The leader's position on the timeline of this sample, reported after the sample and after streaming has ended.
-    private static func laterPosition(of leader: ClusterView.Leader, than sample: PostgresSample, _ world: World)
-        -> LSN?
-    {
+    /// A standby never has more WAL than the primary that it follows had a moment later. So it is compared with what the leader's
+    /// agent has reported after the sample and after streaming has ended. A report has no history, and counts only on the same timeline.
+    private static func divergence(
+        of sample: PostgresSample, fromReportOf leader: ClusterView.Leader, _ world: World
+    ) -> Divergence? {
         guard isLeaderAhead(world, leader.name), let since = world.server.receiving.notStreamingSince,
-            let peer = world.peers.answer(of: leader.name, since: max(since, sample.takenAt))
+            let peer = world.peers.answer(of: leader.name, since: max(since, sample.takenAt)),
+            peer.timeline == sample.timeline, let position = peer.position, let replayed = sample.replayLSN
         else { return nil }
-        return peer.timeline == sample.timeline ? peer.position : nil
+        return Divergence(
+            of: WALPath(timeline: sample.timeline, position: replayed),
+            from: WALPath(timeline: sample.timeline, position: position))
     }
 
     private static func stop(_ divergence: Divergence, _ leader: ClusterView.Leader, _ facts: [Fact]) -> Verdict {

@@ -40,49 +40,35 @@ struct LeaderHistory: Hashable, Sendable {
     }
 }
 
-/// Why data cannot follow a server as it is.
-enum Divergence: Hashable, Sendable {
-    /// The server's timeline does not descend from the data's.
-    case otherTimeline(Timeline)
-    /// The two history files disagree on where a timeline ended.
-    case otherHistory(Timeline)
-    /// The data goes beyond the position at which the server's history leaves its timeline.
-    case beyond(Timeline, end: LSN)
-
-    /// Compares data with a server's history. Nil if the data is an earlier state of the server's, or is on its timeline.
-    ///
-    /// - Parameters:
-    ///   - position: how far the data has got on its timeline.
-    ///   - history: the data's own history file, if it has been read.
-    init?(timeline: Timeline, position: LSN, history: TimelineHistory? = nil, from server: UpstreamFacts) {
-        let rows = server.history.rows
-        func contradicts(_ own: TimelineHistory.Row) -> Bool {
-            rows.contains { $0.timeline == own.timeline && $0.switchLSN != own.switchLSN }
-        }
-        if let history, history.currentTimeline == timeline, timeline <= server.timeline,
-            history.rows.contains(where: contradicts)
-        {
-            self = .otherHistory(timeline)
-        } else if timeline == server.timeline {
-            return nil
-        } else if let end = rows.last(where: { $0.timeline == timeline })?.switchLSN {
-            guard position > end else { return nil }
-            self = .beyond(timeline, end: end)
-        } else {
-            self = .otherTimeline(timeline)
-        }
+extension Divergence {
+    /// Compares data with the answer in ``LeaderHistory``. That answer is kept while the leader writes more, so the position in it
+    /// does not count.
+    init?(of data: WALPath, fromLeader server: UpstreamFacts) {
+        var leader = WALPath(server)
+        leader.position = LSN(.max)
+        guard let divergence = Divergence(of: data, from: leader) else { return nil }
+        if case .otherAncestors = divergence { return nil }
+        self = divergence
     }
 
+    /// For the log, if the server is the leader's.
     var text: String {
         switch self {
-        case .otherTimeline(let timeline): "this member's timeline \(timeline) is not in the leader's history"
-        case .otherHistory(let timeline): "the history of this member's timeline \(timeline) differs from the leader's"
+        case .laterTimeline(let timeline), .otherTimeline(let timeline):
+            "this member's timeline \(timeline) is not in the leader's history"
+        case .otherSwitchpoint(let timeline, _), .otherAncestors(let timeline):
+            "the history of this member's timeline \(timeline) differs from the leader's"
         case .beyond(let timeline, _): "this member's WAL goes beyond the end of timeline \(timeline)"
+        case .ahead: "this member's WAL goes beyond the leader's"
         }
     }
 
     var facts: [Fact] {
-        if case .beyond(_, let end) = self { [Fact("timeline_end", end)] } else { [] }
+        switch self {
+        case .beyond(_, let end): [Fact("timeline_end", end)]
+        case .ahead(let position): [Fact("leader_position", position)]
+        case .laterTimeline, .otherTimeline, .otherSwitchpoint, .otherAncestors: []
+        }
     }
 }
 
@@ -113,16 +99,15 @@ extension World {
             // A primary that has crashed may have written anything, and its recovery would write more.
             case .inProduction, .shuttingDown, .inCrashRecovery, .startingUp, .unrecognized: .last
             }
-        return leaderServer.flatMap { Divergence(timeline: timeline(of: control), position: position, from: $0) }
+        let data = WALPath(timeline: timeline(of: control), position: position)
+        return leaderServer.flatMap { Divergence(of: data, fromLeader: $0) }
     }
 
     /// The same for a standby that answers. Only replayed WAL counts: the rest is dropped when the timeline changes.
     func divergence(of sample: PostgresSample) -> Divergence? {
-        leaderServer.flatMap {
-            Divergence(
-                timeline: sample.timeline, position: sample.replayLSN ?? .zero, history: server.timelineFile.history,
-                from: $0)
-        }
+        let data = WALPath(
+            timeline: sample.timeline, position: sample.replayLSN ?? .zero, history: server.timelineFile.history)
+        return leaderServer.flatMap { Divergence(of: data, fromLeader: $0) }
     }
 
     /// The control file of a standby that runs and does not answer.

@@ -80,7 +80,7 @@ enum RewindOrCopy {
         case _ where isRewound: return start(world, "rejoin.start", facts)
         case .beyond where control.state == .shutDown: why = "the leader does not have this member's last WAL record"
         case .beyond(let timeline, _): why = "this member crashed as the primary of timeline \(timeline)"
-        case .otherTimeline, .otherHistory: break
+        case .laterTimeline, .otherTimeline, .otherSwitchpoint, .otherAncestors, .ahead: break
         }
         return diverged(world, why, facts + divergence.facts)
     }

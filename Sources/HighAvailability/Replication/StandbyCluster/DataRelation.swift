@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// How this member's data relates to a remote cluster's.
+/// How this member's data relates to a remote cluster's: what a ``Divergence`` from that cluster's server means.
 package enum DataRelation: Hashable, Sendable {
     /// It is an older state of the other's, as far as is known.
     case fits
@@ -12,48 +12,37 @@ package enum DataRelation: Hashable, Sendable {
 
     /// - Parameters:
     ///   - isMadeHere: whether a member of this cluster was promoted to our timeline.
+    ///   - position: how far our data had got before the server was asked.
     ///   - own: the history of our timeline; nil if it is not known.
     init(
         timeline: Timeline, isMadeHere: Bool = false, position: LSN, history own: TimelineHistory?,
         to theirs: UpstreamFacts
     ) {
-        let mine = own?.rows ?? []
-        func isOther(_ row: TimelineHistory.Row) -> Bool {
-            theirs.history.rows.contains { $0.timeline == row.timeline && $0.switchLSN != row.switchLSN }
-        }
-        if theirs.timeline == timeline, isMadeHere, theirs.isInRecovery == false {
+        let isPrimary = theirs.isInRecovery == false
+        let hasSameNumber = theirs.timeline == timeline
+        if hasSameNumber, isMadeHere, isPrimary {
             // Both may even have left the timeline before at the same position.
             self = .twin("both clusters have a primary on a timeline \(timeline) of their own")
             return
         }
-        if theirs.timeline == timeline, own != nil {
-            let isSame = mine.elementsEqual(theirs.history.rows) {
-                $0.timeline == $1.timeline && $0.switchLSN == $1.switchLSN
-            }
-            guard isSame else {
-                self = .twin("both clusters created a timeline \(timeline)")
-                return
-            }
-        }
-        if let row = mine.first(where: isOther) {
-            self = .diverged("its timeline \(row.timeline) ended at a different position")
-            return
-        }
+        let data = WALPath(timeline: timeline, position: position, history: own)
+        switch Divergence(of: data, from: WALPath(theirs)) {
+        case nil:
+            self = .fits
+        case .otherSwitchpoint? where hasSameNumber, .otherAncestors? where hasSameNumber:
+            self = .twin("both clusters created a timeline \(timeline)")
+        case .otherSwitchpoint(_, let ancestor)?:
+            self = .diverged("its timeline \(ancestor) ended at a different position")
+        case .otherTimeline?, .otherAncestors?:
+            self = .diverged("this member's timeline \(timeline) is not in its history")
+        case .beyond(_, let end)?:
+            self = .diverged("this member's WAL goes beyond the end of timeline \(timeline) at \(end)")
         // A standby may report an old timeline for a while, and may be behind.
-        let isPrimary = theirs.isInRecovery == false
-        if theirs.timeline < timeline {
+        case .laterTimeline?:
             self =
                 isPrimary ? .diverged("its timeline does not descend from this member's timeline \(timeline)") : .fits
-        } else if theirs.timeline == timeline {
-            self =
-                isPrimary && position > theirs.position
-                ? .diverged("this member's WAL goes beyond that server's") : .fits
-        } else if let end = theirs.history.rows.last(where: { $0.timeline == timeline })?.switchLSN {
-            self =
-                position > end
-                ? .diverged("this member's WAL goes beyond the end of timeline \(timeline) at \(end)") : .fits
-        } else {
-            self = .diverged("this member's timeline \(timeline) is not in its history")
+        case .ahead?:
+            self = isPrimary ? .diverged("this member's WAL goes beyond that server's") : .fits
         }
     }
 
