@@ -47,6 +47,12 @@ struct DataRelationTests {
             ours: [1: 500],
             theirTimeline: 3, theirs: [1: 600, 2: 800], relation: "diverged"),
         Row(
+            testDescription: "its timeline 3 has another parent", timeline: 3, position: 700, ours: [1: 500],
+            theirTimeline: 3, theirs: [1: 500, 2: 600], relation: "twin"),
+        Row(
+            testDescription: "its timeline 3 has another parent, and it has gone on", timeline: 3, position: 700,
+            ours: [1: 500], theirTimeline: 4, theirs: [1: 500, 2: 600, 3: 800], relation: "diverged"),
+        Row(
             testDescription: "ours is not in its history", timeline: 2, position: 700, ours: [1: 500], theirTimeline: 3,
             theirs: [1: 500], relation: "diverged"),
         Row(

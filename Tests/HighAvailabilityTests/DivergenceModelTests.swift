@@ -46,6 +46,13 @@ struct DivergenceModelTests {
         #expect(wrong == [])
     }
 
+    @Test func `all other data has diverged`() {
+        let wrong = exceptions { data, server in
+            server.starts(with: data) || Divergence(of: Self.path(data), from: Self.path(server)) != nil
+        }
+        #expect(wrong == [])
+    }
+
     @Test func `a server that only lags gives one of the two results that say so`() {
         let wrong = exceptions { data, server in
             guard data != server, data.starts(with: server) else { return true }

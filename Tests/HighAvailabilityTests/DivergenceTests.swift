@@ -34,6 +34,7 @@ struct DivergenceTests {
         (path(4, at: 250, after: [1: 100, 3: 210]), .otherSwitchpoint(Timeline(4), ancestor: Timeline(3))),
         (path(5, at: 250, after: [1: 90]), .otherSwitchpoint(Timeline(5), ancestor: Timeline(1))),
         (path(4, at: 250, after: [1: 100]), .otherAncestors(Timeline(4))),
+        (path(3, at: 150, after: [1: 100, 2: 120]), .otherAncestors(Timeline(3))),
     ]
 
     @Test(arguments: rows.indices) func `the result says which condition fails`(_ index: Int) {
@@ -44,6 +45,11 @@ struct DivergenceTests {
     @Test func `the position in the leader's answer may be old, and does not count`() {
         #expect(Divergence(of: Self.path(4, at: 400), fromLeader: Self.server) == nil)
         #expect(Divergence(of: Self.path(3, at: 400), fromLeader: Self.server) == .beyond(Timeline(3), end: LSN(200)))
+    }
+
+    @Test func `a timeline with the leader's number is another one if it has other ancestors`() {
+        let data = Self.path(4, at: 250, after: [1: 100])
+        #expect(Divergence(of: data, fromLeader: Self.server) == .otherAncestors(Timeline(4)))
     }
 
     @Test func `the history file of another timeline does not count`() {

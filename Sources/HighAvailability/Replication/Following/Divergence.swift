@@ -39,7 +39,7 @@ enum Divergence: Hashable, Sendable {
         } else if data.timeline > server.timeline {
             self = .laterTimeline(data.timeline)
         } else if let end = server.end(of: data.timeline) {
-            if data.timeline == server.timeline, server.hasOtherAncestors(than: data) {
+            if server.hasOtherAncestors(than: data) {
                 self = .otherAncestors(data.timeline)
             } else if data.position > end {
                 self = data.timeline == server.timeline ? .ahead(of: end) : .beyond(data.timeline, end: end)

@@ -46,9 +46,7 @@ extension Divergence {
     init?(of data: WALPath, fromLeader server: UpstreamFacts) {
         var leader = WALPath(server)
         leader.position = LSN(.max)
-        guard let divergence = Divergence(of: data, from: leader) else { return nil }
-        if case .otherAncestors = divergence { return nil }
-        self = divergence
+        self.init(of: data, from: leader)
     }
 
     /// For the log, if the server is the leader's.
