@@ -94,6 +94,44 @@ struct LineageTests {
         #expect(!lineage.isTwin(on: Timeline(2), in: cluster))
     }
 
+    /// The cluster of the example in the description of `Lineage`.
+    ///
+    /// - Parameter successors: the rows of the key `history`, as the leader that followed each timeline.
+    private static func example(
+        ledBy leader: String, in number: UInt64, on timeline: UInt32, records: [UInt32: Record],
+        successors: [UInt32: String]
+    ) -> Lineage.Cluster {
+        var view = ClusterView(revision: StoreRevision(number: 40), requestedAt: .distantPast)
+        view.leader = ClusterView.Leader(
+            name: leader, session: nil, version: EntryVersion(created: 20, number: 0), fence: term(number))
+        view.promotions.records[Timeline(2)] = made(by: "pg3", 10)
+        for (number, record) in records { view.promotions.records[Timeline(number)] = record }
+        view.history = TimelineHistory(
+            rows: successors.sorted { $0.key < $1.key }.map {
+                .init(timeline: Timeline($0.key), switchLSN: LSN(UInt64($0.key) * 100), reason: "", newLeader: $0.value)
+            })
+        return Lineage.Cluster(
+            view: view, leaderTimeline: Timeline(timeline), isLedByOther: true, isStandbyCluster: false, me: "pg1")
+    }
+
+    @Test func `a promotion by hand is a twin of the leader's only if that one has happened`() {
+        let lineage = Lineage(stored: Self.marker(.byHand))
+        let promoted = Self.example(
+            ledBy: "pg2", in: 20, on: 3, records: [3: Self.announced(by: "pg2", 20)], successors: [1: "pg3"])
+        #expect(lineage.isTwin(on: Self.timeline, in: promoted))
+        let goneOn = Self.example(
+            ledBy: "pg3", in: 30, on: 4, records: [3: Self.made(by: "pg2", 20), 4: Self.made(by: "pg3", 30)],
+            successors: [1: "pg3", 2: "pg2", 3: "pg3"])
+        #expect(lineage.isTwin(on: Self.timeline, in: goneOn))
+        let skipped = Self.example(
+            ledBy: "pg3", in: 30, on: 4, records: [3: Self.announced(by: "pg2", 20), 4: Self.made(by: "pg3", 30)],
+            successors: [1: "pg3", 2: "pg3"])
+        #expect(!lineage.isTwin(on: Self.timeline, in: skipped))
+        let leader = WALPath(timeline: Timeline(4), position: LSN(300), ancestors: skipped.view.history?.rows ?? [])
+        let data = WALPath(timeline: Self.timeline, position: LSN(250))
+        #expect(Divergence(of: data, from: leader) == .otherTimeline(Self.timeline))
+    }
+
     static let origins: [(origin: TimelineOrigin?, isMadeHere: Bool, isVerified: Bool)] = [
         (.term(term(10)), true, true), (.byHand, true, false), (.remote, false, true), (nil, true, false),
     ]

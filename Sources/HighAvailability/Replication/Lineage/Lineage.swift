@@ -4,6 +4,29 @@ package import ClusterModel
 ///
 /// PostgreSQL knows a timeline only by its number, and streams one over another that has the same. The marker names the
 /// origin of the local one. It is kept in `state_dir`, and compared with the store's records of promotions.
+///
+/// **Data is a twin if the cluster's timeline with the marker's number has another origin than the marker.** Such data does not
+/// lead, and is reinitialized. ``isTwin(on:in:)`` can decide that without reading WAL, for these reasons:
+///
+/// 1. **The marker describes the data.** It is written before a promotion, when a promotion by hand is noticed, and when a standby
+///    streams a new timeline. It is removed if the promotion does not happen, and when the data is rewound or copied.
+/// 2. **An origin creates one timeline with a given number.** So a record with the marker's origin is about our timeline.
+/// 3. **An agent records a number before it uses it, and chooses one above all records.** So a record with another origin means a
+///    promotion by hand, a change of sites, or a store that has lost records.
+/// 4. **A record only announces a promotion.** It counts while its member leads, or once the key `history` names that member at
+///    this point. If the history names another member, the cluster has skipped the number, and a rewind is enough.
+/// 5. **Numbers and terms rise together along a history.** So if a higher number up to the leader's belongs to an earlier term than
+///    ours, our promotion was made without knowledge of it. This holds even if the record of our own number is lost.
+///
+/// Without a marker or a record nothing is proved, and ``Divergence`` has only the history files. A timeline that was created by hand
+/// therefore waits for the leader's record (``mayBeTwin(on:in:)``). The check has two limits. With a record and no history, it
+/// assumes a twin, which may cost a needless copy. If a leader fails before it has written the history, its row has no name, and
+/// only a twin that was created by hand is recognized.
+///
+/// For example, pg3 leads on timeline 2. pg1 is cut off, and somebody promotes it: its marker says "timeline 3, by hand". pg3 fails,
+/// and pg2 is elected, records timeline 3, and is promoted at the same position. The two history files are equal. pg1 finds a record
+/// with another origin whose member leads, so its data is a twin. It still is when pg3 leads again on timeline 4, because the history
+/// names pg2 after timeline 2. Had pg2 failed before its promotion, the history would name pg3 there, and pg1 would be rewound.
 package struct Lineage: Hashable, Sendable {
     /// What a member knows of the cluster with which it compares its data.
     struct Cluster {
@@ -141,32 +164,34 @@ package struct Lineage: Hashable, Sendable {
     // MARK: - Timelines with the same number
 
     /// Whether another promotion created a timeline with the same number as ours. Then our data looks right, but is
-    /// not.
-    ///
-    /// An announced promotion is not yet one: it counts once the history names its member, or while that member
-    /// leads.
+    /// not. The reasons are those in the description of ``Lineage``.
     func isTwin(on timeline: Timeline, in cluster: Cluster) -> Bool {
+        // Reason 1: the marker is about this timeline or an ancestor, and not about a promotion that is yet to happen.
         guard let marker, let origin, marker.timeline <= timeline else { return false }
         let view = cluster.view
         if let theirs = cluster.leaderTimeline {
-            // Each timeline of the leader's line was created in a later term than the one before it.
+            // Reason 5: each timeline of the leader's line was created in a later term than the one before it.
             let isBeside = view.promotions.records.contains { number, record in
                 number > marker.timeline && number <= theirs && record.origin != .remote && record.fence < origin.fence
             }
             if isBeside { return true }
         }
+        // Patroni writes no records, and old ones are removed. Then only the history can show another promotion.
         guard let record = view.promotions.records[marker.timeline] else { return isPassedBy(timeline, in: cluster) }
+        // Reason 2.
         if record.origin == origin { return false }
-        // The remote cluster may not have used the number yet. Then a rewind is enough.
+        // Reason 3: another origin claims the number. The remote cluster may not have used it yet. Then a rewind is enough.
         if origin == .byHand, record.origin == .remote, !record.isMade { return false }
         if record.origin == .remote || origin == .remote {
             // The change of sites may be taken back before any data was copied. Then the first leader's data counts.
             return cluster.isStandbyCluster || cluster.isLedByOther
         }
+        // Reason 4: the member that has announced the promotion leads.
         if record.fence == view.leader?.fence { return true }
         // After a handover the record has the number of the term before.
         let isNewest = marker.timeline == view.promotions.records.keys.max()
         if isNewest, !record.isMade, record.leader == view.leader?.name { return true }
+        // Reason 4: its term has ended, and only the history can show that the promotion did not happen.
         guard let row = view.history?.rows.last(where: { $0.timeline < marker.timeline }) else { return true }
         return row.newLeader == record.leader || isPassedBy(timeline, in: cluster)
     }
