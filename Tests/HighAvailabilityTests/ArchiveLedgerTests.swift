@@ -90,6 +90,20 @@ struct ArchiveLedgerTests {
     private let second = Leader.name(2, 11)
     private let placeholder = "00000002.history"
 
+    /// The example in the description of `ArchiveLedger`.
+    @Test func `a received segment holds the position back until the command has succeeded for it`() throws {
+        var leader = try Leader(published: 9, canReadBack: false)
+        leader.data.files[first] = .done
+        leader.data.end = LSN(11 << 24 + 100)
+        leader.survey()
+        #expect(leader.data.files[inherited] == .done)
+        #expect([Leader.name(1, 8), inherited, first].map(leader.isArchived) == [true, false, true])
+        #expect(leader.machine.world.archiveLedger.progress?.position == LSN(9 << 24))
+        try leader.expect(.offer([inherited], past: []), .tried(archived: [inherited], failed: nil))
+        #expect(leader.survey() == nil && leader.isArchived(inherited))
+        #expect(leader.machine.world.archiveLedger.progress?.position == LSN(11 << 24))
+    }
+
     @Test func `an inherited segment that reads back equal still goes to the archiver`() throws {
         var leader = try Leader(published: 9)
         try leader.expect(.readBack(inherited), .done)

@@ -4,6 +4,37 @@ package import ClusterModel
 ///
 /// The proof is the success of `archive_command` on some member. A status file alone is none, except for the segments that a
 /// primary has written itself. Nor is a read-back, because the command may have several destinations.
+///
+/// **A file counts as archived only with such a proof, or by one of the exceptions below.** The steps of ``note(_:_:)`` keep that
+/// true in this order:
+///
+/// 1. **Proofs are cut to the data's history** before any is added. After a fork, a position stands for another file.
+/// 2. **Files that have vanished from the queue are noted.** Step 6 would take their absence for success.
+/// 3. **A file that has gone from `ready` to `done` is proved**, if an archiver ran at both surveys and the agent has not touched the
+///    file. Steps 2 and 3 need the queue of the previous survey, which step 6 replaces.
+/// 4. **Refused files are given up** if an exception applies. Step 3 has just shown which of them fail alone.
+/// 5. **The cluster's progress is read from the store**, and cut as in step 1. A leader keeps its own, which is newer.
+/// 6. **A primary proves the complete segments of its own timeline**, and those that have left its queue. PostgreSQL marks or
+///    removes them only after a success. Left out is all that waits, that the agent has moved or copied, that step 2 has noted,
+///    or that is a gap in the leader's progress of step 5.
+/// 7. **The proofs of all members are united**, each cut as in step 1. A union creates no proof.
+/// 8. **The leader moves its position** to the first segment that it has and step 7 has not proved. That proves nothing: a segment
+///    that it passes without a proof is a gap, which the members that have it copy and archive.
+/// 9. **Attempts for finished files are forgotten.** This is last, because all other steps read them or finish files.
+///
+/// These files count as archived without a proof:
+///
+/// - A refused placeholder or abandoned segment. No recovery needs this member's version.
+/// - A file that the command refuses while others succeed, and that reads back equal. Its copy is first kept for an hour, if there
+///   is room.
+/// - What a predecessor without a record of its progress has left: the WAL before the first segment that may still be open, and the
+///   files that it must have finished (``beginProgress(_:)`` and ``noteReached(_:)``).
+///
+/// A proof names its timeline only by number, so it does not tell a twin's segments from the cluster's.
+///
+/// For example, pg2 is promoted in segment 10, and its predecessor has published proofs up to segment 8. pg2 has received segment 9,
+/// so its status is `done`. Step 6 begins at segment 10 and does not prove it. pg2's archiver finishes segment 10, which is proved,
+/// but the position stays at 9. pg2 offers segment 9 to its archiver, and after that success the position moves to 11.
 package struct ArchiveLedger: Hashable, Sendable {
     package private(set) var survey: WALSurvey?
     /// The cluster's progress, with all proofs that this member has heard of; nil if no leader keeps track of it.
@@ -70,7 +101,7 @@ package struct ArchiveLedger: Hashable, Sendable {
 
     // MARK: - Surveys
 
-    /// Takes up a new survey, and what the store says. The later steps use the results of the earlier ones.
+    /// Takes up a new survey, and what the store says. The description of ``ArchiveLedger`` explains the order of the steps.
     mutating func note(_ new: WALSurvey, _ world: World) {
         let before = survey
         survey = new
