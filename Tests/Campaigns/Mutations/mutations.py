@@ -80,6 +80,7 @@ STEPDOWN = "HighAvailability/Leadership/Election/StepDown.swift"
 STEPDOWN_VOTES = "        guard sync.quorum > 0, let voters = terms.voters else { return nil }\n"
 STEPDOWN_ANSWER = "    func answer(_ world: World) -> Answer {\n"
 STANDSTILL = "HighAvailability/PostgreSQL/Server/Standstill.swift"
+DIVERGENCE = "HighAvailability/Replication/Following/Divergence.swift"
 LEADERHISTORY = "HighAvailability/Replication/Following/LeaderHistory.swift"
 STARTTIMEOUT = "HighAvailability/PostgreSQL/Server/PrimaryStartTimeout.swift"
 SERVER = "HighAvailability/PostgreSQL/Server/Samples.swift"
@@ -170,9 +171,17 @@ MUTATIONS = [
      "            if @, name != world.me { return .wait(\"race.holdBack\", \"\") }\n            guard name != world.me, !world.peers",
      "the lead is kept free for a candidate that never takes it",
      Found("schedules --only 'named candidate is lost'", by="takes writes: not within", at=0)),
-    ("orphan-unseen", LEADERHISTORY,
-     "        } else if timeline == server.timeline {",
-     "        } else if timeline == server.timeline || @ && !rows.contains(where: { $0.timeline == timeline }) {",
+    ("beyond-unseen", DIVERGENCE,
+     "} else if data.position > end {", "} else if data.position > end, !@ || data.timeline == server.timeline {",
+     "data beyond the end of its timeline passes for an earlier state of the server's",
+     Found("--faults killHost rewindImpossible heldReplication killAgent", by="not healthy within", at=52)),
+    ("same-ancestors-differ", DIVERGENCE,
+     "&& own != data.ancestors.map(\\.timeline)", "&& (@ || own != data.ancestors.map(\\.timeline))",
+     "a standby that has read its history file is rewound, although the server has the same ancestors",
+     Found(by="although its data is sound", at=1)),
+    ("orphan-unseen", DIVERGENCE,
+     "            self = .otherTimeline(data.timeline)",
+     "            if @ { return nil }\n            self = .otherTimeline(data.timeline)",
      "a timeline that is not in the leader's history is not seen to be",
      Found("schedules --only 'before a standby has its timeline'", by="with the abandoned timeline rejoins", at=0)),
     ("old-upstream", FOLLOW,
@@ -868,9 +877,9 @@ MUTATIONS = [
      "a member is copied again although it could be rewound",
      Found("schedules --only 'the same query crashes'", by="is copied again, which no fault justifies", at=0)),
     ("store-says-history", LEADERHISTORY,
-     "        return leaderServer.flatMap { Divergence(timeline: timeline(of: control),",
+     "        let data = WALPath(timeline: timeline(of: control),",
      "        if @, let end = end(of: timeline(of: control)), position > end { return .beyond(timeline(of: control), end: end) }\n"
-     "        return leaderServer.flatMap { Divergence(timeline: timeline(of: control),",
+     "        let data = WALPath(timeline: timeline(of: control),",
      "stopped data is judged by the store's history instead of the leader's",
      Found("schedules --only 'another leader'", by="although its data is sound", at=0)),
     ("successor-without-login", [STEPDOWN, "HighAvailability/PostgreSQL/Health/LoginProof.swift"],
