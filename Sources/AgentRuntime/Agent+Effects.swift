@@ -86,9 +86,9 @@ extension Agent {
             shared.answer(id, answer)
         case .probeDuplicate(let url):
             let peers = self.peers
-            let own = machine.identity.instance
+            let own = machine.identity
             Task {
-                let isAlive = await peers.isAlive(apiURL: url, besides: own, within: .seconds(3))
+                let isAlive = await peers.isAlive(apiURL: url, namesakeOf: own, within: .seconds(3))
                 yield(.duplicateProbed(isAlive: isAlive))
             }
         case .exit(let code, let text):

@@ -116,8 +116,13 @@ extension World {
         }
         // A candidate may need members that have no key, because they cannot reach the store.
         var others = others(in: listsToCanvass + listsWithoutUs)
-        if let holder = memory.unfenced?.leader, let url = holder.apiURL, presentName(of: holder.name) == holder.name {
+        if let holder = memory.unfenced?.leader, let url = holder.apiURL {
             others.append(PeerAddress(name: holder.name, apiURL: url))
+        }
+        if isUnfencedAddressTaken {
+            others += memory.members.roster.entries.compactMap { entry in
+                entry.apiURL.map { PeerAddress(name: entry.name, apiURL: $0) }
+            }
         }
         var names = Set(known.map(\.name) + [me])
         return (known + others.filter { names.insert($0.name).inserted }).sorted { $0.name < $1.name }

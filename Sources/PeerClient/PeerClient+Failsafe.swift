@@ -1,5 +1,6 @@
 import AsyncHTTPClient
 package import ClusterModel
+import HighAvailability
 import NIOCore
 import NIOHTTP1
 import NetworkClients
@@ -13,12 +14,26 @@ package struct FailsafeReply: Hashable, Sendable {
     package var position: LSN?
     /// The duration of the grant, from Matriarch's own header; nil from other agents, which grant their `ttl`.
     package var lasts: Duration?
+    /// The member and the cluster that Matriarch's own headers name, as they are encoded there.
+    private var name: String?
+    private var scope: String?
 
-    package init(status: Int, body: String, position: LSN? = nil, lasts: Duration? = nil) {
+    package init(
+        status: Int, body: String, position: LSN? = nil, lasts: Duration? = nil, name: String? = nil,
+        scope: String? = nil
+    ) {
         self.status = status
         self.body = body
         self.position = position
         self.lasts = lasts
+        self.name = name
+        self.scope = scope
+    }
+
+    /// Why the answer is not from this member of this cluster; nil if nothing says so.
+    package func mismatch(withName wanted: String, scope ours: String) -> String? {
+        Responder(name: name, scope: scope)
+            .mismatch(withName: Responder.headerValue(wanted), scope: Responder.headerValue(ours))
     }
 }
 
@@ -42,7 +57,9 @@ extension PeerClient {
                         status: answer.status, body: String(decoding: answer.body, as: UTF8.self),
                         position: answer.headers.first(name: "lsn").flatMap { LSN(stored: .string($0)) },
                         lasts: answer.headers.first(name: Self.grantHeader)
-                            .flatMap { Decimal.number($0, as: Int64.self) }.map { .milliseconds($0).believable }))
+                            .flatMap { Decimal.number($0, as: Int64.self) }.map { .milliseconds($0).believable },
+                        name: answer.headers.first(name: Responder.nameHeader),
+                        scope: answer.headers.first(name: Responder.scopeHeader)))
             } catch {
                 if case .unreachable = error, attempt == 0, SystemClock.now() < deadline { continue }
                 return .failure(error)

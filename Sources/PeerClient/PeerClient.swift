@@ -1,6 +1,6 @@
 import AsyncHTTPClient
 package import ClusterModel
-import HighAvailability
+package import HighAvailability
 package import Logging
 import NIOCore
 import NIOHTTP1
@@ -74,13 +74,14 @@ package final class PeerClient: Sendable {
 
     /// Whether something answers HTTP at this address.
     ///
-    /// Any answer counts, except that of the agent instance `own`, which is the caller itself.
-    package func isAlive(apiURL: String, besides own: String = "", within: Duration) async -> Bool {
+    /// - Parameter own: the caller's identity, if it looks for another agent with its name. Then its own answer does not count,
+    ///   nor does one that names another member or another cluster.
+    package func isAlive(apiURL: String, namesakeOf own: MemberIdentity? = nil, within: Duration) async -> Bool {
         do throws(PeerError) {
             let url = try PeerURL(apiURL)
             let answer = try await execute(request("GET", url.with(path: "/patroni")), within: within)
-            guard !own.isEmpty, let document = try? JSONValue.parse(answer.body) else { return true }
-            return document[Member.ownField]?["instance"]?.string != own
+            guard let own, let document = try? JSONValue.parse(answer.body) else { return true }
+            return NameCheck.mayBeNamesake(document, of: own)
         } catch {
             return false
         }

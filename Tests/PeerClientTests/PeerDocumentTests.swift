@@ -15,6 +15,14 @@ import Testing
         #expect(try read(#"{"patroni":\#(patroni)}"#).otherName == other)
     }
 
+    @Test func aGrantCountsOnlyForTheMemberThatItNames() {
+        let named = FailsafeReply(status: 200, body: "Accepted", name: "db%201", scope: "demo")
+        #expect(named.mismatch(withName: "db 1", scope: "demo") == nil)
+        #expect(named.mismatch(withName: "db 2", scope: "demo") != nil)
+        #expect(named.mismatch(withName: "db 1", scope: "other") != nil)
+        #expect(FailsafeReply(status: 200, body: "Accepted").mismatch(withName: "db 1", scope: "demo") == nil)
+    }
+
     @Test func aPatroniPrimary() throws {
         let status = try read(
             """

@@ -39,18 +39,6 @@ extension HAMachine {
 }
 
 extension World {
-    /// The name that a member of the past has now: the one at its address.
-    func presentName(of name: String) -> String {
-        let recorded = memory.unfenced.flatMap { $0.name == name ? $0.leader.apiURL : nil }
-        guard view?.member(name) == nil,
-            let url = recorded ?? memory.lastLedView?.member(name)?.apiURL ?? memory.members.promotedAddresses[name]
-        else { return name }
-        // The roster tells a rename from a known member that has moved to this address.
-        let members = view?.members ?? []
-        if memory.members.roster.missing(among: members).contains(where: { $0.name == name }) { return name }
-        return identity.apiURL == url ? me : members.first { $0.apiURL == url }?.name ?? name
-    }
-
     /// The leader key, if our session owns it under another name.
     var formerLeader: ClusterView.Leader? {
         guard let leader = view?.leader, leader.name != me, let facts = store.facts, leader.session == facts.id else {

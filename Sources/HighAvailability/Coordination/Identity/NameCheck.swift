@@ -1,3 +1,5 @@
+package import ClusterModel
+
 /// Whether another member runs under our name: its address in the store is asked once, before anything is done.
 package struct NameCheck: Hashable, Sendable {
     private(set) var isRunning = false
@@ -5,6 +7,12 @@ package struct NameCheck: Hashable, Sendable {
     private(set) var isTaken = false
 
     package init() {}
+
+    /// Whether the status document from that address may be that of another agent with our name. One that names nobody may be.
+    package static func mayBeNamesake(_ document: JSONValue, of own: MemberIdentity) -> Bool {
+        if document[Member.ownField]?["instance"]?.string == own.instance, !own.instance.isEmpty { return false }
+        return Responder(document: document).mismatch(withName: own.name, scope: own.scope) == nil
+    }
 
     mutating func begin() {
         isRunning = true

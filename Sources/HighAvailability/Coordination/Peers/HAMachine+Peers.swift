@@ -3,11 +3,7 @@ import ClusterModel
 /// What the other members report, and when they are asked.
 extension HAMachine {
     mutating func handle(_ status: PeerStatus) {
-        // What another member says of itself is no vote of this one, and no proof that its server accepts no writes.
-        // Another cluster's data at its address does show that it has gone.
-        if let other = status.otherName, !world.isForeign(status) {
-            return notePeerSilent(status.name, "the member \(JSONValue.string(other).excerpt) responds at its address")
-        }
+        if let why = world.mismatch(in: status) { return noteOccupant(status, why) }
         if let known = world.peers[status.name] {
             if known.askedAt > status.askedAt { return world.peers.heardLate(status) }
             if known.state != status.state || known.role != status.role || known.tags != status.tags {
@@ -46,10 +42,20 @@ extension HAMachine {
         }
     }
 
+    /// Another agent answers at a member's address. Its status is no vote of that member, and its heartbeats are no sign of life.
+    private mutating func noteOccupant(_ status: PeerStatus, _ why: String) {
+        // The member has answered since, from another address.
+        if let known = world.peers[status.name], known.askedAt > status.askedAt { return }
+        connectionEnded(status.name)
+        notePeerSilent(status.name, why)
+        world.peers.noteOccupant(status)
+    }
+
     mutating func notePeerSilent(_ name: String, _ why: String) {
+        let wasWritable = world.isOccupantWritable(at: name)
         let isNews = world.peers.missed(name, why, at: world.now)
         // It was there until now.
-        if isNews { world.memory.heardUnfenced(name, at: world.now) }
+        if isNews || wasWritable { world.memory.heardUnfenced(name, at: world.now) }
         lookAtStandbys()
         world.grants.fellSilent(name, at: world.now)
         if isNews, world.view?.leader?.name == name { leaderStoppedAnswering("\(name) does not respond: \(why)") }
@@ -64,15 +70,16 @@ extension HAMachine {
     /// Keeps one connection to each member of the view.
     mutating func keepPeers() -> Instant? {
         guard let view = world.view else { return nil }
-        // The members change with the view only.
-        if world.peers.isNews(viewedAt: view.requestedAt) { watch(world.peerAddresses) }
+        // The members change with the view only, unless an unfenced leader is waited for.
+        if world.peers.isNews(viewedAt: view.requestedAt) || world.isUnfencedAddressTaken { watch(world.peerAddresses) }
         let deadlines = [keepLeaderAsked(), keepMissedPeersAsked()]
         return world.earliest(deadlines)
     }
 
     /// A member that has missed one question would count as unreachable until it has news, although its heartbeats arrive.
+    /// And a Patroni does not report that it is back at its address.
     private mutating func keepMissedPeersAsked() -> Instant? {
-        let missed = world.peers.missedWithHeartbeats
+        let missed = world.peers.worthAskingAgain
         guard let since = missed.values.min() else { return nil }
         let due = max(since, world.peers.askedAgainAt) + .seconds(5)
         guard world.now >= due else { return due }

@@ -9,6 +9,8 @@ package struct PeerTable: Hashable, Sendable {
     private var unreachable: [String: Instant] = [:]
     /// Why the last attempt to reach each of them failed.
     private(set) var failures: [String: String] = [:]
+    /// What another agent has last said at the address of a member, for as long as it answers there.
+    private(set) var occupants: [String: PeerStatus] = [:]
     /// Since when the heartbeat of a member has been late, or its connection gone.
     private(set) var late: [String: Instant] = [:]
     /// The members whose connection has ended, and is not open again. They may answer a request, but send no heartbeats.
@@ -19,7 +21,7 @@ package struct PeerTable: Hashable, Sendable {
     private var viewedAt: Instant?
     /// When a leader that this member does not stream from was last asked for its position.
     private(set) var leaderAskedAt: Instant = .distantPast
-    /// When the members of ``missedWithHeartbeats`` were last asked.
+    /// When the members of ``worthAskingAgain`` were last asked.
     private(set) var askedAgainAt: Instant = .distantPast
 
     package init() {}
@@ -51,6 +53,7 @@ package struct PeerTable: Hashable, Sendable {
         known[status.name] = status
         unreachable[status.name] = nil
         failures[status.name] = nil
+        occupants[status.name] = nil
         late[status.name] = nil
         if status.isUnasked { disconnected.remove(status.name) }
     }
@@ -81,9 +84,12 @@ package struct PeerTable: Hashable, Sendable {
     /// The members of which no heartbeat shows that they can be reached.
     var unheard: Set<String> { disconnected.union(late.keys) }
 
-    /// When each member whose heartbeats arrive has failed to answer.
-    var missedWithHeartbeats: [String: Instant] {
-        unreachable.filter { isWatched($0.key) && late[$0.key] == nil && !disconnected.contains($0.key) }
+    /// When each member has failed to answer, if its heartbeats arrive or another agent has its address.
+    var worthAskingAgain: [String: Instant] {
+        unreachable.filter { name, _ in
+            let hasHeartbeats = late[name] == nil && !disconnected.contains(name)
+            return isWatched(name) && (hasHeartbeats || occupants[name] != nil)
+        }
     }
 
     mutating func askedAgain(at now: Instant) {
@@ -100,8 +106,22 @@ package struct PeerTable: Hashable, Sendable {
     /// Notes that a member does not answer. Returns whether that is news.
     mutating func missed(_ name: String, _ why: String? = nil, at now: Instant) -> Bool {
         failures[name] = why
+        occupants[name] = nil
         defer { unreachable[name] = now }
         return unreachable[name] == nil
+    }
+
+    /// Keeps the status of another agent, after its answer was counted as ``missed(_:_:at:)``.
+    mutating func noteOccupant(_ status: PeerStatus) {
+        occupants[status.name] = status
+    }
+
+    /// A member that did not answer may be back. Nothing is known of it until the next question has ended.
+    mutating func forgetIfUnreachable(_ name: String) {
+        guard unreachable.removeValue(forKey: name) != nil else { return }
+        failures[name] = nil
+        known[name] = nil
+        measured[name] = nil
     }
 
     /// Whether the members may have changed since this was last asked: they do so only with the view.
@@ -113,12 +133,18 @@ package struct PeerTable: Hashable, Sendable {
     /// Replaces the members to keep a connection to, and forgets the others. Returns whether there was a change.
     mutating func watch(_ wanted: [PeerAddress]) -> Bool {
         guard wanted != watched else { return false }
+        // A member has not been asked at its new address.
+        for peer in wanted where isWatched(peer.name) && !watched.contains(peer) {
+            forgetIfUnreachable(peer.name)
+            occupants[peer.name] = nil
+        }
         watched = wanted
         let names = Set(wanted.map(\.name))
         known = known.filter { names.contains($0.key) }
         measured = measured.filter { names.contains($0.key) }
         unreachable = unreachable.filter { names.contains($0.key) }
         failures = failures.filter { names.contains($0.key) }
+        occupants = occupants.filter { names.contains($0.key) }
         late = late.filter { names.contains($0.key) }
         disconnected.formIntersection(names)
         return true

@@ -44,7 +44,7 @@ extension HAMachine {
         return nil
     }
 
-    /// Our name is in the store with another session. The key is removed unless another member answers at its address.
+    /// Our name is in the store with another session. The key is removed unless an agent with that name answers at its address.
     private mutating func replace(_ existing: Member, _ view: ClusterView) -> Instant? {
         // Even if it is our own address: a copied configuration may name it.
         if !world.publication.nameCheck.isDone, let url = existing.apiURL {

@@ -7,8 +7,6 @@ struct RosterMemory: Hashable, Sendable {
     /// When each member's key was last in the store.
     private(set) var lastSeen: [String: WallTime] = [:]
     private var present: [String] = []
-    /// The last address of each member that the store records as promoted. The roster forgets a name after a rename.
-    private(set) var promotedAddresses: [String: String] = [:]
     /// How many removals this agent has committed. ZooKeeper does not notify about the key `status`, so the other members
     /// read the store when this number changes.
     private(set) var removals: Int64 = 0
@@ -20,11 +18,6 @@ struct RosterMemory: Hashable, Sendable {
         // A key counts as present until the first view without it, because a healthy cluster is seldom read.
         for name in present + names { lastSeen[name] = now }
         present = names
-        let promoted = Set(view.promotions.records.values.map(\.leader))
-        promotedAddresses = promoted.reduce(into: [:]) { addresses, name in
-            addresses[name] =
-                view.member(name)?.apiURL ?? roster.entries.first { $0.name == name }?.apiURL ?? promotedAddresses[name]
-        }
     }
 
     mutating func noteRemoval() {

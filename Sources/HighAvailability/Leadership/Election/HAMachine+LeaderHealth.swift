@@ -90,6 +90,7 @@ extension HAMachine {
     }
 
     mutating func heartbeatPunctual(_ name: String) {
+        guard world.peers.occupants[name] == nil else { return }
         world.peers.notePunctual(name)
         if let leader = world.view?.leader, leader.name == name { heard(leader) }
     }

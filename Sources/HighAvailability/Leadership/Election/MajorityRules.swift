@@ -53,9 +53,10 @@ enum MajorityRules {
             + "run `matriarch failover --candidate \(candidate) --others-are-down`"
     }
 
-    /// The other listed members that answer, and report neither a grant nor a primary.
+    /// The other listed members that answer, and report neither a grant nor a primary. The list may have outdated addresses.
     private static func freeMembers(_ world: World, _ lists: [FailsafeList]) -> [PeerAddress] {
-        world.others(in: lists).filter { member in
+        let listed = Set(world.others(in: lists).map(\.name))
+        return world.peerAddresses.filter { listed.contains($0.name) }.filter { member in
             guard let peer = world.peers[member.name], !world.peers.isUnreachable(member.name) else { return false }
             return peer.grantedTo == nil && (peer.isInRecovery != false || peer.acceptsNoWrites)
         }

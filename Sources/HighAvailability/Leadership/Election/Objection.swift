@@ -142,6 +142,14 @@ package enum Objection: Hashable, Comparable, Sendable {
                 [Fact("leader", awaited?.leader), Fact("standbys", awaited?.standbys.sorted() ?? [])])
         case .lacksCommits: return AcknowledgedRules.refusal(world) ?? stays("race.lacksCommits")
         case .unfencedHolder(let holder):
+            if let doubt = world.doubtAfterRename {
+                return Verdict(
+                    "race.unfencedHolder", .warning,
+                    "\(holder) lost the leader key during a pause, and another member has its address now. It may have been renamed, or it "
+                        + "may still accept writes: \(doubt). Waiting until all members respond and no primary runs. If you know that none "
+                        + "runs, run `matriarch failover --candidate` with the member that has the latest data",
+                    [Fact("holder", holder), Fact("doubt", doubt)])
+            }
             return Verdict(
                 "race.unfencedHolder", .warning,
                 world.memory.unfenced?.isOnlyUpstream == true

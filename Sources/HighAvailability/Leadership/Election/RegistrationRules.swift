@@ -82,7 +82,6 @@ enum RegistrationRules {
     /// A member that answers, and reports a running primary on a timeline not older than ours.
     private static func runningPrimary(_ world: World, notBefore timeline: Timeline) -> String? {
         world.peers.all.filter { peer in
-            // After a rename, this member answers at the address of its former name.
             peer.name != world.me && !world.peers.isUnreachable(peer.name)
                 && peer.systemIdentifier == world.systemIdentifier && peer.mayBeRunningPrimary
                 && peer.timeline.map { $0 >= timeline } == true

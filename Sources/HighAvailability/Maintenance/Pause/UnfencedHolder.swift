@@ -11,6 +11,7 @@ package struct UnfencedHolder: Hashable, Sendable {
     private(set) var isHarmless = false
 
     package var name: String { leader.name }
+    var serverAddress: HostAddress? { leader.connURL.flatMap { ServiceURL($0) }?.address }
 
     init(_ leader: UnfencedLeader, isOnlyUpstream: Bool = false, at now: Instant) {
         self.leader = leader
@@ -28,25 +29,20 @@ package struct UnfencedHolder: Hashable, Sendable {
 extension HAMachine {
     /// Takes what a member says of itself. A former leader that accepts no writes is no danger any more.
     mutating func noteUnfenced(_ status: PeerStatus) {
-        let isHarmless = world.isHarmless(status)
-        // It may have another name by now.
-        if let holder = world.memory.unfenced, world.memberInCharge(of: holder) == status.name {
-            world.memory.heardUnfenced(holder.name, isHarmless: isHarmless, at: world.now)
-        }
-        if let former = world.memory.leftBehind, former == status.name || world.presentName(of: former) == status.name {
-            world.memory.heardUnfenced(former, isHarmless: isHarmless, at: world.now)
-        }
+        let isUnfenced = world.memory.unfenced?.name == status.name
+        guard isUnfenced ? world.isUnfencedHolderBelieved : world.memory.leftBehind == status.name else { return }
+        world.memory.heardUnfenced(status.name, isHarmless: world.isHarmless(status), at: world.now)
     }
 }
 
 extension World {
-    /// Whether a former leader can accept no write of this cluster.
-    fileprivate func isHarmless(_ status: PeerStatus) -> Bool {
+    /// Whether a member can accept no write of this cluster.
+    func isHarmless(_ status: PeerStatus) -> Bool {
         isForeign(status) || status.isInRecovery == true || status.acceptsNoWrites
     }
 
     /// Whether an agent has the data of another cluster.
-    func isForeign(_ status: PeerStatus) -> Bool {
+    private func isForeign(_ status: PeerStatus) -> Bool {
         guard let theirs = status.systemIdentifier, let ours = systemIdentifier else { return false }
         return theirs != ours
     }
@@ -63,8 +59,8 @@ extension World {
         return !status.isPaused && status.askedAt >= memory.resumedAt
     }
 
-    /// The present name of the leader that lost its key during a pause; nil if there is none.
-    var unfencedName: String? { memory.unfenced.flatMap { $0.isOnlyUpstream ? nil : presentName(of: $0.name) } }
+    /// The leader that lost its key during a pause; nil if there is none.
+    var unfencedName: String? { memory.unfenced.flatMap { $0.isOnlyUpstream ? nil : $0.name } }
 
     /// The former leader that this member must wait for before it competes, if there is one.
     ///
@@ -72,51 +68,38 @@ extension World {
     /// waited for until neither its agent nor its PostgreSQL has answered for a whole lease.
     var awaitedUnfencedHolder: String? {
         guard let holder = memory.unfenced, !isStandbyCluster, !isSynchronous || syncInForce.isEmpty else { return nil }
-        let name = memberInCharge(of: holder)
-        guard name != me else { return nil }
+        let name = holder.name
         let asked = election.askedAt ?? .distantPast
-        if let name, let peer = peers[name], isHarmless(peer), peer.askedAt >= asked { return nil }
-        let answer = unfencedServer.flatMap { server.receiving.check.answer(of: $0) }
+        if let peer = peers[name], isHarmless(peer), peer.askedAt >= asked, isUnfencedHolderBelieved { return nil }
+        let answer = unfencedAnswer
         if let answer, isForeign(answer) { return nil }
         // A server in recovery may be in the middle of its promotion, unless it streams. The name of a stream alone proves
         // nothing, because a standby of another cluster may use it.
         if case .facts(let facts)? = answer, facts.isInRecovery == true,
-            holder.isOnlyUpstream || attachedStandbys.contains(name ?? holder.name)
+            holder.isOnlyUpstream || attachedStandbys.contains(name)
         {
             return nil
         }
+        if isRenameSettled { return nil }
         // It has been asked, and was silent.
-        guard case .silent? = answer else { return holder.name }
+        guard case .silent? = answer else { return name }
         if holder.isOnlyUpstream { return nil }
-        let isAgentGone = name.map(peers.isUnreachable) ?? true || holder.leader.apiURL == nil
-        return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: name ?? holder.name)
-            ? nil : holder.name
+        let isAgentGone = holder.leader.apiURL == nil || peers.isUnreachable(name) && !isOccupantWritable(at: name)
+        return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: holder) ? nil : name
     }
 
-    /// The member whose word counts for the former leader's PostgreSQL; nil if there is none.
-    ///
-    /// Names and addresses can be reused. If one of them has changed, a standby asks that PostgreSQL before it believes an
-    /// agent.
-    fileprivate func memberInCharge(of holder: UnfencedHolder) -> String? {
-        let renamed = presentName(of: holder.name)
-        guard isRunningStandby, let target = unfencedServer, let address = ServiceURL(target.connURL)?.address
-        else { return renamed }
-        let namesake = view?.member(holder.name)
-        if namesake?.serverAddress == address { return holder.name }
-        let serving = member(serving: address)
-        if namesake == nil, serving == nil, renamed == holder.name { return holder.name }
-        // The server's address alone proves nothing: it may come from a copied configuration file.
-        let successor = namesake ?? serving.flatMap { $0.apiURL == holder.leader.apiURL ? $0 : nil }
-        switch server.receiving.check.answer(of: target) {
-        case nil: return nil
-        case .silent?: return successor?.name
-        case .facts(let facts)?: return facts.isInRecovery == true ? (namesake ?? serving)?.name ?? renamed : nil
-        case .refuses?:
-            guard let name = successor?.name else { return nil }
-            // A member whose server does not run may be waiting for the port of the one that refuses.
-            return name == holder.name || name == me || peers[name]?.state == .running ? name : nil
-        }
+    /// Whether the agent with the former leader's name speaks for its PostgreSQL. If its key gives another address, it may be
+    /// a replacement, so a standby first asks the recorded one.
+    fileprivate var isUnfencedHolderBelieved: Bool {
+        guard isRunningStandby, let holder = memory.unfenced, unfencedServer != nil, let address = holder.serverAddress,
+            let namesake = view?.member(holder.name), namesake.serverAddress != address
+        else { return true }
+        guard case .facts(let facts)? = unfencedAnswer else { return unfencedAnswer != nil }
+        return facts.isInRecovery == true
     }
+
+    /// What the server at the former leader's address has last said; nil if it has not been asked.
+    var unfencedAnswer: UpstreamAnswer? { unfencedServer.flatMap { server.receiving.check.answer(of: $0) } }
 
     /// The member whose key gives this address for its PostgreSQL.
     func member(serving address: HostAddress) -> Member? {
@@ -129,12 +112,13 @@ extension World {
         return Set(streaming.map { StandbyLogin.memberName($0.applicationName) })
     }
 
-    /// Whether a standby may still stream from this member. A stream that is known to have another source does not count.
-    private func mayStream(from name: String) -> Bool {
+    /// Whether a standby may still stream from the former leader. A stream that is known to have another source does not count.
+    private func mayStream(from holder: UnfencedHolder) -> Bool {
         if let sample, sample.receiver?.status == "streaming", settings.tags.replicateFrom == nil {
+            if let address = sample.upstreamAddress, address == holder.serverAddress { return true }
             let found = sample.upstreamAddress.flatMap(member(serving:))
             let source = found?.name ?? server.receiving.upstream.flatMap { $0?.name }
-            if source ?? name == name { return true }
+            if source == nil || source == holder.name { return true }
         }
         let attached = attachedStandbys
         return peers.all.contains {
