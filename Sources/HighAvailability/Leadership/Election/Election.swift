@@ -80,7 +80,7 @@ package struct Election: Hashable, Sendable {
     }
 
     mutating func compare(at now: Instant) {
-        enter(.comparing(Vacancy(since: now, askedAt: now)))
+        enter(.comparing(Vacancy(since: now)))
     }
 
     mutating func editVacancy(_ edit: (inout Vacancy) -> Void) {
@@ -102,13 +102,49 @@ package struct Election: Hashable, Sendable {
 
 /// A period in which the leader key is free.
 package struct Vacancy: Hashable, Sendable {
+    /// A member's key, as far as it shows that another agent has to be asked.
+    struct Addressee: Hashable, Sendable {
+        let name: String
+        let apiURL: String
+        let session: SessionID?
+    }
+
+    /// How long the answers to one question count. Members do not report their positions by themselves. This is longer than
+    /// any wait for the answers.
+    static let answersLast: Duration = .seconds(5)
+    /// How often in a row the question is repeated because members have joined.
+    static let mostRepeats = 3
+
     /// When this member first saw that.
     let since: Instant
     /// When the other members were last asked for their positions. Earlier answers do not count.
-    var askedAt: Instant
+    private(set) var askedAt: Instant
+    /// The members that had a key then; nil before the first question.
+    private var asked: Set<Addressee>?
+    /// How many questions in a row were the first for some member.
+    private(set) var repeats = 0
+    /// When the members were last asked, and their keys read, because the answers were outdated.
+    private(set) var refreshedAt: Instant = .distantPast
     /// Since when this member has let a better one go first.
     var yieldingSince: Instant?
     var directStart: DirectStartCheck?
+
+    init(since: Instant) {
+        self.since = since
+        askedAt = since
+    }
+
+    func isOutdated(at now: Instant) -> Bool { now - askedAt >= Self.answersLast }
+
+    /// The members that have joined, moved or restarted since the last question.
+    func unasked(among members: [Addressee]) -> [Addressee] { members.filter { asked?.contains($0) == false } }
+
+    mutating func ask(_ members: [Addressee], at now: Instant) {
+        if isOutdated(at: now) { refreshedAt = now }
+        repeats = isOutdated(at: now) || unasked(among: members).isEmpty ? 0 : repeats + 1
+        asked = Set(members)
+        askedAt = now
+    }
 
     /// When the others are asked again, if this member is waiting for one of them. The interval grows.
     var askAgainAt: Instant { askedAt + min(.seconds(1), max(.milliseconds(500), (askedAt - since) / 4)) }

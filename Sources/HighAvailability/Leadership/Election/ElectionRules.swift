@@ -109,8 +109,9 @@ enum ElectionRules {
     ) -> Verdict {
         let peers = world.otherMembers.filter { $0.apiURL != nil }
         let heard = peers.compactMap { lastAnswer(of: $0.name, world, vacancy) }
+        let unasked = vacancy.unasked(among: world.membersToAsk).map(\.name)
         let unheard = peers.map(\.name).filter { name in
-            !heard.contains { $0.name == name } && !hasGivenWay(name, world)
+            !heard.contains { $0.name == name } && !hasGivenWay(name, world) && !unasked.contains(name)
         }
         // The last leader may have sent WAL until its end.
         if sample.takenAt < vacancy.askedAt, world.now < vacancy.askedAt + unfencedWait {
@@ -124,6 +125,7 @@ enum ElectionRules {
             Fact("silent", unheard), Fact("last_holder", world.memory.lastHolder?.name),
             Fact("last_holder_fence", world.memory.lastHolder.map { $0.guardCoverage?.rawValue ?? "unknown" }),
         ]
+        if !unasked.isEmpty { facts.append(Fact("joined", unasked)) }
         if let verdict = wait(for: unheard, world, vacancy, facts) { return verdict }
         if let primary = heard.first(where: { isRival($0, world, vacancy) }) {
             return .wait(
@@ -134,7 +136,8 @@ enum ElectionRules {
         }
         if let verdict = giveWay(among: heard, world, vacancy, sample, &facts) { return verdict }
         return Claim(.elected, settling: view.failover).authorize(
-            Verdict("race.acquire", .action, "taking the leader key: no eligible member is ahead", facts), world)
+            Verdict("race.acquire", .action, "taking the leader key: no eligible member is ahead", facts), world
+        ).afterAskingEveryone(world)
     }
 
     /// A member's answer to the last question, unless it has become unreachable since.
@@ -263,9 +266,34 @@ extension Verdict {
         if world.now < due { return until(due) }
         return Verdict(rule, weight, text, facts, .elect(.askPeers))
     }
+
+    /// Puts off taking the leader key until every member in the store has been asked, and recently. Members that keep joining
+    /// cause at most ``Vacancy/mostRepeats`` more questions.
+    func afterAskingEveryone(_ world: World) -> Verdict {
+        guard case .elect(.acquire) = intention, let vacancy = world.election.vacancy, let view = world.view else {
+            return self
+        }
+        let unasked = vacancy.unasked(among: world.membersToAsk).map(\.name)
+        let mayRepeat = !unasked.isEmpty && vacancy.repeats < Vacancy.mostRepeats
+        if mayRepeat || vacancy.isOutdated(at: world.now) {
+            return Verdict(
+                "race.asking", .routine, "asking the other members for their WAL positions again",
+                [Fact("joined", unasked)], .elect(.askPeers))
+        }
+        let readBy = vacancy.refreshedAt + ElectionRules.answerWait
+        guard view.requestedAt < vacancy.refreshedAt, world.now < readBy else { return self }
+        return .wait("race.asking", "reading the members' keys again", until: readBy)
+    }
 }
 
 extension World {
+    /// The other members that have a key in the store.
+    var membersToAsk: [Vacancy.Addressee] {
+        (view?.members ?? []).filter { $0.name != me }.compactMap { member in
+            member.apiURL.map { Vacancy.Addressee(name: member.name, apiURL: $0, session: member.session) }
+        }
+    }
+
     /// Whether this member, as the candidate of the request, leads whatever WAL the others have: an operator accepts the loss, the
     /// leader has said that it has all WAL, or a remote cluster has it.
     var needsNoComparison: Bool { isOrderedToLead || hasAllWALOfLeader || isStandbyCluster }

@@ -28,7 +28,16 @@ extension HAMachine {
 
     private mutating func askForPositions() {
         let now = world.now
-        world.election.editVacancy { $0.askedAt = now }
+        let members = world.membersToAsk
+        if let vacancy = world.election.vacancy {
+            let isOutdated = vacancy.isOutdated(at: now)
+            // The store does not notify about the members' keys.
+            if isOutdated { world.store.reads.wantMembers(at: now) }
+            for member in isOutdated ? members : vacancy.unasked(among: members) {
+                world.peers.forgetIfUnreachable(member.name)
+            }
+        }
+        world.election.editVacancy { $0.ask(members, at: now) }
         world.server.samples.due(at: now)
         askPeers()
     }
@@ -93,6 +102,10 @@ extension HAMachine {
         // It goes to the next store, as a step of the migration.
         case .migrating: return
         case .elected, .named, .handedOver, .ordered, .primary, .standbyCluster:
+            // No warning of a second primary is due, even if an operator has ended the wait.
+            if world.isUnfencedServerAccountedFor, let name = world.unfencedName {
+                world.memory.heardUnfenced(name, isHarmless: true, at: world.now)
+            }
             world.callbacks.leads(because: reason)
             if authorization.isPrepared { return acquireAsCandidate(id, authorization) }
             world.lease.acquire(id)

@@ -39,9 +39,9 @@ enum ResumeRules {
         }
         if check.isPassed == nil { return .wait("race.checkResume", checking, facts, until: check.deadline) }
         let reachable = world.otherMembers.filter { $0.apiURL != nil && !world.peers.isUnreachable($0.name) }
-        let answerBy = vacancy.since + ElectionRules.answerWait
+        let answerBy = vacancy.askedAt + ElectionRules.answerWait
         if world.now < answerBy,
-            reachable.contains(where: { world.peers.answer(of: $0.name, since: vacancy.since) == nil })
+            reachable.contains(where: { world.peers.answer(of: $0.name, since: vacancy.askedAt) == nil })
         {
             return .wait("race.asking", "waiting for the other members' WAL positions", facts, until: answerBy)
         }
@@ -57,7 +57,8 @@ enum ResumeRules {
             Verdict(
                 "race.resume", .action,
                 "taking the leader key, because this primary was shut down cleanly and no member has later WAL", facts),
-            world)
+            world
+        ).afterAskingEveryone(world)
     }
 
     /// A standby waits for a member that reports this.
