@@ -86,19 +86,30 @@ struct UnfencedStories {
     @Test(
         arguments: [
             (Shared.everything, Server.allCases), (.name, [.silent, .refusing, .standby]),
-            (.bothAddresses, [.silent, .refusing, .standby]), (.serverAddress, [.standby]), (.restAddress, [.standby]),
+            (.bothAddresses, [.standby]), (.serverAddress, [.standby]), (.restAddress, [.standby]),
         ], Server.allCases)
-    func `a member that may be the old primary is believed only if the server agrees`(
+    func `after a change of name or address, the wait ends only if the server agrees`(
         rule: (shared: Shared, believed: [Server]), server: Server
     ) throws {
-        var (machine, status) = try standbys()
+        let (standby, status) = try standbys()
+        var machine = standby
         let other = try #require(machine.world.view?.member(status.name))
         var old = UnfencedLeader(name: "old", connURL: "postgres://old/postgres", apiURL: "http://old:8008/patroni")
         if [.everything, .name].contains(rule.shared) { old.name = other.name }
         if [.everything, .bothAddresses, .serverAddress].contains(rule.shared) { old.connURL = other.connURL }
         if [.everything, .bothAddresses, .restAddress].contains(rule.shared) { old.apiURL = other.apiURL }
         machine.world.memory.noteUnfenced(UnfencedHolder(old, at: machine.world.now))
-        machine.world.peers.heard(status)
+        for peer in machine.world.peerAddresses {
+            if peer.apiURL == other.apiURL {
+                machine.handle(status.answering(for: peer.name))
+            } else if peer.name == old.name {
+                machine.notePeerSilent(peer.name, "connection refused")
+            } else {
+                var answer = status
+                answer.name = peer.name
+                machine.handle(answer)
+            }
+        }
         let sample = try #require(machine.world.sample)
         let facts = UpstreamFacts(
             systemIdentifier: try #require(sample.systemIdentifier), timeline: sample.timeline,
@@ -115,15 +126,42 @@ struct UnfencedStories {
     }
 
     @Test(arguments: [false, true])
-    func `an answer under another name counts only as a sign of another cluster`(isForeign: Bool) throws {
+    func `an answer under another name does not show that the old primary has stopped`(isForeign: Bool) throws {
         var (machine, status) = try standbys()
         let old = UnfencedLeader(name: "old", connURL: "postgres://old/postgres", apiURL: "http://old:8008/patroni")
         machine.world.memory.noteUnfenced(UnfencedHolder(old, at: machine.world.now))
-        (status.name, status.otherName) = (old.name, "other")
         if isForeign { status.systemIdentifier = "42" }
-        machine.handle(status)
-        #expect(machine.world.peers.isUnreachable(old.name) == !isForeign)
-        #expect(machine.world.awaitedUnfencedHolder == (isForeign ? nil : old.name))
+        machine.handle(status.answering(for: old.name))
+        #expect(machine.world.peers.isUnreachable(old.name))
+        #expect(machine.world.isUnfencedAddressTaken == !isForeign)
+        #expect(machine.world.awaitedUnfencedHolder == old.name)
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func `a renamed leader of a pause leads again, and warns of no other primary`(keepsRunning: Bool, isAlone: Bool)
+        throws
+    {
+        let cluster = SimulatedCluster(isAlone ? 1 : 3, ttl: .seconds(10))
+        cluster.startAll()
+        try #require(cluster.run(until: { $0.isHealthy($0.all.count) }) != nil)
+        let node = cluster[try #require(cluster.leader)]
+        cluster.run(for: .seconds(3))
+        pause(cluster, true)
+        cluster.killAgent(node)
+        cluster.write()
+        if !keepsRunning { cluster.crashPostgres(node) }
+        let run = node.postgres.run?.started
+        cluster.run(for: .seconds(20))
+        node.name = "new"
+        cluster.members[node.name] = node
+        pause(cluster, false)
+        cluster.start(node)
+        #expect(
+            cluster.run(until: { $0.leader != nil && $0.primary != nil }, within: .seconds(7)) != nil,
+            "\(cluster.story())")
+        if keepsRunning { #expect(cluster.leader == "new" && node.postgres.run?.started == run, "\(cluster.story())") }
+        cluster.run(for: .seconds(2))
+        #expect(cluster.all.allSatisfy { $0.machine?.world.unfencedWarning == nil }, "\(cluster.story())")
     }
 
     @Test(arguments: [(true, false, true), (true, true, false), (false, false, false)])

@@ -91,9 +91,9 @@ extension SimulatedCluster {
         case .lookAtSlots(let id, _, _): deliver(node, .leaderSlots(id, nil), after: .milliseconds(5))
         case .queryPeers(let peers, let within): query(node, peers, within)
         case .watchPeers(let peers):
-            let fresh = Set(peers.map(\.name)).subtracting(node.watches)
-            node.watches = Set(peers.map(\.name))
-            query(node, peers.filter { fresh.contains($0.name) }, .seconds(2), failed: Event.peerEnded)
+            let fresh = peers.filter { !node.watches.contains($0) }
+            node.watches = peers
+            query(node, fresh, .seconds(2), failed: Event.peerEnded)
         case .persistMarker(let id, let marker):
             // Sometimes the disk is busy with other work first.
             let wait = diskBusy > .zero && random.percent(20) ? random.duration(upTo: diskBusy) : .zero
@@ -169,13 +169,6 @@ extension SimulatedCluster {
             if code != 0 || isHealed { restartLater(node) }
         // Without its agent, the guard stops a server in the end, unless the cluster is paused. Here the exit stops it.
         }
-    }
-
-    private func probeDuplicate(_ node: SimulatedMember, _ url: String) {
-        let other = all.first { $0.apiURL == url && $0 !== node }
-        let isAlive =
-            other.map { $0.machine != nil && reachable(node, $0) } ?? aliens.keys.contains { url.contains($0) }
-        deliver(node, .duplicateProbed(isAlive: isAlive), after: .milliseconds(10))
     }
 
     /// Performs an operation of a store, as the runtime does.
@@ -303,18 +296,17 @@ extension SimulatedCluster {
                 }
                 continue
             }
-            guard let other = member(peer.name), reachable(node, other), !other.isFrozen,
+            guard let other = host(at: peer.apiURL), reachable(node, other), !other.isFrozen,
                 wordsLost == 0 || !random.perMille(wordsLost)
             else {
                 deliver(node, failed(peer.name, "timed out"), after: within)
                 continue
             }
             after(.milliseconds(1)) { [unowned self, unowned node, unowned other] in
-                guard !other.isFrozen, var status = other.status(askedAt: asked) else {
+                guard !other.isFrozen, var status = other.status(askedAt: asked)?.answering(for: peer.name) else {
                     self.deliver(node, .peerSilent(peer.name, "connection refused"), after: .milliseconds(1))
                     return
                 }
-                if status.name != peer.name { (status.name, status.otherName) = (peer.name, status.name) }
                 // The API asks PostgreSQL for its current state.
                 if let sample = other.isServerFrozen ? nil : other.postgres.sample(at: self.now, upstream: nil) {
                     status.isInRecovery = sample.isInRecovery

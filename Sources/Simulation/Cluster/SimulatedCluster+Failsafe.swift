@@ -36,7 +36,7 @@ extension SimulatedCluster {
             let name = peer.name
             // Every missing answer counts as no answer at the end of the round.
             if let within { deliver(node, .grantAnswered(id, name, .silent("timed out")), after: within) }
-            guard let other = member(name) else { continue }
+            guard let other = host(at: peer.apiURL) else { continue }
             if wordsLost > 0, random.perMille(wordsLost) { continue }
             // Sent twice: the client tries again after a broken connection, but the first request may have arrived.
             let times = wordsTwice > 0 && random.perMille(wordsTwice) ? 2 : 1
@@ -71,13 +71,17 @@ extension SimulatedCluster {
             if let until = node.grants?.until, node.grants?.holder.isEmpty == false,
                 until > node.local(now) - lasts || until > node.local(question.at)
             {
-                holder.round?.granted[question.from] = node.global(until)
+                holder.round?.granted[node.name] = node.global(until)
             } else {
                 complain("\(node.name): answers with a grant to \(holder.name) that is not on disk")
             }
         }
         guard holder.instance == question.instance else { return }
-        deliver(holder, .grantAnswered(question.effect, question.from, answer), after: .milliseconds(1))
+        // Only a grant names the member that gives it.
+        let name: String? = if case .granted = answer { node.name } else { nil }
+        let responder = Responder(name: name, scope: Self.scope)
+        let received = responder.mismatch(withName: question.from, scope: Self.scope).map(GrantAnswer.silent) ?? answer
+        deliver(holder, .grantAnswered(question.effect, question.from, received), after: .milliseconds(1))
     }
 
     /// Whether a member has asked for the leader key with a session that is still open, and may get it or has got it.

@@ -23,10 +23,12 @@ extension SimulatedCluster {
         node.job = nil
         node.standbyNames = nil
         node.watches = []
+        node.questioned = []
+        node.reportsDoubt = false
         node.lastWord = nil
         node.exit = nil
         let identity = MemberIdentity(
-            name: node.name, scope: "demo", connURL: "postgres://\(node.name)/postgres", apiURL: node.apiURL,
+            name: node.name, scope: Self.scope, connURL: "postgres://\(node.name)/postgres", apiURL: node.apiURL,
             nonce: UInt64(node.instance))
         if otherSite != nil, let configuration = node.cachedConfiguration {
             node.settings.standbyCluster = RemoteCluster(configuration: configuration)
@@ -107,9 +109,9 @@ extension SimulatedCluster {
             case .start, .stop, .demote, .promote, .follow, .restart, .reload, .nameStandbys, .switchArchive: break
             }
         }
-        for other in all where other.name != node.name && other.watches.contains(node.name) {
-            if reachable(other, node) {
-                deliver(other, .peerEnded(node.name, "connection reset"), after: .milliseconds(2))
+        for other in all where other !== node && reachable(other, node) {
+            for name in other.expectedNames(at: node) {
+                deliver(other, .peerEnded(name, "connection reset"), after: .milliseconds(2))
             }
         }
     }
@@ -148,12 +150,13 @@ extension SimulatedCluster {
         of silent: SimulatedMember, by hearer: SimulatedMember,
         while holds: @escaping (SimulatedMember, SimulatedMember) -> Bool
     ) {
-        guard hearer.watches.contains(silent.name) else { return }
-        after(lateTakes(silent)) { [unowned self, unowned silent, unowned hearer] in
-            if holds(silent, hearer) { self.deliver(hearer, .peerLate(silent.name)) }
-        }
-        after(silenceTakes) { [unowned self, unowned silent, unowned hearer] in
-            if holds(silent, hearer) { self.deliver(hearer, .peerEnded(silent.name, "no heartbeat")) }
+        for name in hearer.expectedNames(at: silent) {
+            after(lateTakes(silent)) { [unowned self, unowned silent, unowned hearer] in
+                if holds(silent, hearer) { self.deliver(hearer, .peerLate(name)) }
+            }
+            after(silenceTakes) { [unowned self, unowned silent, unowned hearer] in
+                if holds(silent, hearer) { self.deliver(hearer, .peerEnded(name, "no heartbeat")) }
+            }
         }
     }
 
@@ -404,7 +407,7 @@ extension SimulatedCluster {
         node.deafTo = []
         for other in all where other !== node { other.isolated.remove(node.name); other.deafTo.remove(node.name) }
         after(.milliseconds(10)) { [unowned self, unowned node] in
-            for member in self.all where member === node || node.watches.contains(member.name) { self.greet(member) }
+            for member in self.all where member === node || node.isWatching(member) { self.greet(member) }
         }
     }
 

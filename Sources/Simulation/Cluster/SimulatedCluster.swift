@@ -326,6 +326,7 @@ package final class SimulatedCluster {
         member.handled += 1
         judgeHaste(member)
         observe(member, event, reaction)
+        judgeIdentities(member, reaction)
         judgeCosts(member, reaction)
         judgeStepDowns(member, reaction)
         for decision in reaction.decisions {
@@ -380,11 +381,17 @@ package final class SimulatedCluster {
 
     /// Sends this member's status to the members that watch it.
     private func publish(_ member: SimulatedMember) {
-        guard all.contains(where: { $0 !== member && $0.watches.contains(member.name) }),
+        guard all.contains(where: { $0.isWatching(member) }),
             let status = member.status(askedAt: .distantPast), status != member.lastWord
         else { return }
         member.lastWord = status
-        for other in all where other.watches.contains(member.name) { tell(other, status, of: member) }
+        tellWatchers(status, of: member)
+    }
+
+    private func tellWatchers(_ status: PeerStatus, of member: SimulatedMember) {
+        for other in all {
+            for name in other.expectedNames(at: member) { tell(other, status.answering(for: name), of: member) }
+        }
     }
 
     private func tell(_ other: SimulatedMember, _ status: PeerStatus, of member: SimulatedMember) {
@@ -404,7 +411,7 @@ package final class SimulatedCluster {
     /// After a connection came back, both members send their status.
     func greet(_ member: SimulatedMember) {
         guard !member.isFrozen, let status = member.status(askedAt: .distantPast) else { return }
-        for other in all where other.watches.contains(member.name) { tell(other, status, of: member) }
+        tellWatchers(status, of: member)
     }
 
     package func newBranch() -> Int {

@@ -146,7 +146,11 @@ package final class SimulatedMember {
     package var isolated: Set<String> = []
     /// Members whose messages do not arrive here, while this member's messages arrive there.
     package var deafTo: Set<String> = []
-    var watches: Set<String> = []
+    var watches: [PeerAddress] = []
+    /// The members that its agent has asked for their status since it started or saw a new leader.
+    var questioned: Set<String> = []
+    /// Whether its last word on the election was that a rename leaves doubt.
+    package var reportsDoubt = false
     var lastWord: PeerStatus?
     package var job: (id: EffectID, job: Job, instance: Int)?
     /// Its jobs do not end when they are cancelled: they wait for a dead disk.
@@ -221,6 +225,14 @@ package final class SimulatedMember {
         self.index = index
         self.settings = settings
         self.apiURL = "http://\(name):8008/patroni"
+    }
+
+    /// Whether its agent keeps a connection to the address that this member has now.
+    func isWatching(_ other: SimulatedMember) -> Bool { watches.contains { $0.apiURL == other.apiURL } }
+
+    /// The members that its agent expects at that address.
+    func expectedNames(at other: SimulatedMember) -> [String] {
+        watches.filter { $0.apiURL == other.apiURL }.map(\.name)
     }
 
     /// What its agent tells the others; nil if none runs.

@@ -34,6 +34,8 @@ package enum FaultKind: String, CaseIterable, Sendable {
     case restoreInPlace
     // Work that takes long, and makes progress. Drawn separately, see `Scenario.addCrashes`.
     case repeatedCrash, replayBacklog
+    // Members change their addresses or names, or join an election late. Drawn separately, see `Scenario.addIdentityFaults`.
+    case reuseAddress, renameWithoutPrimary, joinElection
     // Residual risks: tried only on request, and counted separately.
     case freezeGuardAndServer, pauseHost
 
@@ -62,6 +64,9 @@ package enum FaultKind: String, CaseIterable, Sendable {
         .restartAgent, .pausedUpgrade, .mistakenTTL,
     ]
 
+    /// The kinds that `Scenario.addIdentityFaults` draws.
+    static let ofIdentities: [FaultKind] = [.reuseAddress, .renameWithoutPrimary, .joinElection]
+
     /// Whether it can remove or bypass the records that show that a member's data has gone back in time.
     var hidesRestore: Bool { isStoreLoss || isOfMigrations || Self.acts.contains(self) }
 
@@ -74,7 +79,7 @@ package enum FaultKind: String, CaseIterable, Sendable {
     package static let usual = allCases.filter {
         !$0.isResidual && !$0.isStoreLoss && !$0.isOfMigrations && !$0.isOfFailsafe && !acts.contains($0)
             && !$0.isOfSessions && $0 != .changeSynchrony && $0 != .restoreInPlace && !ofHosts.contains($0)
-            && !$0.isLongWork
+            && !$0.isLongWork && !ofIdentities.contains($0)
     }
 }
 

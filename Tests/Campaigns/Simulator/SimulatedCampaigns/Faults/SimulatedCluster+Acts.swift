@@ -54,18 +54,10 @@ extension SimulatedCluster {
 
     /// The agent ends without its PostgreSQL, gets another name in its file, and starts again.
     func rename(_ node: SimulatedMember, resume: Bool) {
-        // `/sync` and `/failsafe` go by names. A renamed member is a new one there: without another that they know, it
-        // has to wait for an operator.
-        let isListed = all.contains { $0 !== node && store.failsafe?.value[$0.name] != nil }
-        guard node.machine != nil, store.sync == nil, isListed || store.failsafe == nil else { return }
-        node.wasRenamed = true
+        guard mayRename(node) else { return }
         killAgent(node)
-        let old = node.name
-        node.name = old.hasSuffix("b") ? String(old.dropLast()) : old + "b"
-        // Whoever knows the old name still reaches the same host.
-        members[node.name] = node
-        for other in all where other.postgres.run?.upstream == old { other.postgres.run?.upstream = node.name }
-        onLine?("\(old): an operator has named it \(node.name)")
+        changeName(of: node)
+        followAdviceAfterRename()
         after(.milliseconds(200)) { [unowned self, unowned node] in
             // The saved session has the keys of the old name.
             self.start(node, resume: resume)

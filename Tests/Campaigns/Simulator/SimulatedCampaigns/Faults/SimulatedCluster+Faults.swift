@@ -87,6 +87,9 @@ extension SimulatedCluster {
             }
         case .restartAgent: beginAgentRestart(fault, node)
         case .pausedUpgrade: beginPausedUpgrade(fault)
+        case .reuseAddress: beginAddressReuse(fault, node, other)
+        case .renameWithoutPrimary: beginRenameWithoutPrimary(fault, node)
+        case .joinElection: beginLateJoin(fault, node)
         case .mistakenTTL: beginMistakenTTL(fault)
         case .setClock:
             // By up to two days, forward or back.

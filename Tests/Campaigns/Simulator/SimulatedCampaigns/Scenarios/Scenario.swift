@@ -137,6 +137,7 @@ package struct Scenario: Sendable {
             addHostFaults(to: &scenario)
             addRestores(to: &scenario)
             addCrashes(to: &scenario)
+            addIdentityFaults(to: &scenario)
         }
         scenario.drawLogicalClient()
         if limits.hosts, limits.kinds == FaultKind.usual { scenario.drawSequel() }

@@ -51,6 +51,7 @@ package struct FaultSchedule: Sendable {
         takeovers + majorities + hosts + stalls + stepDowns + blockers + excuses + logicalClients + rollingRestarts
         + restores
         + archives + orders + timelines + migrations + grants + successions + crashes + longRuns + remedies + reverts
+        + identities
 
     package var name: String
     var members = 3
