@@ -105,7 +105,8 @@ extension HAMachine {
         case .copyLacksRoom(let id, let missing, let isReady): copyLacksRoom(id, missing, isReady: isReady)
         case .grantAsked(let id, let request): handle(request, id)
         case .turnAwayAsked(let id, let request): handle(request, id)
-        case .grantAnswered(let id, let name, let answer):
+        case .grantAnswered(let id, let name, let received):
+            let answer = world.verified(received, from: name)
             handle(answer, toRound: id, from: name)
             canvassAnswered(id, by: name, objection: answer.objection)
         case .persisted(let id, let succeeded): persisted(id, succeeded)

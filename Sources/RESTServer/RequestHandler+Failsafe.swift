@@ -26,6 +26,9 @@ extension RequestHandler {
             var granted = RESTAnswer.text("Accepted")
             if let position { granted.headers.append(("lsn", String(position.bytes))) }
             if let lasts { granted.headers.append(("matriarch-granted-ms", String(lasts.milliseconds))) }
+            let own = control.status()
+            granted.headers.append((Responder.nameHeader, Responder.headerValue(own.name)))
+            granted.headers.append((Responder.scopeHeader, Responder.headerValue(own.scope)))
             return granted
         case .refused(let why)?: return .text(why, status: 500)
         case .off?: return .errorPage(502, "failsafe_mode is not enabled")

@@ -246,6 +246,7 @@ import Testing
         let granted = await ask("POST", "/failsafe", body: patroni)
         #expect(granted.status == 200 && granted.bodyText == "Accepted")
         #expect(granted.headers.contains { $0.name == "lsn" && $0.value == "67419700" })
+        #expect(granted.headers.contains { $0.name == "matriarch-scope" && $0.value == "demo" })
         let request = try #require(agent.state.withLock { $0.grants.last })
         #expect(request.name == "pg1" && request.lasts == nil && request.fence == nil)
         #expect(request.slots == ["pg1": LSN(67_419_744), "pg2": LSN(67_419_000)])

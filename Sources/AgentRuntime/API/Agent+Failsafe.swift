@@ -18,11 +18,14 @@ extension Agent {
     {
         let peers = self.peers
         let yield = self.yield
+        let scope = machine.identity.scope
         for address in addresses {
             Task {
                 let answer: GrantAnswer
                 switch await peers.postFailsafe(body, to: address.apiURL, path: path, within: limit) {
-                case .success(let reply): answer = FailsafeExchange.answer(reply)
+                case .success(let reply):
+                    let mismatch = reply.mismatch(withName: address.name, scope: scope)
+                    answer = mismatch.map(GrantAnswer.silent) ?? FailsafeExchange.answer(reply)
                 case .failure(let error): answer = .silent(error.description)
                 }
                 if let id { yield(.grantAnswered(id, address.name, answer)) }

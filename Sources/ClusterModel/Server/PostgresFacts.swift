@@ -226,6 +226,8 @@ public struct PeerStatus: Hashable, Sendable {
     public var name: String
     /// The name that the answer gives, if it is not that of the member that was asked: another agent has its address.
     public var otherName: String?
+    /// The cluster that the answer names, if any.
+    package var scope: String?
     /// The instant just before the request was sent, or when the status arrived on the stream.
     public var askedAt: Instant
     /// Whether the member said this without being asked. Then its position may be older.

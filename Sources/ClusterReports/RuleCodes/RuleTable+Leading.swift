@@ -280,7 +280,7 @@ extension RuleTable {
 
         race.unfencedHolder
         A former primary may still accept writes: it lost the leader key during a pause, or it is the server from which this standby was streaming. The election waits, to prevent a split brain.
-        Stop its PostgreSQL, or start its agent. If it does not respond for one `ttl`, another member is promoted. If it is stopped and another server has its address, run `matriarch failover`.
+        Stop its PostgreSQL, or start its agent. If it does not respond for one `ttl`, another member is promoted. If it was renamed, or another member has its address, all members must respond. If one is lost and no primary is running, run `matriarch failover --candidate NAME`.
 
         sync.elect sync.cleared
         The leader records in `/sync` which standbys are eligible for a failover, or empties `/sync` because `synchronous_mode` is off.

@@ -237,8 +237,9 @@ extension PeerStatus {
     /// Reads a status document from Matriarch or Patroni. Missing and invalid fields are unknown; it never fails.
     public static func read(name: String, document: JSONObject, askedAt: Instant) -> PeerStatus {
         var status = PeerStatus(name: name, askedAt: askedAt)
-        // Old releases of Patroni give no name.
-        if let given = document["patroni"]?["name"]?.string, given != name { status.otherName = given }
+        let responder = Responder(document: .object(document))
+        if responder.name != name { status.otherName = responder.name }
+        status.scope = responder.scope
         status.state = document["state"]?.string.flatMap(MemberState.init(rawValue:)) ?? .unknown
         status.role = document["role"]?.string.flatMap(MemberRole.init(stored:))
         // Without this object the member's PostgreSQL did not answer. Patroni may rename it to `wal`.

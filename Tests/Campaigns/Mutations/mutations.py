@@ -91,6 +91,8 @@ SYNCHRONY = "HighAvailability/Replication/Synchrony/HAMachine+Synchrony.swift"
 TAKEOVER = "HighAvailability/Leadership/Election/TakeoverRules.swift"
 SYNCHRONYSTATE = "HighAvailability/Replication/Synchrony/Synchrony.swift"
 TERMEND = "HighAvailability/Leadership/Lease/HAMachine+TermEnd.swift"
+RENAME = "HighAvailability/Maintenance/Pause/World+Rename.swift"
+RESPONDER = "HighAvailability/Coordination/Identity/Responder.swift"
 UNFENCED = "HighAvailability/Maintenance/Pause/HAMachine+Unfenced.swift"
 VOTING = "HighAvailability/Leadership/Election/VotingRules.swift"
 
@@ -704,6 +706,19 @@ MUTATIONS = [
      ["(@ ? nil : view.status?.unfenced) ?? world.leaderInPause", "        guard !@, world.memory.lastHolder == nil, "],
      "an agent that restarts in a pause forgets the unfenced leader",
      Found("schedules --only 'restarts in a pause'", by="two members acknowledge", at=0)),
+    ("any-name-believed", RESPONDER,
+     "guard let name, name != wanted else", "guard !@, let name, name != wanted else",
+     "an answer is believed whatever name it has",
+     Found("schedules --only 'another one got its address'", by="exits as a duplicate", at=0)),
+    ("joined-member-not-asked", ELECTION,
+     "        guard case .elect(.acquire) = intention,", "        guard !@, case .elect(.acquire) = intention,",
+     "an election does not ask a member that has joined",
+     Found("schedules --only 'joins during the election'", by="without having asked", at=0)),
+    ("no-wait-after-rename", RENAME,
+     "{ isUnfencedServerAccountedFor && doubtfulMembers.isEmpty }",
+     "{ @ && isUnfencedAddressTaken || isUnfencedServerAccountedFor && doubtfulMembers.isEmpty }",
+     "the election does not wait for a former leader whose address another member has",
+     Found("schedules --only 'is renamed while no primary runs'", by="a rename leaves doubt", at=1)),
     ("restored-standby-leads", ACKNOWLEDGED,
      "            !world.has(acknowledged.toLead(world.me), of: acknowledged)",
      "            !@, !world.has(acknowledged.toLead(world.me), of: acknowledged)",
