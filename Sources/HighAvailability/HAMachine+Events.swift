@@ -50,7 +50,7 @@ extension HAMachine {
                     "guard.postureRefused", .warning, "the guard refused the state '\(posture.rawValue)': \(why)")
             }
         case .postureTaken(let posture): world.guardian.took(posture)
-        case .guardSilent: world.server.noteGone(true)
+        case .guardServerGone: world.server.noteGone(true)
         case .guardIdle(let fence):
             guard case .ending(let term, _) = world.lease.phase, term.fence <= fence, !world.isServerUp else { break }
             world.server.allowWrites(false)

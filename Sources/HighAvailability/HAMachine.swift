@@ -60,7 +60,7 @@ public struct HAMachine: Sendable {
         Rule(ask: LeaseRules.formerName),
         Rule(ask: StandbyClusterRules.promotedByHand),
         Rule(ask: DemotionRules.writableWithoutLease),
-        Rule(ask: Isolation.letGo),
+        Rule(ask: Isolation.stopPrimary),
         Rule(ask: MissingPrimary.giveWay),
 
         // One job at a time. The rules below may start one, because they are not asked while one runs.

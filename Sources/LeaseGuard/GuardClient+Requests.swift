@@ -11,7 +11,7 @@ extension GuardClient {
     /// Starts PostgreSQL as the guard's child.
     ///
     /// Arm the term first if the mode is enforced. Refused while processes of the previous PostgreSQL are left: wait
-    /// for `.silent`. Returns as soon as the program runs, before PostgreSQL accepts connections.
+    /// for `.serverGone`. Returns as soon as the program runs, before PostgreSQL accepts connections.
     /// - Returns: the postmaster's process ID.
     package func start(_ request: PostmasterStart, within: Duration = .seconds(5)) async throws(GuardError) -> Int32 {
         guard let bytes = request.blob() else {
@@ -48,7 +48,7 @@ extension GuardClient {
 
     /// Stops PostgreSQL at once: SIGQUIT to all its processes, SIGKILL after `killAfter`, at K at the latest.
     ///
-    /// This cannot be undone, and the armed term is over. Wait for `.silent`.
+    /// This cannot be undone, and the armed term is over. Wait for `.serverGone`.
     package func stopImmediately(killAfter: Duration = .milliseconds(500), within: Duration = .seconds(2))
         async throws(GuardError)
     {

@@ -93,7 +93,7 @@ final class GuardConnection: Sendable {
             continuation.yield(.refused(packet.text, armed: status.term))
         case MG_REPORT_STOPPING: continuation.yield(.stopping(packet.text))
         case MG_REPORT_KILLED: continuation.yield(.killed(packet.text))
-        case MG_REPORT_SILENT: continuation.yield(.silent)
+        case MG_REPORT_SILENT: continuation.yield(.serverGone)
         case MG_REPORT_WATCHDOG: continuation.yield(.watchdog(packet.text.isEmpty ? nil : packet.text))
         default: continuation.yield(.status(status))
         }

@@ -17,7 +17,7 @@ package enum GuardReport: Hashable, Sendable {
     /// The guard sent SIGKILL, and to what.
     case killed(String)
     /// No process of PostgreSQL is left.
-    case silent
+    case serverGone
     /// Why the watchdog cannot be used; nil: it can be used again.
     case watchdog(String?)
     /// The connection ended, and why. Always the last report. The guard goes on enforcing the last deadlines.

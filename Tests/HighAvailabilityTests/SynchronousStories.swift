@@ -345,7 +345,7 @@ struct SynchronousStories {
         cluster[other].postgres.isReplicationHeld = true
         cluster.write(10_000)
         let isStopping = cluster.run(
-            until: { _ in node.machine?.world.handover?.isSilencing == true }, within: .seconds(5))
+            until: { _ in node.machine?.world.handover?.isStoppingWrites == true }, within: .seconds(5))
         try #require(isStopping != nil, "\(cluster.story())")
         cluster.crashPostgres(node)
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")

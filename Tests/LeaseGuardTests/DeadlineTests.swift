@@ -135,7 +135,7 @@ struct DeadlineTests {
             try await server.startPrimary(client, quit: distant)
             #expect(client.arm(server.deadline(distant + .seconds(1), term: Fence(era: 1, number: 8))))
             try await reports.wait { $0 == .refused(MG_REFUSED_CHANGE, armed: server.term) }
-            // It holds as soon as PostgreSQL is silent.
+            // It holds as soon as PostgreSQL is gone.
             try await client.signal(.fastShutdown)
             try await reports.wait { $0 == .armed(Fence(era: 1, number: 8)) }
             #expect(client.latestStatus.term == Fence(era: 1, number: 8))

@@ -13,7 +13,7 @@ extension GuardRealTimeTests {
         try #require(BootClock.now < deadline.quit)
         let stopping = try await reports.wait(.seconds(20)) { $0 == .stopping("the deadline has passed") }
         #expect(stopping >= deadline.quit && stopping - deadline.quit < slack)
-        try await reports.wait { $0 == .silent }
+        try await reports.wait { $0 == .serverGone }
         #expect(try await client.status().acceptsNoWrites)
     }
 
@@ -98,7 +98,7 @@ extension GuardRealTimeTests {
             }
             // The guard asks again for one more second.
             #expect(stopping - resumed >= .seconds(2) && stopping - resumed < .seconds(2) + slack)
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
         }
     }
 

@@ -37,7 +37,7 @@ extension GuardRealTimeTests {
             let end = try await gone(server)
             #expect(end - deadline.kill < slack)
             try await reports.wait { $0 == .exited(pid: pid, status: -1) }
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
             #expect(await session.value == nil)
         }
     }
@@ -56,7 +56,7 @@ extension GuardRealTimeTests {
             try await client.adopt(pid: pid, startTime: nil, dataDirectory: server.data, grace: .seconds(1))
             let stopping = try await reports.wait { $0 == .stopping("the lease was not renewed in time") }
             #expect(stopping - adopted >= .seconds(1))
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
         }
     }
 
@@ -71,7 +71,7 @@ extension GuardRealTimeTests {
             let stopping = try await reports.wait { $0 == .stopping("it is a primary without a lease") }
             // Most of it is PostgreSQL's own work. Without events it would be up to a second more.
             #expect(stopping - asked < .milliseconds(800))
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
         }
     }
 
@@ -86,8 +86,8 @@ extension GuardRealTimeTests {
             let killed = BootClock.now
             kill(postmaster, SIGKILL)
             try await reports.wait { $0 == .exited(pid: postmaster, status: SIGKILL) }
-            let silent = try await reports.wait { $0 == .silent }
-            #expect(silent - killed < slack)
+            let gone = try await reports.wait { $0 == .serverGone }
+            #expect(gone - killed < slack)
             let again = try await client.start(server.startRequest(.primary, term: server.term))
             #expect(again != postmaster)
             try await server.answers()
@@ -121,7 +121,7 @@ extension GuardRealTimeTests {
             try await Shell.runAsAccount("touch \(device)")
             #expect(try await use(isRequired: true) == nil)
             _ = try await client.start(request)
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
             try await waitUntil("it happens") { ((try? await Shell.run("tail -c 1 \(device)")) ?? "") == "V" }
             let fed = try await Shell.run("cat \(device)")
             #expect(fed.contains("Ctimeout=2\n1"))

@@ -33,7 +33,7 @@ struct GuardRealTimeTests {
             #expect(end - deadline.quit < slack)
             // If the guard gets no processor for 50 ms at that moment, its own timer ends it, and PostgreSQL with it.
             if isOver { return }
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
             #expect(await session.value == nil)
             let status = try await client.status()
             #expect(status.acceptsNoWrites && status.mode == .none && status.term == nil)
@@ -74,7 +74,7 @@ struct GuardRealTimeTests {
             let end = try await gone(server)
             #expect(end - deadline.kill < slack)
             try await reports.wait { if case .killed = $0 { true } else { false } }
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
             #expect(await session.value == nil)
         }
     }
@@ -160,7 +160,7 @@ struct GuardRealTimeTests {
             try await reports.wait { $0 == .stopping("the agent ended the term") }
             let end = try await gone(server)
             #expect(end - ended < slack)
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
             await refused { () throws(GuardError) in
                 _ = try await client.start(server.startRequest(.primary, term: server.term))
             }

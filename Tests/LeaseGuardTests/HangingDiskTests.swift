@@ -26,7 +26,7 @@ struct HangingDiskTests {
             #expect(!reports.all.contains { $0 == stop })
             try await Shell.run("rm \(server.data)/standby.signal")
             try await reports.wait { $0 == stop }
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
         }
     }
 
@@ -63,7 +63,7 @@ struct HangingDiskTests {
             for pid in await helpers() { kill(pid, SIGKILL) }
             _ = try await server.psql("select pg_promote(false)")
             try await reports.wait { $0 == .stopping("it is a primary without a lease") }
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
             let last = await helpers()
             try #require(!last.isEmpty)
             try await client.leave()

@@ -80,7 +80,7 @@ struct RequestTests {
             let reports = Reports(client)
             _ = try await client.start(server.startRequest(.replica))
             try await reports.wait { $0 == .stopping("it is a primary without a lease") }
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
         }
     }
 
@@ -92,7 +92,7 @@ struct RequestTests {
             _ = try await client.start(server.startRequest(.paused))
             try await server.answers()
             try await client.signal(.kill)
-            try await reports.wait { $0 == .silent }
+            try await reports.wait { $0 == .serverGone }
             try await Shell.runAsAccount("touch \(server.data)/standby.signal")
             _ = try await client.start(server.startRequest(.replica))
             try await server.answers()
@@ -123,7 +123,9 @@ struct RequestTests {
                 try await client.adopt(pid: pid, startTime: nil, dataDirectory: server.data, mode: .paused)
                 try await control("-m fast restart")
                 try await reports.wait { $0 == .exited(pid: pid, status: -1) }
-                try await waitUntil("it is silent", within: .seconds(60)) { client.latestStatus.acceptsNoWrites }
+                try await waitUntil("it accepts no writes", within: .seconds(60)) {
+                    client.latestStatus.acceptsNoWrites
+                }
                 try await server.answers()
             }
             #expect(!reports.all.contains { if case .killed = $0 { true } else { false } })

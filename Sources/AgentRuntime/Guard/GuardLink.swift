@@ -271,7 +271,7 @@ final class GuardLink: Sendable {
             events(.guardStopping(why))
         case .killed(let what):
             logger.warning("the guard killed PostgreSQL (SIGKILL): \(what)")
-        case .silent:
+        case .serverGone:
             // Only now no process can acknowledge writes, and a start can succeed.
             let exit = state.withLock { state in
                 defer { state.exit = nil }
@@ -279,10 +279,10 @@ final class GuardLink: Sendable {
             }
             // The next steps read the data directory. If its disk does not answer, no other server can start there either.
             if await !search.diskAnswers(within: .seconds(1)) { events(.guardKilled) }
-            // Unless another program has started the next server already: then nothing is silent.
+            // Unless another program has started the next server already: then PostgreSQL is not gone.
             if await adopt(client) { break }
             let facts = await blocking { [search] in DataFacts.look(search.dataDirectory, search.state) }
-            events(.guardSilent)
+            events(.guardServerGone)
             events(.server(.down(facts, exit: exit)))
             let lookout = state.withLock { state in
                 state.told = nil

@@ -16,6 +16,11 @@ extension AgentStatus {
     }
 }
 
+extension Event {
+    @available(*, deprecated, renamed: "guardServerGone")
+    public static var guardSilent: Event { .guardServerGone }
+}
+
 extension HealthReport {
     @available(*, deprecated, message: "use flushedAt")
     public var hasUnseenWrites: Bool {

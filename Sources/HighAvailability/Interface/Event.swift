@@ -278,7 +278,7 @@ public enum Event: Hashable, Sendable {
     /// The guard stops PostgreSQL on its own.
     case guardStopping(String)
     /// No process of our PostgreSQL is left.
-    case guardSilent
+    case guardServerGone
     /// The guard has ended this term while no PostgreSQL was running, so none can start in it.
     case guardIdle(Fence)
     /// Every process of our PostgreSQL has a pending SIGKILL, so none answers a client again. Some have not exited.

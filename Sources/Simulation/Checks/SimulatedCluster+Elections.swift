@@ -7,10 +7,10 @@ extension SimulatedCluster {
     ///
     /// - Parameters:
     ///   - store: the store before the transaction.
-    ///   - wasSilent: whether the member knew of no primary on its host when it sent the transaction.
-    func judgeDeletion(by node: SimulatedMember, _ store: ModelStore, wasSilent: Bool) {
+    ///   - knewNoPrimary: whether the member knew of no primary on its host when it sent the transaction.
+    func judgeDeletion(by node: SimulatedMember, _ store: ModelStore, knewNoPrimary: Bool) {
         // An operator may start a server while the release is on its way.
-        if node.canAcknowledge, !isExcused(.serverUnheard, if: wasSilent && node.postgres.run?.isForeign == true) {
+        if node.canAcknowledge, !isExcused(.serverUnheard, if: knewNoPrimary && node.postgres.run?.isForeign == true) {
             complain("\(node.name): deletes the leader key in a transaction while it can acknowledge writes")
         }
         if let old = store.leader.flatMap({ member($0.value.name) }), old !== node {

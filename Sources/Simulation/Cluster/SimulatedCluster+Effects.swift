@@ -221,7 +221,7 @@ extension SimulatedCluster {
         let isSeen = !isCurrent || change.writes.contains { stores[number].model.tells($0) }
         let known = node.witness.newestTerm
         let fault = isCurrent && isCutOver(change) ? delayCutOver(node) ?? fault : fault
-        let wasSilent = !node.canAcknowledge || node.isServerUnheard
+        let knewNoPrimary = !node.canAcknowledge || node.isServerUnheard
         commit(
             node, place, fault, isSeen,
             { [unowned self] session in
@@ -229,7 +229,9 @@ extension SimulatedCluster {
                 let outcome = self.stores[number].commit(change, name: name, session: session, at: self.now)
                 guard case .committed = outcome else { return outcome }
                 versions = self.stores[number].written
-                if change.writes.contains(.releaseLeader) { self.judgeDeletion(by: node, before, wasSilent: wasSilent) }
+                if change.writes.contains(.releaseLeader) {
+                    self.judgeDeletion(by: node, before, knewNoPrimary: knewNoPrimary)
+                }
                 if isCurrent {
                     if change.writes.contains(.acquireLeader) {
                         self.judgeAcquisition(by: node, in: self.stores[number], before: before, known: known)

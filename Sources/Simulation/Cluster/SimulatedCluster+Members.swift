@@ -280,7 +280,7 @@ extension SimulatedCluster {
             node.postgres.run?.isAdopted = true
             self.deliverInOrder(
                 node, .server(isAdopting ? .running(pid: 1, isAdopted: true) : .down(node.postgres.data, exit: nil)))
-            if !isAdopting { self.deliverInOrder(node, .guardSilent) }
+            if !isAdopting { self.deliverInOrder(node, .guardServerGone) }
             self.deliverInOrder(node, .guardReady(isAdopting: isAdopting), after: .milliseconds(1))
         }
     }

@@ -144,7 +144,7 @@ extension SimulatedCluster {
             return
         }
         serverEnded(node)
-        deliverInOrder(node, .guardSilent, after: .milliseconds(5))
+        deliverInOrder(node, .guardServerGone, after: .milliseconds(5))
         deliverInOrder(node, .server(.down(node.postgres.data, exit: exit)), after: .milliseconds(5))
     }
 }

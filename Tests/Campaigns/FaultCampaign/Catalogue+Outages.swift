@@ -93,7 +93,7 @@ extension Catalogue {
     }
 
     /// Nothing that the old primary acknowledged was later than the end of its lease.
-    static func requireSilence(of member: TestCluster.Member, _ run: FaultRun, until instant: Double) throws {
+    static func requireNoWrites(of member: TestCluster.Member, _ run: FaultRun, until instant: Double) throws {
         let last =
             run.writers.acknowledgements.filter { $0.member == member.name && $0.acknowledged < instant }
             .map(\.executed).max() ?? 0
@@ -136,7 +136,7 @@ extension Catalogue {
             run.begin([])
             try killStore(run)
             run.last(3)
-            try requireSilence(of: run.leader, run, until: clockNow())
+            try requireNoWrites(of: run.leader, run, until: clockNow())
             try startStore(run)
             run.end()
             try run.waitForService(after: clockNow(), within: 90)
@@ -153,7 +153,7 @@ extension Catalogue {
             defer { kill(agent, SIGCONT) }
             try killStore(run)
             run.last(3)
-            try requireSilence(of: run.leader, run, until: clockNow())
+            try requireNoWrites(of: run.leader, run, until: clockNow())
             kill(agent, SIGCONT)
             try startStore(run)
             run.end()

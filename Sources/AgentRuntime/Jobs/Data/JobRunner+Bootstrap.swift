@@ -148,7 +148,7 @@ extension JobRunner {
             onlySuperuser: setup.settings.bootstrap?.postBootstrap != nil, within: .seconds(60))
         progress(["step": "stopping"])
         _ = try await server.stopFast(process, within: .seconds(120))
-        await waitUntilSilent()
+        await waitUntilServerIsGone()
         return nil
     }
 
@@ -184,7 +184,7 @@ extension JobRunner {
         return false
     }
 
-    private func waitUntilSilent() async {
+    private func waitUntilServerIsGone() async {
         let until = SystemClock.now() + .seconds(10)
         while SystemClock.now() < until {
             if link.client?.latestStatus.postmaster == nil,
@@ -221,7 +221,7 @@ extension JobRunner {
     /// Moves the data of a failed bootstrap aside.
     func discardBootstrap() async throws(PostgresError) -> JobEnd {
         link.stop(.immediate)
-        await waitUntilSilent()
+        await waitUntilServerIsGone()
         try await processes.end()
         let directory = DataDirectory(layout.dataDirectory)
         let left = try await blocking { () throws(PostgresError) -> OldData? in

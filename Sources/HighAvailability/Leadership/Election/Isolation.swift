@@ -45,7 +45,7 @@ struct Isolation: Hashable, Sendable {
         stoppedAt = now
     }
 
-    static func letGo(_ world: World) -> Verdict? {
+    static func stopPrimary(_ world: World) -> Verdict? {
         guard let term = world.term else { return nil }
         let facts = [Fact("fence", term.fence)]
         if world.isolation.isStopped { return stayStopped(world, facts) }

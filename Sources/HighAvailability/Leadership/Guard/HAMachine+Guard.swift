@@ -31,7 +31,9 @@ extension HAMachine {
     /// nil leaves the guard as it is.
     private var wantedPosture: GuardPosture? {
         // The stop of the handover has told it.
-        if world.handover?.isSilencing == true || world.server.shutDown != nil || world.server.isKilled { return nil }
+        if world.handover?.isStoppingWrites == true || world.server.shutDown != nil || world.server.isKilled {
+            return nil
+        }
         // An agent that starts during a pause does not end it before it has read the store.
         if world.view == nil, world.isPaused, world.guardian.posture == .paused { return nil }
         if world.view != nil, world.isPaused {

@@ -86,7 +86,7 @@ package struct Handover: Hashable, Sendable {
     func lastAdvance(since: Instant) -> Instant { max(since, advance?.at ?? since) }
 
     /// Whether PostgreSQL is being stopped for it, or has been.
-    package var isSilencing: Bool {
+    package var isStoppingWrites: Bool {
         switch phase {
         case .stopping, .confirming, .releasing: true
         case .choosing, .checkpointing, .asking, .preparing: false

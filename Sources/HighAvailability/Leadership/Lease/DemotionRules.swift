@@ -146,7 +146,7 @@ enum DemotionRules {
         if leader.name != world.me { return demote(leader.name, leader.fence) }
         if world.isLeaderKeyOurs, world.lease.endedTerms.contains(leader.fence) {
             // The view may be older than another member's term.
-            return LeaseRules.silence(leader.fence)
+            return LeaseRules.stopWrites(leader.fence)
         }
         if world.isLeaderKeyOurs {
             return .wait(

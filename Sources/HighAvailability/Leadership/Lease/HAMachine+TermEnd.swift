@@ -20,7 +20,7 @@ extension HAMachine {
     }
 
     mutating func lose(_ term: Term, _ reason: String, _ mode: StopMode) {
-        if world.handover?.isSilencing == true {
+        if world.handover?.isStoppingWrites == true {
             // PostgreSQL is down or on its way there, so the handover ends as if the leader key had been released.
             if world.server.mayAcknowledge {
                 end(term, reason, .immediate)

@@ -12,7 +12,7 @@ enum LeaseRules {
         }
         if world.server.mayAcknowledge {
             if world.isPaused { return nil }
-            return silence(leader.fence)
+            return stopWrites(leader.fence)
         }
         guard world.isViewFresh, world.now >= world.lease.nextTryAt else { return world.later(world.lease.nextTryAt) }
         return Verdict(
@@ -22,7 +22,7 @@ enum LeaseRules {
     }
 
     /// PostgreSQL may accept writes although the term of our leader key has ended.
-    static func silence(_ fence: Fence) -> Verdict {
+    static func stopWrites(_ fence: Fence) -> Verdict {
         Verdict(
             "lease.silencing", .warning, "this member's term has ended: stopping PostgreSQL", [Fact("fence", fence)],
             .stopServer(.immediate))

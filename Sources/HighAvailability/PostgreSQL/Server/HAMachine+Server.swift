@@ -90,7 +90,7 @@ extension HAMachine {
     /// A primary that was killed on purpose counts as stopped, because processes that wait for a disk may never exit.
     mutating func keepKilled() {
         guard world.server.isKilled, world.server.mayAcknowledge, world.server.isStopAsked else { return }
-        if let term = world.term, world.handover?.isSilencing == true { end(term, "PostgreSQL had to be killed") }
+        if let term = world.term, world.handover?.isStoppingWrites == true { end(term, "PostgreSQL had to be killed") }
         guard world.term == nil else { return }
         world.server.allowWrites(false)
         world.server.noteStopTold()

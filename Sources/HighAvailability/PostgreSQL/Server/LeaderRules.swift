@@ -19,7 +19,7 @@ enum LeaderRules {
         guard let sample = world.sample else {
             if case .promoting = world.promotion.phase { return PromotionRules.waiting(world, term) }
             if let verdict = locked(world, term) { return verdict }
-            return Standstill.silent(world).otherwise(
+            return Standstill.unresponsive(world).otherwise(
                 .wait("postgres.noAnswer", "PostgreSQL is running but does not respond", [Fact("fence", term.fence)]))
         }
         if !sample.isInRecovery { return primary(world, term, sample) }

@@ -37,7 +37,7 @@ enum Standstill {
     }
 
     /// The leader's PostgreSQL has been started, and does not answer.
-    static func silent(_ world: World) -> Verdict? {
+    static func unresponsive(_ world: World) -> Verdict? {
         let limit = limit(world)
         // The health checks show whether a server works that has once accepted connections.
         let hasServed = world.server.servesSince != nil

@@ -39,7 +39,7 @@ enum PartnerRules {
     /// It does not wait for the store, which may be the reason why this site was replaced.
     static func stop(_ world: World) -> Verdict? {
         guard world.partner.exists, world.isServerUp, world.server.mayAcknowledge, !world.isPaused,
-            world.handover?.isSilencing != true, world.isReplaced
+            world.handover?.isStoppingWrites != true, world.isReplaced
         else { return nil }
         return JobRules.backoff(world)
             ?? Verdict("site.stop", .warning, "stopping the primary: \(replacedText)", [], .startJob(.stop(.fast)))

@@ -87,7 +87,7 @@ extension HAMachine {
     /// primary writes no such record, and the standby's worker then sleeps for up to 30 s.
     private mutating func hastenCopies(_ sample: PostgresSample) -> Instant? {
         guard world.logicalSlots.polling.isFrequent, world.logicalSlots.work.id == nil, !world.isPaused,
-            world.handover?.isSilencing != true
+            world.handover?.isStoppingWrites != true
         else { return nil }
         if world.now >= world.logicalSlots.polling.nextAt {
             world.logicalSlots.polling.polled(world.moment)

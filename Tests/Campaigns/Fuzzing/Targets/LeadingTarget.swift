@@ -117,7 +117,7 @@ struct DrivenMember {
         case .startJob(let id, let job): return try carryOut(job) + [.jobEnded(id, .done)]
         case .stopServer:
             isPrimary = false
-            return [.guardSilent, .server(.down(.initialized(control), exit: nil))]
+            return [.guardServerGone, .server(.down(.initialized(control), exit: nil))]
         case .sample: return [.sample(sample)]
         case .readHistory(let id): return [.localHistory(id, TimelineHistory(timeline: timeline))]
         case .queryPeers(let peers, _):
@@ -169,7 +169,7 @@ struct DrivenMember {
             return []
         case .stop:
             isPrimary = false
-            return [.guardSilent, .server(.down(.initialized(control), exit: nil))]
+            return [.guardServerGone, .server(.down(.initialized(control), exit: nil))]
         // The others change nothing here that the machine would ask for.
         default: return []
         }
