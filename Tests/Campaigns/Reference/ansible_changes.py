@@ -31,6 +31,7 @@ def run_again():
 def refuse_changes():
     inventory = site.inventory()
     Run("-e matriarch_name=other", refusal="which this playbook cannot change").require_no_change()
+    Run("-e matriarch_store_directory=/srv", refusal="does not move it to /srv/zookeeper").require_no_change()
     Run("-e matriarch_credentials_directory=/home/admin/lost", refusal="does not contain the cred").require_no_change()
     Run("""-e '{"matriarch_secrets": {"store": "other"}}'""", refusal="store's password differs").require_no_change()
     for variables, meant in (("matriarch_paramters: {}", "matriarch_parameters"),
@@ -50,8 +51,8 @@ def refuse_changes():
         Run(refusal="The cluster is paused").require_no_change()
     finally:
         MEMBERS[0].as_postgres("matriarch resume --wait")
-    return ("another name, lost credentials, another store password, three typos, an address in use, --limit, a "
-            "forgotten member and a pause are refused")
+    return ("another name or store directory, lost credentials, another store password, three typos, an address in "
+            "use, --limit, a forgotten member and a pause are refused")
 
 
 def list_spare():

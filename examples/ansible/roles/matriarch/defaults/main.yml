@@ -36,6 +36,7 @@ matriarch_secrets: {}
 matriarch_certificate_directory: ""
 matriarch_certificate_names: []
 
+matriarch_store_directory: ""
 matriarch_zookeeper_java_options: -Xmx512m
 matriarch_zookeeper_plain_port: true
 matriarch_haproxy_check_interval: 500ms

@@ -114,6 +114,9 @@ argument_specs:
         type: list
         elements: str
         description: More subject alternative names for the members, such as DNS:db.example.com.
+      matriarch_store_directory:
+        type: str
+        description: An existing directory in which a new server of the store keeps its data. It cannot be changed later.
       matriarch_zookeeper_java_options:
         type: str
         description: Options for ZooKeeper's Java virtual machine.

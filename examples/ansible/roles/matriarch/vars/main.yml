@@ -5,6 +5,9 @@ matriarch_haproxy_hosts: "{{ groups.matriarch_haproxy | default([]) }}"
 matriarch_store_hosts: "{{ groups.matriarch_zookeeper | default([]) + groups.matriarch_etcd | default([]) }}"
 matriarch_store_kind: >-
   {{ 'zookeeper' if groups.matriarch_zookeeper | default([]) else 'etcd' if matriarch_store_hosts else 'external' }}
+matriarch_store_path: >-
+  {{ matriarch_store_directory ~ '/' ~ matriarch_store_kind if matriarch_store_directory
+     else '/var/lib/zookeeper' if matriarch_store_kind == 'zookeeper' else '/var/lib/etcd/matriarch' }}
 
 # The role prepare sets this fact, because one host cannot read the defaults of another.
 matriarch_member_addresses: "{{ matriarch_member_hosts | map('extract', hostvars, 'prepare_address') | list }}"

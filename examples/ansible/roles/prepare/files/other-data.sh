@@ -1,9 +1,9 @@
 #!/bin/sh
-# other-data.sh DATA_DIRECTORY GROUP...
+# other-data.sh DATA_DIRECTORY STORE_PATH GROUP...
 # Prints the files that show that this host already serves another purpose in the role of one of the inventory's groups.
 # With -H, find also searches a directory that is a symbolic link.
-data=$1
-shift
+data=$1 store=$2
+shift 2
 for group; do
     case $group in
     matriarch_members)
@@ -13,11 +13,11 @@ for group; do
         find -H /etc/matriarch /etc/patroni /etc/patroni.yml -maxdepth 1 -name '*.yml'
         ;;
     matriarch_zookeeper)
-        find -H /var/lib/zookeeper /tmp/zookeeper -path '*/version-2/*' -print -quit
+        find -H "$store" /var/lib/zookeeper /tmp/zookeeper -path '*/version-2/*' -print -quit
         grep -l '^server\.' /etc/zookeeper/conf/zoo.cfg
         ;;
     matriarch_etcd)
-        find -H /var/lib/etcd -name member -print -quit
+        find -H "$store" /var/lib/etcd -name member -print -quit
         grep -l '^ETCD_' /etc/default/etcd
         ;;
     matriarch_haproxy) grep -l -E '^[[:space:]]*(listen|frontend|backend)[[:space:]]' /etc/haproxy/haproxy.cfg ;;

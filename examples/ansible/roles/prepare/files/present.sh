@@ -1,10 +1,19 @@
 #!/bin/sh
-# present.sh VIRTUAL_ADDRESS VERSION
+# present.sh VIRTUAL_ADDRESS VERSION STORE_DIRECTORY
 # Prints what this host has, as lines of NAME=VALUE. VERSION is the one to be installed.
 # It changes no file and no service; it only makes the kernel ask again who has VIRTUAL_ADDRESS.
-address=$1 wanted=$2
+address=$1 wanted=$2 store_directory=$3
 
-runs_ours() { grep -qs 'collection matriarch.postgresql' "$2" && systemctl --quiet is-enabled "$1"; }
+is_ours() { grep -qs 'collection matriarch.postgresql' "$1"; }
+runs_ours() { is_ours "$2" && systemctl --quiet is-enabled "$1"; }
+
+# store_path STORE FILE SETTING: where the playbook has told that store's server to keep its data.
+store_path() {
+    is_ours "$2" || return 0
+    path=$(sed -n "s/^$3=//p" "$2" | tail -n 1)
+    echo "$1_path=$path"
+    if [ ! -d "$path" ]; then echo "$1_path_is_missing=yes"; fi
+}
 
 version=$(dpkg-query --show --showformat '${Version}' matriarch 2>/dev/null)
 echo "version=$version"
@@ -15,6 +24,9 @@ awk '/^MemTotal:/ { print "memory=" $2 }' /proc/meminfo
 if systemctl --quiet is-active matriarch; then echo has_agent=yes; fi
 if [ -d /etc/matriarch/secrets ]; then echo has_secrets=yes; fi
 if [ -d /usr/lib/python3/dist-packages/psycopg2 ]; then echo has_driver=yes; fi
+if [ -d "$store_directory" ]; then echo has_store_directory=yes; fi
+store_path zookeeper /etc/zookeeper/conf/zoo.cfg dataDir
+store_path etcd /etc/default/etcd ETCD_DATA_DIR
 if runs_ours pgbouncer /etc/pgbouncer/pgbouncer.ini; then echo pgbouncer=6432; fi
 if runs_ours keepalived /etc/keepalived/keepalived.conf; then
     echo keepalived=yes

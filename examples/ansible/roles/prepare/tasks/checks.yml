@@ -5,6 +5,8 @@
   when: problems | selectattr('found') | list | length > 0
   vars:
     ipv4: ([0-9]{1,3}[.]){3}[0-9]{1,3}$
+    is_store_server: "{{ inventory_hostname in matriarch_store_hosts }}"
+    store_path: "{{ prepare_present[matriarch_store_kind ~ '_path'] | default(matriarch_store_path) }}"
     problems:
       - found: "{{ matriarch_address is not match(ipv4) }}"
         text: Set matriarch_address to the IPv4 address of {{ inventory_hostname }}.
@@ -12,6 +14,23 @@
         text: matriarch_name may contain only letters, digits, hyphens and underscores.
       - found: "{{ matriarch_data_directory is not match('/.*[^/]$') }}"
         text: matriarch_data_directory must be an absolute path that does not end with a slash.
+      - found: "{{ matriarch_store_directory is not match('(/[A-Za-z0-9_][A-Za-z0-9_.-]*)*$') }}"
+        text: >-
+          matriarch_store_directory must be an absolute path of letters, digits, dots, hyphens and underscores that does not end with
+          a slash.
+      - found: "{{ matriarch_store_directory is match('/(home|root|etc|usr|boot|run|tmp|var/tmp)(/|$)') }}"
+        text: matriarch_store_directory must not be below /home, /root, /etc, /usr, /boot, /run, /tmp or /var/tmp.
+      - found: "{{ is_store_server and store_path != matriarch_store_path }}"
+        text: >-
+          The store's server on {{ inventory_hostname }} keeps its data in {{ store_path }}, and this playbook does not move it to
+          {{ matriarch_store_path }}. Give matriarch_store_directory its former value for this host, or move the data yourself, as
+          "Managing a cluster with Ansible" in the manual describes.
+      - found: >-
+          {{ is_store_server and matriarch_store_directory | length > 0 and store_path == matriarch_store_path
+             and ('has_store_directory' not in prepare_present or matriarch_store_kind ~ '_path_is_missing' in prepare_present) }}
+        text: >-
+          {{ matriarch_store_path if 'has_store_directory' in prepare_present else matriarch_store_directory }} does not exist on
+          {{ inventory_hostname }}. Mount the store's disk first. If the disk is new, create that directory.
       - found: "{{ matriarch_store_kind == 'zookeeper' and groups.matriarch_etcd | default([]) | length > 0 }}"
         text: Use either the group matriarch_zookeeper or the group matriarch_etcd. For a migration, list only the new store.
       - found: "{{ matriarch_store_hosts | length not in [0, 3, 5] }}"
@@ -90,7 +109,7 @@
           Restore that directory, or set matriarch_credentials_directory.
 
 - name: Look for data that does not belong to this cluster
-  ansible.builtin.script: other-data.sh {{ matriarch_data_directory | quote }} {{ prepare_new_roles | join(' ') }}
+  ansible.builtin.script: other-data.sh {{ matriarch_data_directory | quote }} {{ matriarch_store_path | quote }} {{ prepare_new_roles | join(' ') }}
   register: prepare_other_data
   check_mode: false
   changed_when: false

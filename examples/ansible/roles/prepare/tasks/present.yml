@@ -11,7 +11,9 @@
   when: prepare_for == 'cluster' and matriarch_package_file | length > 0
 
 - name: Find out what the host has
-  ansible.builtin.script: present.sh {{ (matriarch_virtual_address if 'keepalived' in prepare_roles else '') | quote }} {{ prepare_version | quote }}
+  ansible.builtin.script: >-
+    present.sh {{ (matriarch_virtual_address if 'keepalived' in prepare_roles else '') | quote }} {{ prepare_version | quote }}
+    {{ matriarch_store_directory | quote }}
   register: prepare_survey
   check_mode: false
   changed_when: false

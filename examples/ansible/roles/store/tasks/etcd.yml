@@ -39,6 +39,11 @@
 - name: Extend etcd's unit
   ansible.builtin.copy:
     content: |
+      {% if matriarch_store_directory %}
+      [Unit]
+      RequiresMountsFor={{ matriarch_store_path }}
+      AssertPathIsDirectory={{ matriarch_store_path }}
+      {% endif %}
       [Service]
       Restart=always
       RestartSec=2

@@ -13,6 +13,15 @@
     install_recommends: false
     policy_rc_d: 101
 
+- name: Create the server's data directory
+  ansible.builtin.file:
+    path: "{{ matriarch_store_path }}"
+    state: directory
+    owner: "{{ matriarch_store_kind }}"
+    group: "{{ matriarch_store_kind }}"
+    mode: "0700"
+  when: matriarch_store_directory | length > 0
+
 - name: Configure the server
   ansible.builtin.include_tasks: "{{ matriarch_store_kind }}.yml"
 

@@ -19,6 +19,16 @@
     dest: /etc/zookeeper/conf/myid
     mode: "0644"
 
+# Debian's package has this link in its own data directory.
+- name: Link the server's number into the data directory
+  ansible.builtin.file:
+    src: /etc/zookeeper/conf/myid
+    dest: "{{ matriarch_store_path }}/myid"
+    state: link
+    follow: false
+    force: true
+  when: matriarch_store_directory | length > 0 and not ansible_check_mode
+
 - name: Write ZooKeeper's configuration
   ansible.builtin.template:
     src: zoo.cfg.j2
