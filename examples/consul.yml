@@ -36,7 +36,7 @@ consul:
 
 bootstrap:
   dcs:                                # initial dynamic configuration; change it later with `matriarch edit-config`
-    ttl: 30                           # three times the Consul session's TTL, which is at least 10 s by default
+    ttl: 30                           # the Consul session is shorter: 15.4 s with a retry_timeout of 10
     loop_wait: 10                     # the longest interval between checks; events are handled immediately
     retry_timeout: 10                 # loop_wait + 2 * retry_timeout <= ttl
     maximum_lag_on_failover: 1048576

@@ -182,6 +182,9 @@ public struct SessionRequest: Hashable, Sendable {
     /// The lifetime wanted. The store may grant another. For a resumed session it is at most the one for which the
     /// session was created. Do not shorten that session, because the guard may still enforce a deadline that rests on it.
     public var lifetime: Duration
+    /// The lease that outlasts an outage of `retry_timeout`. A plugin that asks its store for less than ``lifetime`` should
+    /// ask for at least this.
+    public var shortestLease = Duration.zero
     /// The member's name, for stores that show it.
     public var name: String
     /// What ``StoreSession/resumption`` returned to an earlier agent process; nil opens a new session.
@@ -191,6 +194,11 @@ public struct SessionRequest: Hashable, Sendable {
         self.lifetime = lifetime
         self.name = name
         self.resume = resume
+    }
+
+    public init(lifetime: Duration, shortestLease: Duration, name: String, resume: [UInt8]? = nil) {
+        self.init(lifetime: lifetime, name: name, resume: resume)
+        self.shortestLease = shortestLease
     }
 }
 
@@ -227,8 +235,15 @@ public protocol StoreSession: Sendable {
     /// The lifetime that the store would grant a new session now, as far as it has told this client. If that is more
     /// than ``granted``, the agent may change to a new session.
     var offered: Duration { get }
-    /// How often this store's sessions should be renewed.
+    /// How often this store's sessions should be renewed. A leader renews more often if that makes its lease outlast an
+    /// outage of `retry_timeout`.
     var renewalInterval: Duration { get }
+    /// Renewals that are closer together than this do not extend the lease sooner. By default zero, or ``renewalInterval`` if
+    /// ``intervalsBehind`` is not 0.
+    var shortestRenewalInterval: Duration { get }
+    /// How much earlier than ``granted`` after a renewal its `notExpiredBefore` is, apart from ``intervalsBehind``. By default
+    /// zero. The agent uses it to plan renewals, never for a deadline.
+    var lag: Duration { get }
     /// Whether the session must be renewed even while this member does not lead. False if the client library keeps the
     /// session alive by itself, as ZooKeeper's does.
     var needsIdleRenewal: Bool { get }
@@ -266,6 +281,8 @@ extension StoreSession {
     public var offered: Duration { granted }
     public var needsIdleRenewal: Bool { false }
     public var intervalsBehind: Int { 0 }
+    public var shortestRenewalInterval: Duration { intervalsBehind > 0 ? renewalInterval : .zero }
+    public var lag: Duration { .zero }
     public var endsLate: Bool { false }
 
     public func prove(within limit: Duration) async -> RenewOutcome { await renew(holding: false, within: limit) }

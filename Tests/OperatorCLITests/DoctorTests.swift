@@ -119,7 +119,8 @@ import Testing
     private static func store(_ change: (inout StoreFacts) -> Void = { _ in }) -> StoreFacts {
         var store = StoreFacts(section: "etcd3", took: .milliseconds(4), keys: 7, leader: "pg1")
         store.lease = .init(
-            asked: .seconds(30), granted: .seconds(30), wishedInterval: .milliseconds(7500), intervalsBehind: 0)
+            asked: .seconds(30), granted: .seconds(30), wishedInterval: .milliseconds(7500), intervalsBehind: 0,
+            outage: .seconds(10))
         store.stalls = StallFacts(outlook: .replaced(mayLoseCommits: false))
         store.risks = [FailoverRisk("the client of the logical slot s is protected in a failover")]
         change(&store)
@@ -525,6 +526,24 @@ import Testing
                 $0.lease?.wishedInterval = .seconds(5)
                 $0.lease?.intervalsBehind = 2
             }, area: .lease, grade: .fine, says: "renewed every 5 s (counted from 2 renewals before the last)"),
+        Row(
+            testDescription: "a session that is too short for retry_timeout",
+            store: {
+                $0.lease?.granted = .seconds(10)
+                $0.lease?.wishedInterval = .milliseconds(2500)
+                $0.lease?.outage = .seconds(10)
+            }, area: .lease, grade: .warning,
+            says: "with a lease of 10 s, an outage of the store that is longer than 3.9 s can end the lease",
+            remedy: "grant sessions of 30 s"),
+        Row(
+            testDescription: "a follower whose tickTime is not known",
+            store: {
+                $0.section = "zookeeper"
+                $0.lease = .init(
+                    asked: .seconds(30), granted: .seconds(30), wishedInterval: .seconds(5), intervalsBehind: 2,
+                    shortestInterval: .milliseconds(4525), outage: .seconds(14))
+            }, area: .lease, grade: .warning, says: "follower, an outage of the store that is longer than 10.4 s",
+            remedy: "zookeeper.tick_time"),
         Row(
             testDescription: "a longer lease than requested",
             store: {

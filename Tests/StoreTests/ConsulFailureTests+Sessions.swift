@@ -19,6 +19,17 @@
             let long = try openConsul([server.address], root: root)
             #expect(try await open(long, lifetime: .seconds(30)).granted == .seconds(10))
             #expect(try await open(long, lifetime: .seconds(600)).granted == .seconds(60))
+            for (shortest, expected) in [(5800, 10_000), (15_400, 15_400), (70_000, 60_000)] {
+                let request = SessionRequest(
+                    lifetime: .seconds(30), shortestLease: .milliseconds(shortest), name: "pg1")
+                let opened = try await long.openSession(request, within: patience)
+                #expect(opened.granted == .milliseconds(expected))
+                let info = try JSONValue.parse(
+                    #require(ConsulRequests.get("/v1/session/info/\(opened.id.text)", port: server.ports.http)))
+                #expect(info.array?.first?["TTL"]?.string.flatMap(GoDuration.parse) == opened.granted)
+                let delay = try #require(info.array?.first?["LockDelay"]?.integer)
+                #expect(Duration.nanoseconds(delay) >= opened.granted)
+            }
             await long.close()
             let rival = try await open(other)
             let begun = SystemClock.now()

@@ -139,6 +139,17 @@
             }
         }
 
+        @Test func heartbeatsGiveWayToTheOutageThatTheLeaseMustOutlast() {
+            var slow = ledger(30_000, tick: 2000, syncLimit: 5)
+            #expect(slow.lag(.leader) == .seconds(17))
+            slow.shortestLease = .milliseconds(15_400)
+            #expect(slow.heartbeat == nil && slow.lag(.leader) == .zero)
+            #expect(slow.shortestInterval(.follower) == .milliseconds(1050) && slow.shortestInterval(.leader) == .zero)
+            var fast = ledger(30_000, tick: 500, syncLimit: 5)
+            fast.shortestLease = slow.shortestLease
+            #expect(fast.heartbeat != nil && fast.lag(.follower) == .milliseconds(6500))
+        }
+
         @Test func heartbeatsAloneNeedRoom() {
             // T 30 s, tick 2 s, syncLimit 5, r 3 s: E = s + 13 s.
             let roomy = ledger(30_000, tick: 2000, syncLimit: 5)

@@ -61,7 +61,7 @@ extension ConsulClusterStore {
                 StoreFinding(
                     .warning,
                     "if the leader of Consul's servers fails, they need more than \((timeout * 2).milliseconds / 1000) "
-                        + "seconds to elect a new one, and the lease on the leader key expires in the meantime",
+                        + "seconds to elect a new one, and an election that takes longer than retry_timeout can stop the primary",
                     remedy: "set performance.raft_multiplier to 1 on Consul's servers"))
         }
         return found

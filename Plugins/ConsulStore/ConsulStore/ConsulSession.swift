@@ -59,6 +59,14 @@ final class ConsulSession: StoreSession {
 
     // MARK: Opening
 
+    /// Consul ends the session after twice its lifetime, and the lock delay adds one more. With a third of the requested time,
+    /// even a member that only waits for Consul gets the leader key after that time. But to outlast an outage matters more.
+    static func lifetime(for request: SessionRequest) -> Duration {
+        let wanted = max(request.lifetime / 3, request.shortestLease)
+        // Use whole milliseconds, because they are written that way.
+        return min(.milliseconds(max(1, wanted.milliseconds)), longestLifetime)
+    }
+
     static func open(
         _ request: SessionRequest, on store: ConsulClusterStore, within limit: Duration
     ) async throws(StoreError) -> ConsulSession {
@@ -69,9 +77,7 @@ final class ConsulSession: StoreSession {
         {
             return session
         }
-        // Consul ends the session after twice its lifetime, and the lock delay adds one more: together this is the
-        // requested time. Use whole milliseconds, because they are written that way.
-        let wanted = min(Duration.milliseconds(max(1, (request.lifetime / 3).milliseconds)), longestLifetime)
+        let wanted = Self.lifetime(for: request)
         let sent = SystemClock.now()
         let (id, lifetime) = try await create(
             wanted, name: request.name, of: node, on: store, until: deadline)

@@ -60,6 +60,8 @@
 
         /// C, or less if it is not known.
         let created: Duration
+        /// What must be left of the lease if heartbeats are used: see ``SessionRequest/shortestLease``.
+        var shortestLease = Duration.zero
         /// G.
         private(set) var granted: Duration
         /// The lifetime that the next connect asks for: the client library repeats what it was granted last.
@@ -132,7 +134,8 @@
             guard let tick, let syncLimit else { return nil }
             let interval = lifetime / 10
             let lag = tick * (syncLimit + 2) + interval
-            return lifetime - lag - stopTime >= interval * 3 ? Heartbeat(interval: interval, lag: lag) : nil
+            let isEnough = lifetime - lag - stopTime >= max(interval * 3, interval + shortestLease)
+            return isEnough ? Heartbeat(interval: interval, lag: lag) : nil
         }
 
         /// How often to renew.
@@ -152,6 +155,18 @@
         func intervalsBehind(_ role: ServerRole) -> Int {
             guard role == .follower, heartbeat == nil else { return 0 }
             return (lifetime - stopTime) / 5 >= gap ? 2 : 0
+        }
+
+        /// Renewals that are closer together than this do not move E sooner.
+        func shortestInterval(_ role: ServerRole) -> Duration {
+            if let heartbeat { return heartbeat.interval }
+            return role == .follower ? gap + .milliseconds(25) : .zero
+        }
+
+        /// How far E is behind the newest renewal, apart from ``intervalsBehind(_:)``.
+        func lag(_ role: ServerRole) -> Duration {
+            if let heartbeat { return heartbeat.lag }
+            return role == .follower && intervalsBehind(role) == 0 ? interval(role) * 2 : .zero
         }
 
         /// Before this instant another proof would prove nothing; nil if the next one can be sent at once.

@@ -109,6 +109,7 @@
                 await connection.close(abandon: true)
                 throw StoreError(.unreachable, "the connection to ZooKeeper was lost while the session was opened")
             }
+            connection.state.withLock { $0.ledger?.shortestLease = request.shortestLease }
             let session = ZooKeeperSession(
                 store: self, connection: connection, identity: identity, granted: granted, isResumed: resume != nil)
             if resume != nil {

@@ -43,6 +43,12 @@
             connection.state.withLock { state in state.ledger?.intervalsBehind(state.role) ?? 0 }
         }
 
+        var shortestRenewalInterval: Duration {
+            connection.state.withLock { state in state.ledger?.shortestInterval(state.role) ?? .zero }
+        }
+
+        var lag: Duration { connection.state.withLock { state in state.ledger?.lag(state.role) ?? .zero } }
+
         var resumption: [UInt8]? {
             (connection.saved ?? SavedSession(identity: identity, lifetime: nil)).encoded
         }

@@ -129,15 +129,18 @@ extension Agent {
         let moved = resume && isCurrent ? state.session(Self.secondSession) : nil
         let name = setup.settings.name
         let limit = max(storeLimit, .seconds(5))
+        let shortest = inForce.machine.shortestLease
         Task {
             await closing?.value
             do throws(StoreError) {
-                if let moved, let session = try await self.resume(moved, connection, lifetime, within: limit) {
+                if let moved, let session = try await self.resume(moved, connection, lifetime, shortest, within: limit)
+                {
                     return self.opened(id, session, link, moved.origin)
                 }
                 // A store may grant a resumed session more than it keeps: see `StoreSession.granted`.
                 let request = SessionRequest(
-                    lifetime: min(lifetime, saved?.origin.lifetime ?? lifetime), name: name, resume: saved?.resumption)
+                    lifetime: min(lifetime, saved?.origin.lifetime ?? lifetime), shortestLease: shortest, name: name,
+                    resume: saved?.resumption)
                 let session = try await connection.store.openSession(request, within: limit)
                 self.opened(
                     id, session, link,
@@ -151,11 +154,13 @@ extension Agent {
     /// An earlier instance ended while it moved its keys to this other session. To resume it keeps a transaction that is
     /// still on its way from taking effect. Returns nil if it does not have the leader key: then the former session counts.
     private func resume(
-        _ moved: SavedSession, _ connection: StoreConnection, _ lifetime: Duration, within limit: Duration
+        _ moved: SavedSession, _ connection: StoreConnection, _ lifetime: Duration, _ shortest: Duration,
+        within limit: Duration
     ) async throws(StoreError) -> (any StoreSession)? {
         let session = try await connection.store.openSession(
             SessionRequest(
-                lifetime: min(lifetime, moved.origin.lifetime ?? lifetime), name: setup.settings.name,
+                lifetime: min(lifetime, moved.origin.lifetime ?? lifetime), shortestLease: shortest,
+                name: setup.settings.name,
                 resume: moved.resumption), within: limit)
         if session.isResumed {
             do throws(StoreError) {

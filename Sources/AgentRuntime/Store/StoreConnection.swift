@@ -65,6 +65,8 @@ final class ToldFacts: Sendable {
             isResumed: session.isResumed, needsIdleRenewal: session.needsIdleRenewal,
             intervalsBehind: session.intervalsBehind, endsLate: session.endsLate)
         facts.offered = session.offered
+        facts.lag = session.lag
+        facts.shortestRenewalInterval = session.shortestRenewalInterval
         facts.origin = origin
         return facts
     }

@@ -54,6 +54,10 @@ public struct SessionFacts: Hashable, Sendable {
     public var needsIdleRenewal: Bool
     /// The deadlines count from the renewal that was sent so many renewals before the newest one.
     public var intervalsBehind: Int
+    /// How much earlier than after ``granted`` the lease of a renewal ends, apart from ``intervalsBehind``.
+    public var lag = Duration.zero
+    /// Renewals that are closer together than this do not extend the lease sooner.
+    public var shortestRenewalInterval = Duration.zero
     /// Whether the store ends sessions much later than their leases, unless ``StoreEffect/expireLeader(_:_:)`` frees the
     /// leader key.
     public var endsLate: Bool

@@ -142,6 +142,20 @@ struct StoreFacts: Hashable, Sendable {
         var granted: Duration
         var wishedInterval: Duration
         var intervalsBehind: Int
+        var shortestInterval = Duration.zero
+        var lag = Duration.zero
+        /// The `retry_timeout` for which it was requested.
+        var outage = Duration.zero
+
+        /// How a leader would renew it; nil if it is too short for that.
+        var plan: RenewalPlan? {
+            var facts = SessionFacts(
+                id: SessionID(""), granted: granted, renewalInterval: wishedInterval, isResumed: false,
+                intervalsBehind: intervalsBehind)
+            facts.shortestRenewalInterval = shortestInterval
+            facts.lag = lag
+            return RenewalPlan(facts, outage: outage)
+        }
     }
 
     var section: String

@@ -15,15 +15,12 @@ extension DoctorRules {
         }
         guard let lease = facts.lease else { return found }
         let granted = lease.granted
-        guard
-            let interval = LeaseDeadlines.renewalInterval(
-                granted: granted, wished: lease.wishedInterval, intervalsBehind: lease.intervalsBehind)
-        else {
+        guard let plan = lease.plan else {
             found.append(DoctorFinding(.lease, .error, LeaseDeadlines.refusal(granted: granted)))
             return found
         }
         let origin = Instant(nanoseconds: 0)
-        let deadlines = LeaseDeadlines(notExpiredBefore: origin + granted, granted: granted)
+        let deadlines = LeaseDeadlines(notExpiredBefore: origin + granted - lease.lag, granted: granted)
         func at(_ instant: Instant) -> String { (instant - origin).secondsText }
         let behind =
             lease.intervalsBehind > 0 ? " (counted from \(lease.intervalsBehind) renewals before the last)" : ""
@@ -31,7 +28,7 @@ extension DoctorRules {
             DoctorFinding(
                 .lease, .fine,
                 "ttl is \(lease.asked.secondsText) (\(facts.timingSource)); the store grants \(granted.secondsText), renewed "
-                    + "every \(interval.secondsText)\(behind); without a renewal PostgreSQL gets a fast shutdown after "
+                    + "every \(plan.interval.secondsText)\(behind); without a renewal PostgreSQL gets a fast shutdown after "
                     + "\(at(deadlines.finish)), SIGQUIT after \(at(deadlines.quit)), SIGKILL after \(at(deadlines.kill))"
             ))
         if granted > lease.asked + .milliseconds(5) {
@@ -42,7 +39,33 @@ extension DoctorRules {
                         + "takes that much longer",
                     remedy: "lower the minimum session timeout of the store's servers, or increase ttl"))
         }
-        return found
+        return found + outage(lease, plan, section: facts.section)
+    }
+
+    /// Reports a lease that does not outlast an outage of `retry_timeout`.
+    private static func outage(_ lease: StoreFacts.Lease, _ plan: RenewalPlan, section: String) -> [DoctorFinding] {
+        if plan.isEnough { return [] }
+        let needed = RenewalPlan.shortestLease(outlasting: lease.outage, ttl: lease.asked)
+        let isBehind = lease.intervalsBehind > 0 || lease.lag > .zero
+        let cause =
+            isBehind && section == "zookeeper"
+            ? "while the leader is connected to a ZooKeeper follower" : "with a lease of \(lease.granted.secondsText)"
+        let remedy =
+            if section == "consul" {
+                "lower retry_timeout: Consul allows no lock delay above 60 s, and so no longer lease"
+            } else if lease.granted < needed || lease.granted < lease.asked - .milliseconds(5) {
+                "let the store's servers grant sessions of \(lease.asked.secondsText), or lower retry_timeout"
+            } else if section == "zookeeper" {
+                "set zookeeper.tick_time to the servers' tickTime; if it is set, increase ttl or lower tickTime"
+            } else {
+                "increase ttl, or lower retry_timeout"
+            }
+        return [
+            DoctorFinding(
+                .lease, .warning,
+                "\(cause), an outage of the store that is longer than \(plan.outlasts.secondsText) can end the lease, although "
+                    + "retry_timeout is \(lease.outage.secondsText)", remedy: remedy)
+        ]
     }
 
     /// Reports the shortest `ttl` that the store allows. Applies only if no member runs Patroni, which has a minimum.
@@ -53,9 +76,7 @@ extension DoctorRules {
             return LeaseDeadlines(notExpiredBefore: origin + lease, granted: lease).finish - origin
         }
         func renewals(_ lease: StoreFacts.Lease) -> Int {
-            let interval = LeaseDeadlines.renewalInterval(
-                granted: lease.granted, wished: lease.wishedInterval, intervalsBehind: lease.intervalsBehind)
-            return Int((.seconds(60) / (interval ?? lease.wishedInterval)).rounded())
+            Int((.seconds(60) / (lease.plan?.interval ?? lease.wishedInterval)).rounded())
         }
         var seconds = (shortest.granted.milliseconds + 999) / 1000
         // Two renewals must fit into the lease, with a margin for a late one. The store's tick may be too long for
@@ -72,6 +93,7 @@ extension DoctorRules {
         var future = shortest
         future.granted = lease
         let third = max(1, seconds / 3)
+        future.outage = .seconds(third)
         return [
             DoctorFinding(
                 .lease, .fine,

@@ -63,14 +63,14 @@ enum StoreLook {
             timeout: TakeoverReadiness.timeout(dynamic.settings.takeoverAfter ?? .seconds(1), standbys: standbys, view))
         facts.timingComplaints = complaints.map(\.description)
         do throws(StoreError) {
-            facts.lease = try await lease(of: timing.ttl, opened, within: limit)
+            facts.lease = try await lease(of: timing.ttl, outage: timing.retryTimeout, opened, within: limit)
         } catch {
             facts.sessionError = error.description
             return facts
         }
         if !isMixed, !members.isEmpty {
             // If this request fails, the advice is left out. Problems with the store have been recorded above.
-            facts.shortest = try? await lease(of: shortestTTL, opened, within: limit)
+            facts.shortest = try? await lease(of: shortestTTL, outage: .seconds(1), opened, within: limit)
         }
         return facts
     }
@@ -93,13 +93,15 @@ enum StoreLook {
 
     /// Opens and closes a session, to learn which lease the store grants for this lifetime.
     private static func lease(
-        of lifetime: Duration, _ opened: OpenedStore, within limit: Duration
+        of lifetime: Duration, outage: Duration, _ opened: OpenedStore, within limit: Duration
     ) async throws(StoreError) -> StoreFacts.Lease {
+        let shortest = RenewalPlan.shortestLease(outlasting: outage, ttl: lifetime)
         let session = try await opened.store.openSession(
-            SessionRequest(lifetime: lifetime, name: "doctor"), within: limit)
+            SessionRequest(lifetime: lifetime, shortestLease: shortest, name: "doctor"), within: limit)
         let lease = StoreFacts.Lease(
             asked: lifetime, granted: max(session.granted, session.offered), wishedInterval: session.renewalInterval,
-            intervalsBehind: session.intervalsBehind)
+            intervalsBehind: session.intervalsBehind, shortestInterval: session.shortestRenewalInterval,
+            lag: session.lag, outage: outage)
         await session.close(abandon: false)
         return lease
     }

@@ -54,6 +54,7 @@ extension SimulatedCluster {
             needsIdleRenewal: !stores[number].model.beatsByItself, intervalsBehind: isBehind ? 2 : 0,
             endsLate: stores[number].model.endsLate)
         facts.offered = session.map { max(min($0.asked, stores[number].longest), lasts) }
+        if isBehind { facts.shortestRenewalInterval = .milliseconds(300) }
         if isResumed { facts.origin = SessionOrigin(name: node.name, lifetime: session?.openedFor) }
         return facts
     }
@@ -99,6 +100,7 @@ extension SimulatedCluster {
             return
         }
         let instance = node.instance
+        let shortest = node.machine?.world.settings.shortestLease ?? .zero
         after(storeDelay) { [unowned self, unowned node] in
             guard node.instance == instance else { return }
             guard self.answers(node, number), node.machine != nil else {
@@ -114,7 +116,8 @@ extension SimulatedCluster {
                 self.stores[number].resume(session, at: self.now)
                 self.stores[number].sessions[session]?.signs += 1
             } else {
-                node.sessions[place] = self.stores[number].open(lifetime: lifetime, at: self.now)
+                node.sessions[place] = self.stores[number].open(
+                    lifetime: lifetime, shortestLease: shortest, at: self.now)
             }
             node.connections[place, default: 0] += 1
             node.proofs[place] = []

@@ -28,6 +28,9 @@ package struct ModelStore {
     package var model = StoreModel.plain
     /// The longest lifetime that the servers grant.
     package var longest = Duration.seconds(86_400)
+    /// Whether sessions last as long as ``StoreModel/lifetime(ttl:shortestLease:)`` says, and Consul's lock delay as well.
+    /// Otherwise they last `ttl` on every store, so that a fault of a given length means the same on each.
+    package var hasLifetimesOfPlugins = false
     /// A key stays with the session that created it, whatever a transaction says.
     package var keepsOwners = false
     /// Until this instant no member can take the leader key: Consul's lock delay.
@@ -66,19 +69,20 @@ package struct ModelStore {
     /// All holders of the leader key, in order.
     package var terms: [(name: String, fence: Fence)] = []
 
-    package mutating func open(lifetime: Duration, at now: Instant) -> SessionID {
+    package mutating func open(lifetime: Duration, shortestLease: Duration = .zero, at now: Instant) -> SessionID {
         lastSession += 1
         let id = SessionID("s\(lastSession)")
-        let granted = min(lifetime, longest)
+        let asked = hasLifetimesOfPlugins ? model.lifetime(ttl: lifetime, shortestLease: shortestLease) : lifetime
+        let granted = min(asked, longest)
         sessions[id] = Session(
-            expiresAt: expiry(now, granted), lifetime: granted, created: granted, openedFor: lifetime, asked: lifetime,
+            expiresAt: expiry(now, granted), lifetime: granted, created: granted, openedFor: lifetime, asked: asked,
             promised: now + granted)
         return id
     }
 
     /// Another instance resumes a session, with the lifetime for which it was opened.
     package mutating func resume(_ id: SessionID, at now: Instant) {
-        guard let session = sessions[id] else { return }
+        guard let session = sessions[id], case .zooKeeper = model else { return }
         sessions[id]?.asked = session.openedFor
         negotiate(id, at: now)
     }
@@ -129,7 +133,9 @@ package struct ModelStore {
         for (id, session) in sessions.sorted(by: { $0.key.text < $1.key.text }) where session.expiresAt <= now {
             if let leader, leader.value.session == id {
                 expiredHolding = (leader.value.name, Fence(era: era, number: leader.version.created))
-                if case .consul(let delay) = model { lockedUntil = now + delay }
+                if case .consul(let delay) = model {
+                    lockedUntil = now + (hasLifetimesOfPlugins ? session.granted : delay)
+                }
             }
             changed = end(id) || changed
         }

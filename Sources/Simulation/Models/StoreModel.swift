@@ -27,6 +27,13 @@ package enum StoreModel: Hashable, Sendable {
         return false
     }
 
+    /// The lifetime for which the plugin asks. Consul's is as short as `retry_timeout` allows, and no longer than the longest
+    /// lock delay.
+    package func lifetime(ttl: Duration, shortestLease: Duration) -> Duration {
+        guard case .consul = self else { return ttl }
+        return min(max(.milliseconds((ttl / 3).milliseconds), shortestLease), .seconds(60))
+    }
+
     /// When a session expires that was last renewed at `touched`.
     func expiry(touched: Instant, lifetime: Duration, draw: UInt64) -> Instant {
         switch self {

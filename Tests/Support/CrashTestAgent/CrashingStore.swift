@@ -72,6 +72,8 @@ private struct CrashingSession: StoreSession {
     var renewalInterval: Duration { base.renewalInterval }
     var needsIdleRenewal: Bool { base.needsIdleRenewal }
     var intervalsBehind: Int { base.intervalsBehind }
+    var shortestRenewalInterval: Duration { base.shortestRenewalInterval }
+    var lag: Duration { base.lag }
     var endsLate: Bool { base.endsLate }
     var isResumed: Bool { base.isResumed }
     var resumption: [UInt8]? { base.resumption }

@@ -79,9 +79,9 @@ extension HAMachine {
     }
 
     private mutating func keepOpen() -> Instant? {
-        // The lifetime is fixed when a session is opened. After a change of `ttl`, a member that holds nothing opens
-        // another. A leader moves its keys, see `keepSessionChange`.
-        if world.store.flaw(ttl: world.settings.ttl, name: world.me) != nil, world.lease.isNone,
+        // The lifetime is fixed when a session is opened. After a change of `ttl` or `retry_timeout`, a member that holds
+        // nothing opens another. A leader moves its keys, see `keepSessionChange`.
+        if world.store.flaw(world.settings, name: world.me) != nil, world.lease.isNone,
             !world.isLeaderKeyOurs, !world.isPaused, maySessionBeReplaced
         {
             guard world.now >= world.store.nextChangeAt else { return world.store.nextChangeAt }
@@ -96,7 +96,7 @@ extension HAMachine {
         guard world.now >= retryAt else { return retryAt }
         let id = newID()
         let resumes = world.store.hasSavedSession
-        world.store.open(id, lifetime: world.settings.ttl, at: world.now)
+        world.store.open(id, for: world.settings, at: world.now)
         send(.openSession(id, lifetime: world.settings.ttl, resume: resumes))
         return nil
     }
@@ -114,9 +114,11 @@ extension HAMachine {
                 LeaseDeadlines(reconnectedAfter: sent, at: world.now, granted: facts.granted))
         }
         world.store.opened(facts, at: world.now)
+        if facts.isResumed, facts.granted < world.settings.shortestLease { world.store.forgetOutage() }
         world.publication.outdate()
         world.publication.due(at: world.now)
-        if renewalInterval(facts) == nil {
+        let plan = RenewalPlan(facts, outage: world.settings.retryTimeout)
+        if plan == nil {
             record("lease.refused", .warning, LeaseDeadlines.refusal(granted: facts.granted))
             leave(1, LeaseDeadlines.refusal(granted: facts.granted))
         }
@@ -126,7 +128,7 @@ extension HAMachine {
             [
                 Fact("session", facts.id.text), Fact("granted_ms", milliseconds: facts.granted),
                 Fact("asked_ms", milliseconds: world.settings.ttl),
-                Fact("renewal_ms", milliseconds: facts.renewalInterval),
+                Fact("renewal_ms", milliseconds: plan?.interval ?? facts.renewalInterval),
             ])
     }
 

@@ -34,12 +34,12 @@ extension HAMachine {
 
     private mutating func beginSessionChange() -> Instant? {
         guard world.term != nil, !world.store.cannotMoveKeys,
-            let why = world.store.flaw(ttl: world.settings.ttl, name: world.me)
+            let why = world.store.flaw(world.settings, name: world.me)
         else { return nil }
         guard world.now >= world.store.nextChangeAt else { return world.store.nextChangeAt }
         guard SessionRules.obstacle(world) == nil, SessionRules.isQuiet(world) else { return nil }
         let id = newID()
-        world.store.beginChange(id, because: why, lifetime: world.settings.ttl, at: world.now)
+        world.store.beginChange(id, because: why, for: world.settings, at: world.now)
         guard let change = world.store.change else { return nil }
         emit(.store(change.link, .openSession(id, lifetime: change.lifetime, resume: false)))
         record("session.change", .action, "changing to another session with the store: \(why)")

@@ -35,6 +35,8 @@ package struct SessionChange: Hashable, Sendable {
     let reason: String
     /// The lifetime that was asked for.
     let lifetime: Duration
+    /// The `retry_timeout` at that time.
+    let outage: Duration
     let since: Instant
     private(set) var phase: Phase
     /// The new session; nil before it is open, and after its end.
@@ -59,10 +61,11 @@ package struct SessionChange: Hashable, Sendable {
     /// take a third of a lease.
     var deadline: Instant { since + max(.seconds(10), lifetime) }
 
-    init(link: StoreLinkID, reason: String, lifetime: Duration, opening: EffectID, at now: Instant) {
+    init(link: StoreLinkID, reason: String, lifetime: Duration, outage: Duration, opening: EffectID, at now: Instant) {
         self.link = link
         self.reason = reason
         self.lifetime = lifetime
+        self.outage = outage
         self.since = now
         self.phase = .opening(opening)
     }

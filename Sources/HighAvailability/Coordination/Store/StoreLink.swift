@@ -57,6 +57,8 @@ package struct StoreLink: Hashable, Sendable {
     package private(set) var session: SessionPhase = .none(retryAt: .distantPast)
     /// The lifetime for which the session was opened; nil if that is not known.
     private(set) var lifetime: Duration?
+    /// The `retry_timeout` for which it was opened; zero if that is not known.
+    private var outage = Duration.zero
     /// The lifetime that the store granted when this instance opened or resumed it.
     private(set) var grantedAtFirst: Duration?
     /// The name under which the session was opened, if an earlier instance did that.
@@ -112,9 +114,15 @@ package struct StoreLink: Hashable, Sendable {
         hasSavedSession = isSaved
     }
 
-    mutating func open(_ id: EffectID, lifetime: Duration, at now: Instant) {
+    mutating func open(_ id: EffectID, for settings: MachineSettings, at now: Instant) {
         session = .opening(id, since: now)
-        self.lifetime = lifetime
+        lifetime = settings.ttl
+        outage = settings.retryTimeout
+    }
+
+    /// A resumed session is too short for `retry_timeout`, and a new one may be longer.
+    mutating func forgetOutage() {
+        outage = .zero
     }
 
     mutating func opened(_ facts: SessionFacts, at now: Instant) {
@@ -155,7 +163,8 @@ package struct StoreLink: Hashable, Sendable {
     // MARK: - Another session
 
     /// Why another session would be better than the open one; nil if it would not.
-    func flaw(ttl: Duration, name: String) -> String? {
+    func flaw(_ settings: MachineSettings, name: String) -> String? {
+        let ttl = settings.ttl
         guard let facts, let grantedAtFirst else { return nil }
         guard let lifetime else { return "it is not known for which ttl the session was opened" }
         if lifetime != ttl {
@@ -170,15 +179,34 @@ package struct StoreLink: Hashable, Sendable {
         if let offered = facts.offered, offered > facts.granted, facts.granted < ttl {
             return "the store allows sessions of \(offered.milliseconds) ms now"
         }
-        return nil
+        return flaw(of: facts, forRetryTimeoutOf: settings)
+    }
+
+    /// Most stores grant `ttl` whatever `retry_timeout` is, so their sessions stay.
+    private func flaw(of facts: SessionFacts, forRetryTimeoutOf settings: MachineSettings) -> String? {
+        guard settings.retryTimeout != outage else { return nil }
+        let needed = settings.shortestLease
+        func text(_ what: String) -> String {
+            "the lease of \((facts.granted - facts.lag).milliseconds) ms \(what) a retry_timeout of "
+                + "\(settings.retryTimeout.milliseconds) ms"
+        }
+        if settings.retryTimeout > outage {
+            // The plugin has chosen renewals with a lag only because the former value left time for it.
+            return facts.granted < needed || facts.lag > .zero ? text("was not chosen for") : nil
+        }
+        let former = RenewalPlan.shortestLease(outlasting: outage, ttl: settings.ttl)
+        let isLongerThanNeeded = facts.granted > needed && facts.granted <= former && facts.granted < settings.ttl
+        return isLongerThanNeeded ? text("is longer than needed for") : nil
     }
 
     /// Begins the change to another session.
-    mutating func beginChange(_ opening: EffectID, because reason: String, lifetime: Duration, at now: Instant) {
+    mutating func beginChange(
+        _ opening: EffectID, because reason: String, for settings: MachineSettings, at now: Instant
+    ) {
         changes += 1
         change = SessionChange(
-            link: StoreLinkID(store: id.store, session: changes), reason: reason, lifetime: lifetime, opening: opening,
-            at: now)
+            link: StoreLinkID(store: id.store, session: changes), reason: reason, lifetime: settings.ttl,
+            outage: settings.retryTimeout, opening: opening, at: now)
     }
 
     mutating func editChange(_ edit: (inout SessionChange) -> Void) {
@@ -201,6 +229,7 @@ package struct StoreLink: Hashable, Sendable {
         id = change.link
         session = .open(facts)
         lifetime = change.lifetime
+        outage = change.outage
         grantedAtFirst = facts.granted
         formerName = nil
         hasSavedSession = false
@@ -342,6 +371,9 @@ package struct Renewals: Hashable, Sendable {
     /// Whether the store was asked to check its server because of the renewal in flight.
     private(set) var isLate = false
     private(set) var sentAt: Instant = .distantPast
+    private var provenSentAt: Instant = .distantPast
+    /// When the last one was sent. The plugin may have sent it later than it was asked to.
+    var lastSentAt: Instant { max(sentAt, provenSentAt) }
     package private(set) var nextAt: Instant = .distantPast
     private var retry = Backoff(first: .milliseconds(20), longest: .milliseconds(200))
 
@@ -372,7 +404,8 @@ package struct Renewals: Hashable, Sendable {
         nextAt = instant
     }
 
-    mutating func proven() {
+    mutating func proven(sent: Instant) {
+        provenSentAt = sent
         retry.reset()
     }
 

@@ -4,6 +4,8 @@ import ClusterModel
 extension HAMachine {
     /// Between a renewal that failed and the next attempt.
     static let renewalPause: Duration = .milliseconds(50)
+    /// No renewal is given less time.
+    private static let shortestRenewalLimit: Duration = .milliseconds(100)
 
     mutating func keepLease() -> Instant? {
         keepKilled()
@@ -44,14 +46,35 @@ extension HAMachine {
         let isHolding = kind == .sessionAndLeaderKey
         var due = world.store.renewals.nextAt
         if world.lacksLongLease { due = min(due, world.store.renewals.sentAt + .milliseconds(200)) }
+        if isHolding, let planned = plannedRenewal(facts) { due = min(due, planned) }
+        let last = lastAttempt
+        if let last, world.store.renewals.sentAt < last { due = min(due, last) }
         guard isDue(due, after: world.store.renewals.sentAt) else { return due }
+        // Cancelled a little before the next one is usually due: two may fail in a row, and a third is still sent before F.
+        var limit = renewalLimit(facts)
+        if let last, world.now < last {
+            guard last - world.now >= Self.shortestRenewalLimit else { return last }
+            limit = min(limit, last - world.now)
+        }
         let id = newID()
         world.store.renewals.begin(.init(id: id, fence: heldFence, isHolding: isHolding), at: world.now)
-        // Cancelled a little before the next one is due: two may fail in a row, and a third is still sent before F.
-        let limit = renewalLimit(facts)
         let isCandidate = !isHolding && world.isCandidate
         send(isCandidate ? .prove(id, within: limit) : .renew(id, holding: isHolding, within: limit))
         return checkLateRenewal()
+    }
+
+    /// When the leader must renew, so that its lease outlasts an outage of `retry_timeout`.
+    private func plannedRenewal(_ facts: SessionFacts) -> Instant? {
+        guard let term = world.term, !term.isFrozen, !world.failsafe.isActive,
+            let plan = RenewalPlan(facts, outage: world.settings.retryTimeout)
+        else { return nil }
+        return plan.nextRenewal(after: world.store.renewals.lastSentAt, finish: term.deadlines.finish)
+    }
+
+    /// When the leader sends a renewal that can just be answered before the deadline F.
+    private var lastAttempt: Instant? {
+        guard let term = world.term, !term.isFrozen else { return nil }
+        return RenewalPlan.lastAttempt(before: world.deadlines(of: term))
     }
 
     /// The store's server may be frozen. A leader changes servers before the renewal has timed out, so that two more
@@ -120,7 +143,7 @@ extension HAMachine {
 
     /// How long a renewal may take.
     func renewalLimit(_ facts: SessionFacts) -> Duration {
-        max(interval(facts) - Self.renewalPause, .milliseconds(100))
+        max(interval(facts) - Self.renewalPause, Self.shortestRenewalLimit)
     }
 
     /// How often to renew while nothing is held. After half of its lifetime a session has time for two more attempts. A
@@ -131,7 +154,7 @@ extension HAMachine {
         return min(facts.granted / 2, max(interval(facts), (world.now - began) / 8))
     }
 
-    /// How often to renew this session; nil if its lifetime is too short for any interval.
+    /// How often to renew this session, unless the ``RenewalPlan`` needs more; nil if its lifetime is too short for any interval.
     func renewalInterval(_ facts: SessionFacts) -> Duration? {
         LeaseDeadlines.renewalInterval(
             granted: facts.granted, wished: facts.renewalInterval, intervalsBehind: facts.intervalsBehind)
@@ -144,7 +167,7 @@ extension HAMachine {
         switch outcome {
         case .proven(let sent, let notExpiredBefore):
             world.store.renewals.due(at: sent + (world.lease.isNone ? idleInterval(facts) : interval(facts)))
-            world.store.renewals.proven()
+            world.store.renewals.proven(sent: sent)
             world.store.doubtSession(false)
             storeAnswered()
             if world.term != nil, !renewal.isHolding {

@@ -109,7 +109,7 @@ extension HAMachine {
     /// Both leader keys are ours. The switch waits until the new lease lasts as long as the guard was told.
     private mutating func cutWhenAligned(_ migration: StoreMigration) -> Instant? {
         guard let term = world.term, let next = migration.deadlines, let view = world.view else { return nil }
-        // The shorter lease tells how fast its store is trusted to be: Consul grants a third of what the others do.
+        // The shorter lease tells how fast its store is trusted to be: Consul's is shorter than the others'.
         let margin = max(min(term.deadlines.granted, next.granted) / 8, .milliseconds(300))
         let renewalLimit = max(next.finish - margin / 2, migration.phaseSince + margin)
         if world.now >= renewalLimit {
