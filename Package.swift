@@ -304,7 +304,8 @@ let package = Package(
             name: "ClusterHarness", dependencies: ["ClusterModel", "CLibPQ", "CClusterHarness", "TestServers"],
             path: "Tests/Support/ClusterHarness", swiftSettings: strict),
         .executableTarget(
-            name: "fault-campaign", dependencies: ["ClusterHarness", "ClusterModel", "TestServers", argumentParser],
+            name: "fault-campaign",
+            dependencies: ["ClusterHarness", "ClusterModel", "HighAvailability", "TestServers", argumentParser],
             path: "Tests/Campaigns/FaultCampaign", exclude: ["README.md"], swiftSettings: strict),
         // The fuzzing targets over the inputs that are kept; `Tests/Campaigns/Fuzzing` is a package of its own beside that.
         .testTarget(

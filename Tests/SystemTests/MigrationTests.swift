@@ -19,8 +19,8 @@ import Testing
         "A cluster moves to another store: no write lost or late, PostgreSQL not restarted", .timeLimit(.minutes(30)),
         arguments: StoreKind.isOneEnough ? pairs : pairs + pairs.map { (from: $0.to, to: $0.from) })
     func migrates(_ pair: (from: StoreKind, to: StoreKind)) async throws {
-        // One late renewal cancels the migration, and a session of Consul lasts only a third of `ttl`.
-        var plan = ClusterPlan(pair.from, ttl: pair.from == .consul ? 30 : 10)
+        var plan = ClusterPlan(pair.from, ttl: 10)
+        plan.retryTimeout = 3
         plan.hasFailsafe = true
         try await TestCluster.with(plan) { cluster in
             let target = try cluster.startOther(pair.to)

@@ -115,8 +115,6 @@ final class Campaign {
         // Each failover leaves a segment, and pg_rewind copies them all. Large ones would make each round slower.
         plan.initdbLines = ["    - wal-segsize: '1'"]
         plan.hasLoopDisks = setting.hasLoopDisks
-        // A flush that waits for the overloaded members' writes holds up the whole store, which is another fault.
-        plan.hasStoreApart = setting == .stall && SmallDisk.obstacle() == nil
         plan.hasStateApart = setting == .stallDiskApart
         if plan.hasLoopDisks, !plan.hasStateApart { plan.topLines = ["log:", "  dir: @DIR@/volume"] }
         if setting == .ownCheck { plan.topLines = Catalogue.ownCheckLines }
@@ -126,14 +124,20 @@ final class Campaign {
 
     private func begin(_ setting: Fault.Setting) throws -> TestCluster {
         stallRuns = 0
-        let lease =
+        // Consul's servers need seconds for an election, even with `raft_multiplier` 1.
+        let second = store == .consul ? 3 : 1
+        let ttl =
             switch setting {
-            case .longLease, .majority: max(ttl, 10)
+            case .longLease: max(ttl, 10)
+            case .slowStore: max(ttl, 10 * second)
             case .takeover: 30
-            case .followers: max(ttl, 5)
+            case .followers: max(ttl, 5 * second)
+            case .majority: max(ttl, 10, 5 * second)
             default: setting.hasStallLimit ? max(ttl, 10) : ttl
             }
-        var plan = ClusterPlan(store, ttl: lease * store.leasesInTTL, ensemble: store.hasServers ? 3 : 1)
+        var plan = ClusterPlan(store, ttl: ttl, ensemble: store.hasServers ? 3 : 1)
+        // The ratio of the default settings. On the other stores, the lease does not depend on it.
+        if store == .consul { plan.retryTimeout = max(1, ttl / 3) }
         plan.hasProductionStore = true
         plan.usesFollowersOnly = setting == .followers
         if let synchronousMode { plan.synchronousMode = synchronousMode }
@@ -143,7 +147,7 @@ final class Campaign {
         plan.hasNetwork = hasNetwork
         plan.hasStoreLinks = !hasNetwork && store.hasServers
         switch setting {
-        case .usual, .longLease: break
+        case .usual, .longLease, .slowStore: break
         case .takeover:
             if synchronousMode == nil { plan.synchronousMode = "quorum" }
             plan.dynamicLines = ["    takeover_after: 1s"]
@@ -160,8 +164,6 @@ final class Campaign {
             plan.hasNetwork = false
             plan.hasStoreLinks = store.hasServers
         case .bigLog:
-            // Three members that write a gigabyte each can delay a flush on their disk for longer than the lease.
-            plan.hasStoreApart = SmallDisk.obstacle() == nil
             plan.parameters = [
                 "max_wal_size": "8GB", "checkpoint_timeout": "1h", "full_page_writes": "'on'",
             ]
@@ -220,7 +222,7 @@ final class Campaign {
 
     private func perform(_ fault: Fault, _ cluster: TestCluster, _ record: inout RunRecord, rounds: Int) throws {
         record.members = cluster.members.map(\.name)
-        record.leaseLength = Double(cluster.ttl / store.leasesInTTL)
+        record.leaseLength = cluster.lease
         let since = wallNow()
         // What of `matriarch explain` is on the wall clock is put on ours by this.
         let offset = clockNow() - Double(since.microseconds) / 1e6

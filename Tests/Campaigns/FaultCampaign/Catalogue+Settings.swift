@@ -18,13 +18,7 @@ extension Catalogue {
             let before = try run.cluster.configuration()
             run.begin([])
             for step in 0...steps.count {
-                if step < steps.count {
-                    var change = steps[step]
-                    if let lease = change["ttl"]?.integer { change["ttl"] = run.ttl(lease: lease) }
-                    try run.cluster.set(change)
-                } else {
-                    try run.cluster.replace(before)
-                }
+                if step < steps.count { try run.cluster.set(steps[step]) } else { try run.cluster.replace(before) }
                 pauseFor(1.5)
                 for member in [run.leader, try run.replica(0)] { try run.cluster.replaceAgent(member) }
                 try run.cluster.waitUntilHealthy(within: 60)
@@ -104,12 +98,13 @@ extension Catalogue {
 
     /// Restarts the servers one after another with each of these settings, and at last with the old ones.
     private static func store(
-        _ name: String, _ title: String, stores: Set<StoreKind>? = nil, isShort: Bool = false,
+        _ name: String, _ title: String, stores: Set<StoreKind>? = nil, setting: Fault.Setting = .longLease,
+        isShort: Bool = false,
         _ changes: [@Sendable (inout StoreSettings) -> Void]
     ) -> Fault {
         Fault(
             name: "store-\(name)", title: title, group: .settings, needs: [.storeServers], stores: stores,
-            setting: .longLease, promise: .keepsAll, isShort: isShort
+            setting: setting, promise: .keepsAll, isShort: isShort
         ) { run in
             let steady = try Steady(run)
             run.begin([])
@@ -154,38 +149,19 @@ extension Catalogue {
         }
     }
 
-    /// With Consul's default an election takes 5 to 10 s, so the lease may or may not expire. Either way there is one writer,
-    /// and the cluster recovers by itself.
-    private static let defaultElections = Fault(
-        name: "store-default-elections", title: "Consul's servers restarted with the default raft_multiplier of 5",
-        group: .settings, needs: [.storeServers], stores: [.consul], setting: .longLease
-    ) { run in
-        var settings = StoreSettings()
-        settings.raftMultiplier = 5
-        run.begin([])
-        try run.cluster.restartStore(with: settings)
-        try run.waitForService(after: clockNow(), within: 60)
-        pauseFor(run.lease * 1.5)
-        try run.cluster.restartStore(with: StoreSettings())
-        run.end()
-        try run.waitForService(after: clockNow(), within: 60)
-    }
-
     static let storeSettings: [Fault] = [
         store(
             "restarted", "The store's servers restarted quickly one after another", [{ _ in }]),
         store(
-            "slower", "Ticks and elections of the store's servers made slower and quicker again",
+            "slower", "Ticks and elections of the store's servers made slower and quicker again", setting: .slowStore,
             [
                 {
                     $0.tick = 1000
                     $0.heartbeat = 200
                     $0.election = 2000
-                    // The highest value that `doctor` accepts.
-                    $0.raftMultiplier = 2
+                    $0.raftMultiplier = 5
                 }
             ]),
-        defaultElections,
         store(
             "tick", "tickTime lowered, so that sessions are shorter than ttl", stores: [.zooKeeper], [{ $0.tick = 300 }]
         ),
@@ -206,7 +182,7 @@ extension Catalogue {
                 }
             ]),
         lost("ttl-raised-host-lost", "ttl raised, the agent started again, then its host lost", stores: nil) { run in
-            try run.cluster.set(["ttl": run.ttl(lease: 9)])
+            try run.cluster.set(["ttl": 9])
             pauseFor(2)
             try run.cluster.replaceAgent(run.leader)
             pauseFor(run.lease)

@@ -52,6 +52,8 @@ struct Fault: Sendable {
         case usual, smallDisk, archive, bigLog
         /// The lease is longer than an agent or a server of the store needs to start on a busy machine.
         case longLease
+        /// The same, and Consul has the default `ttl` and `retry_timeout`.
+        case slowStore
         /// `failsafe_mode` is on, and each member has its own ways to the store.
         case failsafe
         /// The ways alone.

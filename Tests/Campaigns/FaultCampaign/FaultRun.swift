@@ -32,9 +32,7 @@ final class FaultRun {
     }
 
     /// How long a lease lasts, in seconds.
-    var lease: Double { Double(cluster.ttl / cluster.plan.store.leasesInTTL) }
-    /// The value of `ttl` for a lease of this many seconds.
-    func ttl(lease: Int64) -> JSONValue { .integer(lease * Int64(cluster.plan.store.leasesInTTL)) }
+    var lease: Double { cluster.lease }
     var replicas: [TestCluster.Member] { cluster.members.filter { $0 !== leader } }
 
     func replica(_ index: Int) throws -> TestCluster.Member {
@@ -133,9 +131,4 @@ final class FaultRun {
     {
         try writers.waitForWrite(after: instant, otherThan: old?.name, from: .outside, within: seconds)
     }
-}
-
-extension StoreKind {
-    /// A session of Consul lasts a third of `ttl`.
-    var leasesInTTL: Int { self == .consul ? 3 : 1 }
 }

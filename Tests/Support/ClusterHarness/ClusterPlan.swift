@@ -47,8 +47,6 @@ package struct ClusterPlan: Sendable, Hashable {
     /// Whether the store's servers run as in production: they flush their logs, and Java optimizes their code. That costs
     /// processor time, and matters only where times are measured.
     package var hasProductionStore = false
-    /// Whether the store's servers have a file system of their own, where the members' writes do not delay their flushes.
-    package var hasStoreApart = false
     /// Whether the members know only the ensemble's followers, so that stopping its leader affects them indirectly.
     package var usesFollowersOnly = true
     /// Whether ZooKeeper's servers can be replaced with `reconfig`.

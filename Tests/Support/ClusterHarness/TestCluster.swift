@@ -110,13 +110,8 @@ package final class TestCluster {
                         directory: "\(directory)/realm", account: environment.account,
                         host: try network?.addHost("kdc") ?? .loopback)
                 }
-                let place = plan.hasStoreApart ? "\(directory)/store" : directory
-                if plan.hasStoreApart {
-                    try makeDirectory(place, account: environment.account)
-                    try mountDisk(at: place, 2 << 30)
-                }
                 storeServers = try Self.startStore(
-                    plan, place, environment.account, hosts, token: secrets["store"], realm: realm)
+                    plan, directory, environment.account, hosts, token: secrets["store"], realm: realm)
             }
             for member in members {
                 try makeDirectory(member.directory, account: environment.account)
