@@ -545,6 +545,11 @@ import Testing
             }, area: .lease, grade: .warning, says: "follower, an outage of the store that is longer than 10.4 s",
             remedy: "zookeeper.tick_time"),
         Row(
+            testDescription: "a server of the store on the member's disk",
+            host: { $0.storeDisks = [StoreDisk(server: "etcd", processID: 7, directories: ["/data"])] }, area: .store,
+            grade: .warning, says: "the etcd server on this host (process 7) keeps its data on the same disk as /data",
+            remedy: "disks or hosts of their own"),
+        Row(
             testDescription: "a longer lease than requested",
             store: {
                 $0.lease?.asked = .seconds(3)

@@ -100,6 +100,7 @@ struct HostFacts: Hashable, Sendable {
     /// Why the watchdog device cannot be used, and whether it is there at all; nil if it can.
     var watchdogFailure: String?
     var hasWatchdog = false
+    var storeDisks: [StoreDisk] = []
     /// Nil if systemd-logind is not running.
     var loginManager: LoginManager?
     var clockSource: String?

@@ -19,6 +19,7 @@ enum DoctorRules {
                     fullDisk(host, facts.store) + slots(host) + copyRoom(host) + archive(host) + blanks(settings)
                     + replicas(settings, host)
                 found += [api(settings)] + ports(settings, host) + clock(host)
+                found += host.storeDisks.map(\.finding)
             }
             if let store = facts.store {
                 found += self.store(store) + lease(store) + shortestLease(store) + takeover(store, facts.host)

@@ -16,6 +16,7 @@ enum HostLook {
     static func facts(_ settings: Settings, configuration path: String?) async -> HostFacts {
         let trial = await tryGuard(settings.guardProcess.executable)
         var facts = await blocking { look(settings, path, trial) }
+        facts.storeDisks = await blocking(within: .seconds(5)) { StoreDisk.find(settings) } ?? []
         if facts.isServerRunning {
             // The server may refuse this account. The facts below then stay unknown.
             let server = operations(settings)

@@ -65,7 +65,7 @@ def warnings(hosts=MEMBERS):
 @functools.cache
 def machine_limits():
     """What the hosts inherit from this machine and no playbook can change, with the warnings that it causes."""
-    limits = {}
+    limits = {"one disk": ["keeps its data on the same disk"]}
     if APPLICATION.run("timedatectl show --property NTPSynchronized --value").strip() != "yes":
         limits["an unsynchronized clock"] = ["the system clock is not synchronized"]
     capabilities = re.search(r"CapBnd:\s*(\w+)", pathlib.Path("/proc/self/status").read_text())[1]
