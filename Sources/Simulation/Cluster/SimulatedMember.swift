@@ -7,7 +7,9 @@ package final class SimulatedMember {
     package var name: String
     package let index: Int
     package var settings: MachineSettings
-    package var apiURL: String
+    package var apiURL: String { didSet { hasMoved = true } }
+    /// Whether its agent has got another address.
+    package private(set) var hasMoved = false
     package var machine: HAMachine?
     /// Whether the agent runs. Kept here because this is checked at every event, and asking the machine copies it.
     package var hasMachine = false

@@ -150,6 +150,15 @@ package enum Objection: Hashable, Comparable, Sendable {
                         + "runs, run `matriarch failover --candidate` with the member that has the latest data",
                     [Fact("holder", holder), Fact("doubt", doubt)])
             }
+            if world.isUnfencedServerUnattended {
+                let doubt = "a standby responds at its address, but its agent does not"
+                return Verdict(
+                    "race.unfencedHolder", .warning,
+                    "\(holder) lost the leader key during a pause. It may have been renamed and moved, or its promotion may be under "
+                        + "way: \(doubt). Waiting until that agent responds, or that server stops. If you know that no primary runs, run "
+                        + "`matriarch failover --candidate` with the member that has the latest data",
+                    [Fact("holder", holder), Fact("doubt", doubt)])
+            }
             return Verdict(
                 "race.unfencedHolder", .warning,
                 world.memory.unfenced?.isOnlyUpstream == true

@@ -45,6 +45,14 @@ extension World {
         return reasons.first
     }
 
+    /// Whether the recorded server is in recovery, and no agent is known to run it. Nothing shows that it is not being promoted.
+    var isUnfencedServerUnattended: Bool {
+        guard let name = unfencedName, !isUnfencedAddressTaken, peers.isUnreachable(name),
+            case .facts(let facts)? = unfencedAnswer
+        else { return false }
+        return facts.isInRecovery == true
+    }
+
     /// Whether another member answers at this one's address, and may accept writes.
     func isOccupantWritable(at name: String) -> Bool { occupant(at: name).map { !isHarmless($0) } ?? false }
 

@@ -87,14 +87,15 @@ extension SimulatedCluster {
     }
 
     /// Once the faults have ended, an operator orders the failover that an agent asks for after a rename. The agent must have a
-    /// reason: a member that stays broken.
+    /// reason: a member that stays broken, or one that has kept neither its name nor its address.
     func followAdviceAfterRename(looksLeft: Int = 20) {
         guard looksLeft > 0 else { return }
         let wasHealed = isHealed
         at(now + ttl * 2) { [unowned self] in
             let working = self.all.filter { $0.hasMachine && !$0.isFrozen }
             let able = self.all.filter(\.canLead)
-            if wasHealed, self.store.leader == nil, working.count < self.all.count,
+            let hasReason = working.count < self.all.count || self.all.contains { $0.wasRenamed && $0.hasMoved }
+            if wasHealed, self.store.leader == nil, hasReason,
                 able.contains(where: \.reportsDoubt),
                 !self.all.contains(where: \.canAcknowledge), let best = self.mostAdvanced(able)
             {
