@@ -6,13 +6,16 @@ struct Absence {
     private(set) var agent: Instant?
     private(set) var standby: Instant?
     private(set) var store: Instant?
+    /// When its agent first got a view with the present pause.
+    private(set) var pause: Instant?
     /// When its agent was last seen out of action, and so could not observe the others.
     private(set) var blindAt = Instant.distantPast
 
-    mutating func note(hasAgent: Bool, hasStandby: Bool, hasStore: Bool, at now: Instant) {
+    mutating func note(hasAgent: Bool, hasStandby: Bool, hasStore: Bool, isPaused: Bool, at now: Instant) {
         agent = hasAgent ? nil : agent ?? now
         standby = hasAgent && hasStandby ? nil : standby ?? now
         store = hasStore ? nil : store ?? now
+        pause = isPaused ? pause ?? now : nil
         if !hasAgent { blindAt = now }
     }
 }
@@ -33,7 +36,8 @@ extension SimulatedCluster {
             let run = member.postgres.run
             member.absence.note(
                 hasAgent: member.hasMachine && !member.isFrozen && !member.isHostPaused,
-                hasStandby: run?.isPrimary == false && run?.isReady == true, hasStore: member.storeReachable, at: now)
+                hasStandby: run?.isPrimary == false && run?.isReady == true, hasStore: member.storeReachable,
+                isPaused: member.witness.isPaused, at: now)
         }
         // The rules for a stuck promotion use two of these codes too, and name no successor. Another program's members have no model.
         for decision in reaction.decisions where decision["successor"] != nil && aliens.isEmpty {
@@ -49,10 +53,11 @@ extension SimulatedCluster {
 
     /// - Parameter endsWork: then a server that is down does not count, although it might start.
     private func couldReplace(_ node: SimulatedMember, by rule: RuleCode, endsWork: Bool) -> Bool {
-        if node.witness.isPaused { return false }
         if endsWork, let since = node.absence.store, now - since > ttl { return false }
         // How long the leader may need to notice a loss. One that reaches nobody learns it from the expiry of a key.
         let notice = rule == "sync.giveWay" ? ttl * 4 : silenceTakes + .seconds(4)
+        // An agent discards a view that is older than its own last write, and reads again.
+        if let since = node.absence.pause, now - since > notice { return false }
         let present = all.filter { member in
             guard member !== node else { return !endsWork }
             guard let since = endsWork ? member.absence.standby : member.absence.agent else { return true }

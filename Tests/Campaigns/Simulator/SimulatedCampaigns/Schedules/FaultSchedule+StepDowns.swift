@@ -94,6 +94,15 @@ extension FaultSchedule {
             stage.wait("PostgreSQL stops", within: .seconds(10)) { _ in !stage.old.canAcknowledge }
             stage.expectStayUntilVoterReturns(stage.old)
         },
+        FaultSchedule(name: "step-down: a pause begins during a slow recovery", placings: 1) { stage in
+            stage.limitWaits()
+            stage.old.postgres.replayTakes = .seconds(40)
+            stage.cluster.crashPostgres(stage.old)
+            stage.wait(1000)
+            stage.cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
+            stage.wait("the leader has recovered", within: .seconds(45)) { _ in stage.old.canAcknowledge }
+            stage.old.postgres.replayTakes = .zero
+        },
         FaultSchedule(name: "step-down: a stall", placings: 1) { stage in
             stage.limitWaits()
             stage.cluster.sicken(stage.old, .serverFrozen)
