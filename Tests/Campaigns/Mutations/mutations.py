@@ -180,7 +180,7 @@ MUTATIONS = [
     ("same-ancestors-differ", DIVERGENCE,
      "&& own != data.ancestors.map(\\.timeline)", "&& (@ || own != data.ancestors.map(\\.timeline))",
      "a standby that has read its history file is rewound, although the server has the same ancestors",
-     Found(by="although its data is sound", at=1)),
+     Found(by="although its data is sound", at=8)),
     ("orphan-unseen", DIVERGENCE,
      "            self = .otherTimeline(data.timeline)",
      "            if @ { return nil }\n            self = .otherTimeline(data.timeline)",

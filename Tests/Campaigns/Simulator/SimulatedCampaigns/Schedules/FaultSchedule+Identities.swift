@@ -70,7 +70,11 @@ extension FaultSchedule {
             for member in cluster.all { cluster.changeName(of: member) }
             cluster.startHost(behind)
             stage.wait(1500 + stage.placing % 4 * 800)
+            // The model answers a new connection like a question. After a reconnect, the member only reports by itself.
+            cluster.cut(stage.old, from: [behind], oneWay: false)
             cluster.startHost(stage.old)
+            stage.wait(15_000)
+            cluster.join(stage.old)
             stage.wait("a member leads", within: .seconds(60)) { $0.leader != nil }
             if cluster.leader == behind.name { cluster.complain("\(behind.name) leads without the last commit") }
         },
