@@ -77,6 +77,15 @@ struct StepDownTests {
         #expect(StepDown(.slowRecovery).answer(preferred) == .stepDown(for: others[1]))
     }
 
+    @Test func `the leader's last write of sync counts until a view has followed it`() throws {
+        let (cluster, leader, others) = try Self.quorumCluster()
+        var world = try Self.world(cluster)
+        world.synchrony.elects(SyncState(leader: leader))
+        #expect(StepDown(.crashLoop).answer(world) == .stepDown(for: others[0]))
+        world.upkeep.changed(at: world.now + .milliseconds(1))
+        #expect(StepDown(.crashLoop).answer(world) == .stay(because: "no other member can be promoted"))
+    }
+
     @Test func `a leader that reaches nobody counts the voters in the store`() throws {
         let (cluster, _, others) = try Self.quorumCluster(4)
         var world = try Self.world(cluster, in: .bothLost, voter: others[2])

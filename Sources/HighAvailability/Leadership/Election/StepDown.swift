@@ -178,7 +178,7 @@ struct StepDown {
         if terms.needsStore, !world.hasSettledStore {
             return .stay(because: "no election is possible, because the store is unreachable or is being changed")
         }
-        let successors = successors(world)
+        let successors = successors(world).filter { world.syncInElection.admits($0.name) }
         guard let best = successors.max(by: world.isLessLikelyToWin) else { return .stay(because: noSuccessor(world)) }
         if let why = missingVotes(for: successors, world) { return .stay(because: why) }
         if case .healthy(let stall) = terms.successors, let why = world.harm(of: best, in: stall) {
@@ -224,8 +224,7 @@ struct StepDown {
 
     /// Condition 3: why none of these members would get its votes; nil if one would.
     private func missingVotes(for successors: [PeerStatus], _ world: World) -> String? {
-        // A leader that has not been promoted restores the former `sync` with the release of the key.
-        let sync = world.syncBeforePromotion ?? world.syncInForce
+        let sync = world.syncInElection
         guard sync.quorum > 0, let voters = terms.voters else { return nil }
         let present: [String] =
             switch voters {
@@ -272,6 +271,14 @@ extension World {
 
     fileprivate var hasSettledStore: Bool {
         isLeaderKeyOurs && store.trouble == nil && !failsafe.isActive && migration == nil
+    }
+
+    /// The key `sync` as the election would find it. The view may not show this leader's last write yet, and a leader that has not
+    /// been promoted restores the former value.
+    fileprivate var syncInElection: SyncState {
+        let isViewBehind = store.isCommitting(.record(.sync)) || (view?.requestedAt ?? now) < upkeep.viewsCountFrom
+        if isSynchronous, isViewBehind, let written = synchrony.election { return written }
+        return syncBeforePromotion ?? syncInForce
     }
 
     /// The order of an election: by WAL, then by ``Rank``.
