@@ -86,8 +86,8 @@ extension GuardRealTimeTests {
             let killed = BootClock.now
             kill(postmaster, SIGKILL)
             try await reports.wait { $0 == .exited(pid: postmaster, status: SIGKILL) }
-            let gone = try await reports.wait { $0 == .serverGone }
-            #expect(gone - killed < slack)
+            let stopped = try await reports.wait { $0 == .serverGone }
+            #expect(stopped - killed < slack)
             let again = try await client.start(server.startRequest(.primary, term: server.term))
             #expect(again != postmaster)
             try await server.answers()
