@@ -29,6 +29,9 @@ package struct UnfencedHolder: Hashable, Sendable {
 extension HAMachine {
     /// Takes what a member says of itself. A former leader that accepts no writes is no danger any more.
     mutating func noteUnfenced(_ status: PeerStatus) {
+        if let former = world.memory.leftBehind, world.areAllHarmless(without: former) {
+            world.memory.heardUnfenced(former, isHarmless: true, at: world.now)
+        }
         let isUnfenced = world.memory.unfenced?.name == status.name
         guard isUnfenced ? world.isUnfencedHolderBelieved : world.memory.leftBehind == status.name else { return }
         world.memory.heardUnfenced(status.name, isHarmless: world.isHarmless(status), at: world.now)

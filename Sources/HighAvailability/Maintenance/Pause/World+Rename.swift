@@ -45,6 +45,16 @@ extension World {
         return reasons.first
     }
 
+    /// Whether the roster no longer has a member with this name, and all others respond and run no primary.
+    func areAllHarmless(without name: String) -> Bool {
+        let roster = memory.members.roster
+        guard let view, !roster.entries.isEmpty, view.member(name) == nil, roster.missing(among: view.members).isEmpty
+        else { return false }
+        return view.members.allSatisfy {
+            $0.name == me || !peers.isUnreachable($0.name) && peers[$0.name].map(isHarmless) == true
+        }
+    }
+
     /// Whether the recorded server is in recovery, and no agent is known to run it. Nothing shows that it is not being promoted.
     var isUnfencedServerUnattended: Bool {
         guard let name = unfencedName, !isUnfencedAddressTaken, peers.isUnreachable(name),
