@@ -84,7 +84,9 @@ extension HAMachine {
     /// Looks whether replaced data has everything by now.
     mutating func keepComplete(_ sample: PostgresSample) {
         guard world.rejoin.isIncomplete, world.job == nil else { return }
-        if let end = world.endOfLeader(sample) { world.rejoin.streams(of: end) }
+        // The leader of a standby cluster has no other leader than the remote cluster's.
+        let endOfRemote = world.isStandbyLeader ? sample.receiver?.latestEndLSN : nil
+        if let end = world.endOfLeader(sample) ?? endOfRemote, end > .zero { world.rejoin.streams(of: end) }
         if world.rejoin.isComplete(at: sample.position) { noteIncomplete(false) }
     }
 
