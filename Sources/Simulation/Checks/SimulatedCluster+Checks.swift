@@ -82,6 +82,8 @@ extension SimulatedCluster {
         let witness = member.witness
         guard witness.term != nil, !witness.isStopping, member.canAcknowledge, !holdsLeaderKey(member),
             member.local(now) >= witness.grantedUntil,
+            // The loss of the former session says nothing about the new one, and the deadlines are those that both allow.
+            !witness.isMovingKey,
             // The only member of a cluster has no other member to ask.
             witness.grants?.leadership?.lists.contains(where: { $0.members.count == 1 }) != true,
             // The agent does not believe every view that ends a pause. `judgeFences` checks that it ends.

@@ -61,6 +61,8 @@ package struct Witness {
     package private(set) var cutOverFrom: Int?
     /// Whether it has logged that the key `failsafe` does not list it.
     package private(set) var hasReportedUnlisted = false
+    /// Whether it has logged that it moves the leader key to another session, and no outcome since.
+    private(set) var isMovingKey = false
 
     /// - Parameter home: the store that the member uses, as its connections number it.
     mutating func note(_ event: Event, home: Int, at now: Instant) {
@@ -150,6 +152,9 @@ package struct Witness {
 
     mutating func note(_ decision: Decision) {
         if decision.rule == "failsafe.notListed" { hasReportedUnlisted = true }
+        if ["session.moving", "session.changed", "session.kept"].contains(decision.rule) {
+            isMovingKey = decision.rule == "session.moving"
+        }
     }
 }
 
