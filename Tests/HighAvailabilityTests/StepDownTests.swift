@@ -105,7 +105,7 @@ struct StepDownTests {
         #expect(cluster.run(until: { $0.primary == leader }, within: .seconds(70)) != nil, "\(cluster.story())")
         #expect(
             cluster.decisions(leader, "primary.stays").map(\.text) == [
-                "staying the leader although PostgreSQL did not come back within primary_start_timeout: "
+                "staying the leader although the crash recovery has exceeded primary_start_timeout: "
                     + "too few synchronous standbys could vote in an election (missing: \(others[1]))"
             ])
         #expect(cluster.store.terms.count == 1 && cluster.violations.isEmpty, "\(cluster.story())")

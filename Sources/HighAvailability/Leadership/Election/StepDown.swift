@@ -6,18 +6,20 @@ import ClusterModel
 /// the machine ends the term. Stepping down ends sessions and recoveries, and repairs nothing unless another member then leads.
 /// So the leader steps down only if **an election could succeed**, as far as it knows:
 ///
-/// 1. **There would be an election.** There is none during a pause, or without the store.
+/// 1. **There would be an election.** There is none during a pause. If the leader does not reach the store, it cannot tell whether
+///    the others do: `needsStore` says for which causes it stays then. For the others it steps down, and so ends failsafe mode.
 /// 2. **Another member would compete.** It responds, and has none of the objections of ``Eligibility``: its PostgreSQL is a
 ///    running standby, it has no tag `nofailover`, and the key `sync` names it or, in asynchronous mode, it lags by at most
-///    `maximum_lag_on_failover`. Commits within that lag are lost, as with Patroni. Only a stall has a stricter default.
+///    `maximum_lag_on_failover`. Commits within that lag are lost, as with Patroni. For a stall, `harm` asks for more.
 /// 3. **It would get its votes.** In quorum mode it needs those of `sync.quorum` other synchronous standbys: with three members
-///    and one confirmation for each commit, both standbys must take part.
+///    and one confirmation for each commit, both standbys must take part. `Voters` says which are expected to.
 ///
 /// `terms` has all differences between the causes. They follow from one thing: work that may still succeed is ended only on
 /// evidence that the election can, and work that has failed is ended unless there is evidence that it cannot.
 ///
 /// A leader that stays goes on with its work, and asks again at every event. So it steps down as soon as the missing member
-/// is back. Several causes may apply at once, and the first one that passes ends the term. The former leader stays eligible.
+/// is back. Several causes may apply at once, and the first one that passes ends the term. The former leader competes again,
+/// at once or after `sitsOut`.
 ///
 /// A wrong answer keeps a useless leader, or causes a useless election. It cannot make two primaries, because ``Claim`` judges
 /// the successor, and because **these never pass through here**:
@@ -37,12 +39,12 @@ struct StepDown {
         case healthCheck(Stall)
         /// The primary works, but its host has an ``Obstacle``, such as a disk that has been nearly full for 10 s.
         case poorHost
-        /// PostgreSQL has crashed, and is not back after `primary_start_timeout`, whether or not it makes progress. Not reported
-        /// for ten minutes after a failover for a crash.
+        /// PostgreSQL has crashed, and is not back after `primary_start_timeout`, whether or not it makes progress. Or it has
+        /// crashed four times within a minute. Neither is reported for ten minutes after a failover for a crash.
         case slowRecovery
         /// A restart has exceeded the `timeout` of its request.
         case slowRestart
-        /// PostgreSQL has failed to start three times, or has crashed four times within a minute.
+        /// PostgreSQL has failed to start three times.
         case crashLoop
         /// A start, a restart or a crash recovery has made no progress for `primary_start_timeout`, but at least 30 s.
         case standstill
@@ -132,7 +134,7 @@ struct StepDown {
         case healthy
         /// Those whose PostgreSQL runs as a standby, and is not stalled.
         case running
-        /// All but those whose agent is unreachable. A server that is down may start once the leader key is free.
+        /// All but those whose agent is unreachable. A server that is down counts, even if its starts have failed so far.
         case responding
         /// Those that have a key in the store.
         case inStore
@@ -151,14 +153,17 @@ struct StepDown {
 
     /// The verdict that ends the term, or that logs why it goes on. Nil if that has been logged.
     ///
-    /// - Parameter what: the cause, in words.
-    func decide(_ rule: RuleCode, _ what: String, _ facts: [Fact], _ world: World) -> Verdict? {
+    /// - Parameters:
+    ///   - what: the cause, in words.
+    ///   - despite: the same for a leader that stays, if `what` says that the work is over.
+    func decide(_ rule: RuleCode, _ what: String, despite: String? = nil, _ facts: [Fact], _ world: World) -> Verdict? {
         if let later = world.later(due) { return later }
         switch answer(world) {
         case .stay(let why):
             let stay = Stay(cause: cause, reason: why)
             guard world.isOutOfService, world.stays.isNews(stay) else { return nil }
-            return Verdict("primary.stays", .warning, "staying the leader although \(what): \(why)", facts, .stay(stay))
+            return Verdict(
+                "primary.stays", .warning, "staying the leader although \(despite ?? what): \(why)", facts, .stay(stay))
         case .stepDown(let successor):
             let action =
                 switch terms.exit {

@@ -24,7 +24,8 @@ enum PrimaryStartTimeout {
             limit == .zero
             ? "PostgreSQL crashed and primary_start_timeout is 0"
             : "PostgreSQL did not come back within primary_start_timeout"
-        return StepDown(.slowRecovery, at: crashed + limit).decide("primary.giveWay", what, facts, world)
+        return StepDown(.slowRecovery, at: crashed + limit).decide(
+            "primary.giveWay", what, despite: "the crash recovery has exceeded primary_start_timeout", facts, world)
     }
 
     /// PostgreSQL is down.
@@ -38,7 +39,7 @@ enum PrimaryStartTimeout {
         guard world.server.crashedSince != nil, world.crashFailover == nil else { return nil }
         // If a restart does not cure the crash, there is no reason to wait for the timeout while others could lead.
         if world.server.crashes.count >= 4 {
-            return StepDown(.crashLoop).decide(
+            return StepDown(.slowRecovery).decide(
                 "primary.crashLoop", "PostgreSQL crashed \(world.server.crashes.count) times within a minute",
                 facts + [Fact("crashes", number: world.server.crashes.count)], world)
         }
