@@ -30,12 +30,9 @@ extension HAMachine {
         let now = world.now
         let members = world.membersToAsk
         if let vacancy = world.election.vacancy {
-            let isOutdated = vacancy.isOutdated(at: now)
             // The store does not notify about the members' keys.
-            if isOutdated { world.store.reads.wantMembers(at: now) }
-            for member in isOutdated ? members : vacancy.unasked(among: members) {
-                world.peers.forgetIfUnreachable(member.name)
-            }
+            if vacancy.isOutdated(at: now) { world.store.reads.wantMembers(at: now) }
+            for member in vacancy.unasked(among: members) { world.peers.forgetIfUnreachable(member.name) }
         }
         world.election.editVacancy { $0.ask(members, at: now) }
         world.server.samples.due(at: now)
