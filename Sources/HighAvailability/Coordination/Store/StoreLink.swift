@@ -372,6 +372,10 @@ package struct Renewals: Hashable, Sendable {
     private(set) var isLate = false
     private(set) var sentAt: Instant = .distantPast
     private var provenSentAt: Instant = .distantPast
+    /// One bit for each of the last four that were answered, which is set if a last attempt would not have had the time.
+    private var slowAnswers: UInt8 = 0
+    /// One slow answer may be the end of an outage.
+    var areSlow: Bool { slowAnswers.nonzeroBitCount > 1 }
     /// When the last one was sent. The plugin may have sent it later than it was asked to.
     var lastSentAt: Instant { max(sentAt, provenSentAt) }
     package private(set) var nextAt: Instant = .distantPast
@@ -404,7 +408,8 @@ package struct Renewals: Hashable, Sendable {
         nextAt = instant
     }
 
-    mutating func proven(sent: Instant) {
+    mutating func proven(sent: Instant, isSlow: Bool) {
+        slowAnswers = (slowAnswers << 1 | (isSlow ? 1 : 0)) & 0b1111
         provenSentAt = sent
         retry.reset()
     }

@@ -71,10 +71,11 @@ extension HAMachine {
         return plan.nextRenewal(after: world.store.renewals.lastSentAt, finish: term.deadlines.finish)
     }
 
-    /// When the leader sends a renewal that can just be answered before the deadline F.
+    /// When the leader sends a renewal that can just be answered before the deadline F. Nil if the store has lately needed more time
+    /// than that leaves, because the renewal in flight then has the better chance.
     private var lastAttempt: Instant? {
         guard let term = world.term, !term.isFrozen else { return nil }
-        return RenewalPlan.lastAttempt(before: world.deadlines(of: term))
+        return world.store.renewals.areSlow ? nil : RenewalPlan.lastAttempt(before: world.deadlines(of: term))
     }
 
     /// The store's server may be frozen. A leader changes servers before the renewal has timed out, so that two more
@@ -167,7 +168,8 @@ extension HAMachine {
         switch outcome {
         case .proven(let sent, let notExpiredBefore):
             world.store.renewals.due(at: sent + (world.lease.isNone ? idleInterval(facts) : interval(facts)))
-            world.store.renewals.proven(sent: sent)
+            world.store.renewals.proven(
+                sent: sent, isSlow: world.now - sent > RenewalPlan.timeForLastAttempt(in: facts.granted))
             world.store.doubtSession(false)
             storeAnswered()
             if world.term != nil, !renewal.isHolding {

@@ -74,7 +74,7 @@ package struct RenewalPlan: Hashable, Sendable {
     }
 
     /// L.
-    private static func timeForLastAttempt(in granted: Duration) -> Duration { min(.seconds(1), granted / 10) }
+    static func timeForLastAttempt(in granted: Duration) -> Duration { min(.seconds(1), granted / 10) }
 
     /// The time for the requests before and after an outage.
     private static func reserve(in granted: Duration) -> Duration { timeForLastAttempt(in: granted) * 5 / 4 }
