@@ -127,6 +127,21 @@ struct PauseStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
+    @Test func `asking again does not restart the wait for an unreachable leader of the pause`() throws {
+        let (cluster, leader, others) = try paused(.seconds(10))
+        let node = cluster[leader]
+        cluster.killHost(node)
+        cluster.run(for: .seconds(15))
+        node.settings.tags.values["nofailover"] = true
+        node.isolated = Set(others)
+        cluster.startHost(node)
+        cluster.run(for: .seconds(15))
+        try #require(cluster.leader == nil && cluster.store.members[leader] != nil, "\(cluster.story())")
+        pause(cluster, false)
+        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
+        #expect(others.contains { cluster.said($0, "race.unfencedHolder") }, "\(cluster.story())")
+    }
+
     @Test func `data of another cluster in a pause: the leader key comes free for a failover`() throws {
         let (cluster, leader, others) = try paused()
         cluster[leader].postgres.identifier = "7000000000000000009"

@@ -145,6 +145,17 @@ struct StoreOutageStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test func `a slow store gets the time to answer the renewal after a lost one`() throws {
+        let (cluster, leader) = try calm(.etcd, ttl: 10, retryTimeout: 3)
+        leader.answersLate = .milliseconds(1850)
+        cluster.run(for: .seconds(20))
+        interrupt(cluster, leader, for: .milliseconds(100), refusing: .zero)
+        #expect(
+            cluster.said(leader.name, "store.unreachable") && !cluster.said(leader.name, "lease.deadline"),
+            "\(cluster.story())")
+        #expect(cluster.store.terms.count == 1 && cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     private func change(retryTimeout: Int, of member: SimulatedMember, in cluster: SimulatedCluster) {
         member.settings.retryTimeout = .seconds(retryTimeout)
         cluster.deliver(member, .settings(member.settings))
