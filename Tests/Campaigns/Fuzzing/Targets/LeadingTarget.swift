@@ -81,7 +81,8 @@ struct DrivenMember {
                 InstanceStart(
                     server: .down(.initialized(control), exit: nil),
                     grants: .record(GrantRecord(newestFence: newestFence)))))
-        for _ in 0..<300 where !hasExited {
+        // One lease of waiting, and the 2 s for the last question of an election that has taken so long.
+        for _ in 0..<325 where !hasExited {
             now = now + .milliseconds(100)
             try handle(.wake)
             // A few more steps for the leader's records.
