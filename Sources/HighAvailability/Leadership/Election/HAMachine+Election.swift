@@ -32,7 +32,10 @@ extension HAMachine {
         if let vacancy = world.election.vacancy {
             // The store does not notify about the members' keys.
             if vacancy.isOutdated(at: now) { world.store.reads.wantMembers(at: now) }
-            for member in vacancy.unasked(among: members) { world.peers.forgetIfUnreachable(member.name) }
+            // The leader of a pause is waited for anyway, and its next failure must not count as a sign of life.
+            for member in vacancy.unasked(among: members) where member.name != world.unfencedName {
+                world.peers.forgetIfUnreachable(member.name)
+            }
         }
         world.election.editVacancy { $0.ask(members, at: now) }
         world.server.samples.due(at: now)
