@@ -741,7 +741,7 @@ MUTATIONS = [
     ("lost-lease-ignored", TERMEND, "        case .held(let term):\n            if !survives(",
      "        case .held(let term):\n            if @ { return }\n            if !survives(",
      "a leader goes on until its deadline although the store reports that its lease is gone",
-     Found("--faults storeEmptied", by="the store has lost its lease and no member agreed", at=1)),
+     Found("--faults storeEmptied", by="the store has lost its lease and no member agreed", at=2)),
     # Step-downs: one fault for each cause.
     ("recovery-without-votes", STEPDOWN, STEPDOWN_VOTES, STEPDOWN_VOTES + "if @, case .slowRecovery = cause { return nil }\n",
      "a crash recovery is ended for a standby that lacks votes",
