@@ -102,7 +102,17 @@ extension SimulatedCluster {
                 self.onLine?("OPERATOR: failover to \(best.name) after a rename")
                 self.ask(best.name, .failover(candidate: best.name))
             }
+            if wasHealed { self.removeFormerNames() }
             self.followAdviceAfterRename(looksLeft: looksLeft - (wasHealed ? 1 : 0))
+        }
+    }
+
+    /// A member with a new name and a new address is a new member, so an operator removes the former one.
+    private func removeFormerNames() {
+        guard let leader, self[leader].hasMachine else { return }
+        for entry in store.status?.value.roster?.entries ?? [] {
+            guard let node = member(entry.name), node.name != entry.name, node.hasMoved else { continue }
+            ask(leader, .removeMember(entry.name))
         }
     }
 }
