@@ -32,7 +32,7 @@ extension HAMachine {
         if let vacancy = world.election.vacancy {
             // The store does not notify about the members' keys.
             if vacancy.isOutdated(at: now) { world.store.reads.wantMembers(at: now) }
-            // The leader of a pause is waited for anyway, and its next failure must not count as a sign of life.
+            // The next failure of a pause's leader would count as a sign of life, and restart the wait for it.
             for member in vacancy.unasked(among: members) where member.name != world.unfencedName {
                 world.peers.forgetIfUnreachable(member.name)
             }

@@ -45,10 +45,11 @@ extension World {
         return reasons.first
     }
 
-    /// Whether the roster no longer has a member with this name, and all others respond and run no primary.
+    /// Whether an operator has removed the member with this name, and all others respond and run no primary.
     func areAllHarmless(without name: String) -> Bool {
         let roster = memory.members.roster
-        guard let view, !roster.entries.isEmpty, view.member(name) == nil, roster.missing(among: view.members).isEmpty
+        guard let view, roster.removed.contains(name), view.member(name) == nil,
+            roster.missing(among: view.members).isEmpty
         else { return false }
         return view.members.allSatisfy {
             $0.name == me || !peers.isUnreachable($0.name) && peers[$0.name].map(isHarmless) == true
