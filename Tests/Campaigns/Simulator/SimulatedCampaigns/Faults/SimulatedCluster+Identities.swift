@@ -47,7 +47,7 @@ extension SimulatedCluster {
         if isPaused { after(fault.lasts) { [unowned self] in self.takeBackPause() } }
     }
 
-    /// A standby's agent is away until its key has expired. The leader's host fails, and that agent returns during the election.
+    /// A standby's agent is down until its key has expired. The leader's host fails, and that agent returns during the election.
     func beginLateJoin(_ fault: Fault, _ node: SimulatedMember) {
         guard let holder = leader.flatMap(member), holder !== node, !node.isHostPaused else { return }
         var draw = SplitMix(seed: fault.choice)
