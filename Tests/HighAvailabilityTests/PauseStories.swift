@@ -127,6 +127,26 @@ struct PauseStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
+    @Test(arguments: [false, true])
+    func `the warning about a lost leader ends when a standby has its address`(keepsAddress: Bool) throws {
+        let (cluster, leader, _) = try paused()
+        let node = cluster[leader]
+        cluster.killHost(node)
+        cluster.run(for: .seconds(10))
+        pause(cluster, false)
+        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(30)) != nil, "\(cluster.story())")
+        let heir = cluster[try #require(cluster.leader)]
+        cluster.run(for: .seconds(2))
+        #expect(heir.machine?.status.unfencedWarning?.contains(leader) == true)
+        node.name = "new"
+        cluster.members[node.name] = node
+        if !keepsAddress { node.apiURL = "http://elsewhere:8008/patroni" }
+        cluster.startHost(node)
+        try #require(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(60)) != nil, "\(cluster.story())")
+        cluster.run(for: .seconds(10))
+        #expect((heir.machine?.status.unfencedWarning == nil) == keepsAddress, "\(cluster.story())")
+    }
+
     @Test func `asking again does not restart the wait for an unreachable leader of the pause`() throws {
         let (cluster, leader, others) = try paused(.seconds(10))
         let node = cluster[leader]

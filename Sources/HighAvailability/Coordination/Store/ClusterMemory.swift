@@ -28,7 +28,7 @@ package struct ClusterMemory: Hashable, Sendable {
     /// The leader that lost its key during a pause, until there is another.
     package private(set) var unfenced: UnfencedHolder?
     /// The same after this member was elected without an answer from it.
-    private(set) var leftBehind: String?
+    private(set) var leftBehind: UnfencedHolder?
     private(set) var leftBehindAt: Instant = .distantPast
     private(set) var wasPaused = false
     /// When this member last saw that a pause had ended.
@@ -82,12 +82,12 @@ package struct ClusterMemory: Hashable, Sendable {
     ) {
         lastLedView = view
         lastHolder = holder
-        if !isMe || leftBehind == holder.name {
+        if !isMe || leftBehind?.name == holder.name {
             leftBehind = nil
         } else if !isHarmless, let unfenced, !unfenced.isHarmless, !unfenced.isOnlyUpstream,
             unfenced.name != holder.name
         {
-            leftBehind = unfenced.name
+            leftBehind = unfenced
             leftBehindAt = view.requestedAt
         }
         unfenced = nil
@@ -114,7 +114,7 @@ package struct ClusterMemory: Hashable, Sendable {
     ///
     /// - Parameter isHarmless: nil if only its presence is known.
     mutating func heardUnfenced(_ name: String, isHarmless: Bool? = nil, at now: Instant) {
-        if leftBehind == name, isHarmless == true { leftBehind = nil }
+        if leftBehind?.name == name, isHarmless == true { leftBehind = nil }
         if unfenced?.name == name { unfenced?.answered(isHarmless: isHarmless, at: now) }
     }
 }

@@ -29,11 +29,11 @@ package struct UnfencedHolder: Hashable, Sendable {
 extension HAMachine {
     /// Takes what a member says of itself. A former leader that accepts no writes is no danger any more.
     mutating func noteUnfenced(_ status: PeerStatus) {
-        if let former = world.memory.leftBehind, world.areAllHarmless(without: former) {
-            world.memory.heardUnfenced(former, isHarmless: true, at: world.now)
+        if let former = world.memory.leftBehind, world.isAccountedFor(former) {
+            world.memory.heardUnfenced(former.name, isHarmless: true, at: world.now)
         }
         let isUnfenced = world.memory.unfenced?.name == status.name
-        guard isUnfenced ? world.isUnfencedHolderBelieved : world.memory.leftBehind == status.name else { return }
+        guard isUnfenced ? world.isUnfencedHolderBelieved : world.memory.leftBehind?.name == status.name else { return }
         world.memory.heardUnfenced(status.name, isHarmless: world.isHarmless(status), at: world.now)
     }
 }
@@ -142,7 +142,7 @@ extension World {
         // Its host may have been replaced long ago.
         guard now - memory.leftBehindAt < .seconds(86_400) else { return nil }
         return memory.leftBehind.map {
-            "\($0) lost the leader key during a pause, and has not responded since. If its PostgreSQL is still running, it accepts writes too (split brain): stop it there"
+            "\($0.name) lost the leader key during a pause, and has not responded since. If its PostgreSQL is still running, it accepts writes too (split brain): stop it there"
         }
     }
 }

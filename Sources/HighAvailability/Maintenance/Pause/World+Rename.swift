@@ -45,12 +45,19 @@ extension World {
         return reasons.first
     }
 
-    /// Whether an operator has removed the member with this name, and all others respond and run no primary.
-    func areAllHarmless(without name: String) -> Bool {
+    /// Whether a former leader that the election did not hear from can no longer be running a primary: another member has its
+    /// address, or an operator has removed it. In addition, all known members must respond and run no primary.
+    ///
+    /// Its absence from the roster proves nothing, because Patroni keeps none.
+    func isAccountedFor(_ former: UnfencedHolder) -> Bool {
         let roster = memory.members.roster
-        guard let view, roster.removed.contains(name), view.member(name) == nil,
+        guard let view, view.member(former.name) == nil,
             roster.missing(among: view.members).isEmpty
         else { return false }
+        let isAddressTaken =
+            former.serverAddress.flatMap(member(serving:)) != nil
+            || view.members.contains { $0.apiURL != nil && $0.apiURL == former.leader.apiURL }
+        guard isAddressTaken || roster.removed.contains(former.name) else { return false }
         return view.members.allSatisfy {
             $0.name == me || !peers.isUnreachable($0.name) && peers[$0.name].map(isHarmless) == true
         }
