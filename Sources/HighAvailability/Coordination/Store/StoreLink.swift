@@ -422,6 +422,7 @@ package struct Renewals: Hashable, Sendable {
         inFlight = next.inFlight
         sentAt = next.sentAt
         nextAt = next.nextAt
+        slowAnswers = next.slowAnswers
     }
 
     /// The renewal in flight proves this term, whatever was known when it was sent.
