@@ -150,8 +150,11 @@ enum ElectionRules {
     private static func wait(for unheard: [String], _ world: World, _ vacancy: Vacancy, _ facts: [Fact]) -> Verdict? {
         let patience = world.wasHolderGuarded ? guardedWait : unfencedWait
         let deadlines = unheard.map { name in
-            // A member that was unreachable before is waited for only as long as the last leader's guard requires.
-            if let since = world.peers.unreachableSince(name) { return min(vacancy.askedAt, since) + patience }
+            // A member that was unreachable before is waited for only as long as the last leader's guard requires. It may
+            // have returned by the time that the answers are outdated.
+            if let since = world.peers.unreachableSince(name) {
+                return max(min(vacancy.askedAt, since), vacancy.refreshedAt) + patience
+            }
             return vacancy.askedAt + (name == world.memory.lastHolder?.name ? patience : max(patience, answerWait))
         }
         guard let last = deadlines.max(), world.now < last else { return nil }
