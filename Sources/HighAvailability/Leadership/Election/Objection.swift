@@ -142,23 +142,7 @@ package enum Objection: Hashable, Comparable, Sendable {
                 [Fact("leader", awaited?.leader), Fact("standbys", awaited?.standbys.sorted() ?? [])])
         case .lacksCommits: return AcknowledgedRules.refusal(world) ?? stays("race.lacksCommits")
         case .unfencedHolder(let holder):
-            if let doubt = world.doubtAfterRename {
-                return Verdict(
-                    "race.unfencedHolder", .warning,
-                    "\(holder) lost the leader key during a pause, and another member has its address now. It may have been renamed, or it "
-                        + "may still accept writes: \(doubt). Waiting until all members respond and no primary runs. If you know that none "
-                        + "runs, run `matriarch failover --candidate` with the member that has the latest data",
-                    [Fact("holder", holder), Fact("doubt", doubt)])
-            }
-            if world.isUnfencedServerUnattended {
-                let doubt = "a standby responds at its address, but its agent does not"
-                return Verdict(
-                    "race.unfencedHolder", .warning,
-                    "\(holder) lost the leader key during a pause. It may have been renamed and moved, or its promotion may be under "
-                        + "way: \(doubt). Waiting until that agent responds, or that server stops. If you know that no primary runs, run "
-                        + "`matriarch failover --candidate` with the member that has the latest data",
-                    [Fact("holder", holder), Fact("doubt", doubt)])
-            }
+            if let verdict = Self.doubt(about: holder, world) { return verdict }
             return Verdict(
                 "race.unfencedHolder", .warning,
                 world.memory.unfenced?.isOnlyUpstream == true
@@ -170,5 +154,26 @@ package enum Objection: Hashable, Comparable, Sendable {
                 [Fact("holder", holder)]
             ).until(world.earliest(world.memory.unfenced.map { $0.heardAt + world.settings.ttl }))
         }
+    }
+
+    /// The wait for an operator, if the former leader may have been renamed.
+    private static func doubt(about holder: String, _ world: World) -> Verdict? {
+        func verdict(_ situation: String, doubt: String, until end: String) -> Verdict {
+            Verdict(
+                "race.unfencedHolder", .warning,
+                "\(holder) lost the leader key during a pause\(situation): \(doubt). Waiting until \(end). If you know that no primary "
+                    + "runs, run `matriarch failover --candidate` with the member that has the latest data",
+                [Fact("holder", holder), Fact("doubt", doubt)])
+        }
+        if let doubt = world.doubtAfterRename {
+            return verdict(
+                ", and another member has its address now. It may have been renamed, or it may still accept writes",
+                doubt: doubt, until: "all members respond and no primary runs")
+        }
+        guard world.isUnfencedServerUnattended else { return nil }
+        return verdict(
+            ". It may have been renamed and moved, or its promotion may be under way",
+            doubt: "a standby responds at its address, but its agent does not",
+            until: "that agent responds, or that server stops")
     }
 }
