@@ -84,7 +84,8 @@ extension HAMachine {
     /// Looks whether replaced data has everything by now.
     mutating func keepComplete(_ sample: PostgresSample) {
         guard world.rejoin.isIncomplete, world.job == nil else { return }
-        // The leader of a standby cluster has no other leader than the remote cluster's.
+        // The leader of a standby cluster has no other leader than the remote cluster's. The end of an earlier timeline is
+        // enough for it: the record never restrains a leader, and its standbys can only get what it has.
         let endOfRemote = world.isStandbyLeader ? sample.receiver?.latestEndLSN : nil
         if let end = world.endOfLeader(sample) ?? endOfRemote, end > .zero { world.rejoin.streams(of: end) }
         if world.rejoin.isComplete(at: sample.position) { noteIncomplete(false) }
