@@ -148,7 +148,7 @@ extension World {
 }
 
 extension Member {
-    fileprivate var serverAddress: HostAddress? { connURL.flatMap { ServiceURL($0) }?.address }
+    var serverAddress: HostAddress? { connURL.flatMap { ServiceURL($0) }?.address }
 }
 
 extension PostgresSample {

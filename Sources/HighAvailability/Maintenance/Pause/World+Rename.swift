@@ -45,8 +45,8 @@ extension World {
         return reasons.first
     }
 
-    /// Whether a former leader that the election did not hear from can no longer be running a primary: another member has its
-    /// address, or an operator has removed it. In addition, all known members must respond and run no primary.
+    /// Whether a former leader that the election did not hear from can no longer be running a primary: its server is a standby
+    /// of another member or this member's own, or an operator has removed it. In addition, all known members must respond and run no primary.
     ///
     /// Its absence from the roster proves nothing, because Patroni keeps none.
     func isAccountedFor(_ former: UnfencedHolder) -> Bool {
@@ -54,13 +54,22 @@ extension World {
         guard let view, view.member(former.name) == nil,
             roster.missing(among: view.members).isEmpty
         else { return false }
-        let isAddressTaken =
-            former.serverAddress.flatMap(member(serving:)) != nil
-            || view.members.contains { $0.apiURL != nil && $0.apiURL == former.leader.apiURL }
-        guard isAddressTaken || roster.removed.contains(former.name) else { return false }
+        let isStandby = heir(of: former).map { $0.name == me || peers[$0.name]?.isInRecovery == true } ?? false
+        guard isStandby || roster.removed.contains(former.name) else { return false }
         return view.members.allSatisfy {
             $0.name == me || !peers.isUnreachable($0.name) && peers[$0.name].map(isHarmless) == true
         }
+    }
+
+    /// The member that runs the server at a former leader's address. The name of the host may have changed with the member's,
+    /// so the same port beside the same agent's address counts too.
+    private func heir(of former: UnfencedHolder) -> Member? {
+        guard let address = former.serverAddress else { return nil }
+        return member(serving: address)
+            ?? view?.members.first {
+                $0.apiURL != nil && $0.apiURL == former.leader.apiURL
+                    && $0.serverAddress.map { $0.port == address.port } == true
+            }
     }
 
     /// Whether the recorded server is in recovery, and no agent is known to run it. Nothing shows that it is not being promoted.
