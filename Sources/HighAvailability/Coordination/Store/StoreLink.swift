@@ -408,7 +408,8 @@ package struct Renewals: Hashable, Sendable {
         nextAt = instant
     }
 
-    mutating func proven(sent: Instant, isSlow: Bool) {
+    mutating func proven(sent: Instant, at now: Instant, granted: Duration) {
+        let isSlow = now - sent > RenewalPlan.timeForLastAttempt(in: granted)
         slowAnswers = (slowAnswers << 1 | (isSlow ? 1 : 0)) & 0b1111
         provenSentAt = sent
         retry.reset()

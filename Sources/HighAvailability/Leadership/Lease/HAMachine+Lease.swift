@@ -168,8 +168,7 @@ extension HAMachine {
         switch outcome {
         case .proven(let sent, let notExpiredBefore):
             world.store.renewals.due(at: sent + (world.lease.isNone ? idleInterval(facts) : interval(facts)))
-            world.store.renewals.proven(
-                sent: sent, isSlow: world.now - sent > RenewalPlan.timeForLastAttempt(in: facts.granted))
+            world.store.renewals.proven(sent: sent, at: world.now, granted: facts.granted)
             world.store.doubtSession(false)
             storeAnswered()
             if world.term != nil, !renewal.isHolding {

@@ -136,6 +136,7 @@ extension HAMachine {
         case .proven(let sent, let notExpiredBefore):
             let now = world.now
             world.migrations.running?.next.renewals.due(at: max(sent + interval, now + .milliseconds(10)))
+            world.migrations.running?.next.renewals.proven(sent: sent, at: now, granted: facts.granted)
             guard migration.fence != nil else { return }
             let deadlines = LeaseDeadlines(
                 notExpiredBefore: min(notExpiredBefore, sent + facts.granted), granted: facts.granted)
