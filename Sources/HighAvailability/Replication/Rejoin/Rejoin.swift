@@ -187,6 +187,7 @@ package struct Rejoin: Hashable, Sendable {
 
     /// This member leads as the primary: the others follow its data. Returns why it was to be copied, if it was.
     mutating func leads() -> String? {
+        lackOfRoom = nil
         defer { if needsClone != nil { replaced(rewoundTo: nil, isRewound: false) } }
         return needsClone
     }
