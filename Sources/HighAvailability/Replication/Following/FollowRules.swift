@@ -104,7 +104,25 @@ enum FollowRules {
         }
         let found = [world.divergence(of: sample), divergence(of: sample, fromReportOf: leader, world)]
         if let divergence = found.compactMap(\.self).first(where: isCertain) { return stop(divergence, leader, facts) }
+        if isStuck, let hidden = hiddenTimeline(of: sample, leader, world) {
+            return stop(.laterTimeline(hidden), leader, facts)
+        }
         return world.later(world.server.receiving.notStreamingSince.map { $0 + divergencePatience })
+    }
+
+    /// After a restart, a standby that does not stream may report an earlier timeline than it has replayed. Returns the one that it
+    /// has streamed from another member, if the leader's own server says that it has not reached that.
+    private static func hiddenTimeline(of sample: PostgresSample, _ leader: ClusterView.Leader, _ world: World)
+        -> Timeline?
+    {
+        guard !world.isStandbyCluster, let timeline = world.lineage.marker?.timeline, sample.timeline < timeline,
+            let record = world.view?.promotions.records[timeline], record.leader != world.me,
+            record.origin == world.lineage.origin(of: timeline),
+            case .some(let upstream?) = world.server.receiving.upstream, upstream.name == leader.name,
+            case .facts(let theirs)? = world.server.receiving.check.answer(of: upstream),
+            theirs.isInRecovery == false, theirs.timeline < timeline
+        else { return nil }
+        return timeline
     }
 
     /// A standby never has more WAL than the primary that it follows had a moment later. So it is compared with what the leader's
