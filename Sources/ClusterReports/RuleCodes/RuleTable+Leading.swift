@@ -265,7 +265,7 @@ extension RuleTable {
 
         race.needsClone race.twin
         This member must be reinitialized, so it cannot be promoted.
-        Start another member.
+        Start another member. If an operator has requested the copy, `matriarch reinit --cancel` returns to the old data.
 
         race.noFailover
         This member has the tag `nofailover`, so it cannot be promoted.

@@ -25,6 +25,9 @@ extension SimulatedCluster {
         for case .queryPeers(let peers, _) in reaction.effects { member.questioned.formUnion(peers.map(\.name)) }
         for decision in reaction.decisions {
             if decision.rule == "race.unfencedHolder" { member.reportsDoubt = decision["doubt"] != nil }
+            if decision.rule == "race.needsClone" {
+                member.advisesCancelling = decision.text.contains("reinit --cancel")
+            }
             if decision.rule == "identity.duplicate", aliens.isEmpty, all.count(where: { $0.name == member.name }) == 1
             {
                 complain("\(member.name): exits as a duplicate, although no other member has its name")

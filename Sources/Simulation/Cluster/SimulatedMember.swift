@@ -153,6 +153,10 @@ package final class SimulatedMember {
     var questioned: Set<String> = []
     /// Whether its last word on the election was that a rename leaves doubt.
     package var reportsDoubt = false
+    /// Whether its agent has advised cancelling a requested copy, because there is no leader.
+    package var advisesCancelling = false
+    /// When its guard was told that a pause has ended.
+    var resumedAt = Instant.distantPast
     var lastWord: PeerStatus?
     package var job: (id: EffectID, job: Job, instance: Int)?
     /// Its jobs do not end when they are cancelled: they wait for a dead disk.

@@ -90,7 +90,9 @@ enum ElectionRules {
         if world.rejoin.needsClone != nil || isTwinOfRemote || world.isTwin(on: world.timeline(of: control)) {
             guard let turn = StandbyClusterRules.turnToCopy(world), world.now >= turn else {
                 let why = world.rejoin.needsClone.map { " (\($0))" } ?? ""
-                return .wait("race.needsClone", "this member must be reinitialized: waiting for a leader\(why)")
+                return .wait(
+                    "race.needsClone",
+                    "this member must be reinitialized: waiting for a leader\(why)\(world.remedyForRequestedCopy)")
             }
             return Claim(.standbyCluster, settling: world.view?.failover).authorize(
                 Verdict("race.copier", .action, "taking the leader key, to copy the remote cluster's data"), world)

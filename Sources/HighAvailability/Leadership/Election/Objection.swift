@@ -117,7 +117,7 @@ package enum Objection: Hashable, Comparable, Sendable {
         case .noGuard: return stays("race.noGuard")
         case .beforeRestore: return stays("restore.waitPrimary")
         case .twin: return stays("race.twin")
-        case .needsClone: return stays("race.needsClone")
+        case .needsClone: return stays("race.needsClone", remedy: world.remedyForRequestedCopy)
         case .incomplete:
             return stays(
                 "race.incomplete", remedy: "; if no member has them, run `matriarch failover --candidate \(world.me)`")

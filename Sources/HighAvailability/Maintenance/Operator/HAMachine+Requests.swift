@@ -246,6 +246,13 @@ extension HAMachine {
 extension World {
     fileprivate var canKeepOldData: Bool { !rejoin.isDamaged && (isServerUp || control != nil) }
 
+    /// A copy needs a leader, and the election may need this member's data or its vote. Only an operator knows whether the data
+    /// is good enough for that.
+    var remedyForRequestedCopy: String {
+        guard rejoin.isCopyRequested, canKeepOldData else { return "" }
+        return "; to let it take part in the election with its old data, run `matriarch reinit --cancel \(me)`"
+    }
+
     /// Whether a copy that an operator has requested has failed, and the old data can still start.
     var hasFailedRequestedCopy: Bool { rejoin.isCopyRequested && jobs.failures > 0 && canKeepOldData }
 }

@@ -41,6 +41,15 @@ extension SimulatedCluster {
         return true
     }
 
+    /// An operator takes back the requests for copies that keep members out of an election, if their agents advise that.
+    func cancelCopiesWithoutLeader() {
+        guard store.leader == nil else { return }
+        for member in all where member.isPresent && member.advisesCancelling {
+            onLine?("OPERATOR: cancels the reinitialization of \(member.name), because there is no leader")
+            ask(member.name, .cancelReinitialization)
+        }
+    }
+
     func mostAdvanced(_ members: [SimulatedMember]) -> SimulatedMember? {
         func data(_ node: SimulatedMember) -> (Timeline, LSN) { (node.postgres.branch.timeline, node.postgres.lsn) }
         return members.max { data($0) < data($1) }

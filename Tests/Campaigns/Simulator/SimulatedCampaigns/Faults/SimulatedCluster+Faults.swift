@@ -384,6 +384,7 @@ extension SimulatedCluster {
         if all.contains(where: { $0.wentBackAt != nil }) {
             after(ttl * 3 + .seconds(15)) { [unowned self] in self.orderFailoverIfNoMemberMayLead() }
         }
+        after(ttl * 2 + .seconds(10)) { [unowned self] in self.cancelCopiesWithoutLeader() }
         makeRoomOnAwaitedStandbys()
         for member in all where member !== broken {
             member.answersLate = .zero
