@@ -85,7 +85,8 @@ extension SimulatedCluster {
     private func judgeCutOver(_ number: Int, _ node: SimulatedMember) {
         let old = stores[number]
         let new = stores[number + 1]
-        if old.leader?.value.name != node.name {
+        // A late cut-over may have been sent before a rename.
+        if old.leader.flatMap({ member($0.value.name) }) !== node {
             complain(
                 "\(node.name): cuts over, but \(old.leader?.value.name ?? "no member") is the leader in the old store")
         }
