@@ -200,7 +200,8 @@ extension SimulatedCluster {
             finally { node.postgres.startTakes = usual }
         case .slowPromotion:
             let usual = node.postgres.promoteTakes
-            node.postgres.promoteTakes = fault.lasts
+            // The agent cannot tell a promotion that shows no progress for 20 s from one that hangs.
+            node.postgres.promoteTakes = min(fault.lasts, .seconds(19))
             finally { node.postgres.promoteTakes = usual }
         case .hangingStop:
             node.postgres.hangsInStop = true
