@@ -32,6 +32,8 @@ extension SimulatedCluster {
             hasResidual = hasResidual || member.isExcused
             // A primary from a pause is judged by what it completes, too.
             if !holdsLeaderKey(member), isExcusedFromLease(member) { continue }
+            // If its guard still has the deadline of a lost lease, the agent stops it when the pause ends. That takes 10 ms.
+            if !holdsLeaderKey(member), isExcused(.paused, if: now <= member.resumedAt + .milliseconds(15)) { continue }
             if let writer {
                 complain("\(writer.name) and \(member.name) can both acknowledge")
             } else if !holdsLeaderKey(member), now >= member.backedUntil,

@@ -40,6 +40,7 @@ extension SimulatedCluster {
             node.guardian.freezePage()
             readPage(node)
         }
+        if posture == .resumed { node.resumedAt = now }
         let mode =
             switch posture {
             case .replica: MG_MODE_REPLICA
