@@ -51,7 +51,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     case noRoomAnywhere = "no member that may lead a standby cluster had room for a copy, so an operator made room"
     case noRoomOnAwaitedStandby = "a standby for which commits wait had no room for a copy, so an operator made room"
     case possibleTwin =
-        "sound data was copied again, because its member may have created another timeline with that number"
+        "sound data was copied again, because a member may have created another timeline with that number"
     case neededMember = "the member that was to stay broken was repaired, because the others may need its data"
     case noHeir = "the primary was not killed at the end, because no other member may lead"
 

@@ -34,6 +34,10 @@ extension SimulatedCluster {
         else { return }
         let isDoubtful = node.marker.map { node.doubtfulTimelines.contains(Int64($0.timeline.number)) } == true
         if isExcused(.possibleTwin, if: isDoubtful && decision.text.contains("another promotion")) { return }
+        // A standby that got its timeline from the archive cannot tell which of two promotions has made it.
+        let timeline = Int64(node.postgres.branch.timeline.number)
+        let hasTwinByHand = remote != nil && all.contains { $0 !== node && $0.doubtfulTimelines.contains(timeline) }
+        if isExcused(.possibleTwin, if: hasTwinByHand && decision.text.contains("may have created")) { return }
         complain("\(node.name): \(decision.rule) although its data is sound: \(decision.text)")
     }
 }

@@ -160,7 +160,8 @@ enum StandbyClusterRules {
             world.view?.promotions.records[asked.timeline]?.origin == .remote && world.sample?.receiver == nil
         if world.unverifiedTimeline == asked.timeline, isDisowned || world.lineage.origin(of: asked.timeline) == .byHand
         {
-            let why = "a promotion in this cluster created this member's timeline \(asked.timeline)"
+            let verb = world.lineage.origin(of: asked.timeline) == .byHand ? "created" : "may have created"
+            let why = "a promotion in this cluster \(verb) this member's timeline \(asked.timeline)"
             return theirs.timeline < asked.timeline ? .diverged(why) : .twin(why)
         }
         if let sample = world.sample, sample.isInRecovery, let end = check.end(of: asked.timeline),
