@@ -34,9 +34,9 @@ extension LeaderRecord {
         let origin = world.lineage.origin(of: timeline)
         promotions = world.lineage.takingBack(promotions, leader: world.me, in: now.term.fence)
         var maker = promotions.records[timeline] ?? .init(leader: world.me, fence: origin?.fence ?? now.term.fence)
-        // A promotion by hand has no number, and another member may have one like it. It gets the number of this term.
+        // A promotion by hand has no number, and another member may have one like it. It gets the number of a term.
         if origin == .byHand, promotions.records[timeline]?.isMade != true {
-            maker = .init(leader: world.me, fence: now.term.fence)
+            maker = .init(leader: world.me, fence: world.lineage.numberByHand(in: now.term.fence))
         }
         promotions.records[timeline] = .init(leader: maker.leader, fence: maker.fence, isMade: true)
         if let restore = promotions.restoreInForce { promotions.restores[restore.timeline]?.state = .done }

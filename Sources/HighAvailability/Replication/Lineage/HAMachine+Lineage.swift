@@ -122,6 +122,7 @@ extension HAMachine {
         {
             clearMarker()
         }
+        if let term = world.term, world.isRunningPrimary { world.lineage.noteLeading(in: term.fence) }
         if let marker = world.lineage.revised(by: view.promotions, me: world.me) { mark(marker) }
         // A promotion of this agent's fails with its write. One by hand has happened.
         if let marker = world.lineage.marker, marker.origin == .byHand, let failedAt = world.lineage.writeFailedAt,

@@ -47,6 +47,8 @@ package struct Lineage: Hashable, Sendable {
     private var isDoubted = false
     /// The number in the marker, by term, where it is not the term's own. See ``name(in:)``.
     private var names: [Fence: Fence] = [:]
+    /// The first term in which this member has led on its timeline from a promotion by hand.
+    private var firstTermByHand: Fence?
     /// Writes of the marker happen in order, so only this one stays on disk.
     private(set) var lastWrite: EffectID?
     private var isWriting = false
@@ -67,10 +69,19 @@ package struct Lineage: Hashable, Sendable {
     // MARK: - Changes
 
     mutating func mark(_ marker: PromotionMarker?, isUsed: Bool) {
+        if marker != self.marker { firstTermByHand = nil }
         self.marker = marker
         self.isUsed = isUsed
         isDoubted = false
     }
+
+    mutating func noteLeading(in term: Fence) {
+        if origin == .byHand, firstTermByHand == nil { firstTermByHand = term }
+    }
+
+    /// The number under which a leader records its promotion by hand. Standbys may have read a record whose write had no answer, so
+    /// a later term must use the same number.
+    func numberByHand(in term: Fence) -> Fence { firstTermByHand ?? term }
 
     mutating func beginWrite(_ id: EffectID) {
         lastWrite = id
@@ -157,7 +168,7 @@ package struct Lineage: Hashable, Sendable {
         }
         var promotions = promotions
         promotions.records[marker.timeline] = .init(
-            leader: leader, fence: origin == .byHand ? term : marker.fence, isMade: true)
+            leader: leader, fence: origin == .byHand ? numberByHand(in: term) : marker.fence, isMade: true)
         return promotions
     }
 
