@@ -115,14 +115,13 @@ enum FollowRules {
     private static func hiddenTimeline(of sample: PostgresSample, _ leader: ClusterView.Leader, _ world: World)
         -> Timeline?
     {
-        guard !world.isStandbyCluster, let timeline = world.lineage.marker?.timeline, sample.timeline < timeline,
-            let record = world.view?.promotions.records[timeline], record.leader != world.me,
-            record.origin == world.lineage.origin(of: timeline),
+        guard !world.isStandbyCluster, let marker = world.lineage.marker, sample.timeline < marker.timeline,
+            world.isStreamed(marker),
             case .some(let upstream?) = world.server.receiving.upstream, upstream.name == leader.name,
             case .facts(let theirs)? = world.server.receiving.check.answer(of: upstream),
-            theirs.isInRecovery == false, theirs.timeline < timeline
+            theirs.isInRecovery == false, theirs.timeline < marker.timeline
         else { return nil }
-        return timeline
+        return marker.timeline
     }
 
     /// A standby never has more WAL than the primary that it follows had a moment later. So it is compared with what the leader's
