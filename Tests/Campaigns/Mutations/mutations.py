@@ -341,7 +341,7 @@ MUTATIONS = [
      "        guard let since = world.rollback.loss?.seenAt, world.lease.isNone",
      "        guard !@, let since = world.rollback.loss?.seenAt, world.lease.isNone",
      "a store that was set back or emptied is raced for at once",
-     Found("--faults storeSetBack storeEmptied killHost", by="can both acknowledge", at=676)),
+     Found("--faults storeSetBack storeEmptied killHost", by="can both acknowledge", at=263)),
     ("acquire-ignores-migration", ["HighAvailability/Leadership/Election/Claim+Transaction.swift", NEXTSTORE, MIGRATIONRULES],
      [".leaderAbsent, .statusVersion(view.statusVersion), .migrationVersion(view.migrationVersion)]", "        guard mark.state == .moved else {", "        guard let mark = world.view?.migration, world.lease.isNone else { return nil }"],
      [".leaderAbsent, .statusVersion(view.statusVersion),\n            @ ? .leaderAbsent : .migrationVersion(view.migrationVersion)]", "        guard !@, mark.state == .moved else {", "        guard !@, let mark = world.view?.migration, world.lease.isNone else { return nil }"],
