@@ -184,8 +184,10 @@ def assign(interface: str, address: "ipaddress.IPv4Interface | ipaddress.IPv6Int
     held = holdings(interface, address)
     # Without `nodad`, an IPv6 address cannot be used for the first second.
     more = ["nodad"] if address.version == 6 else []
+    # Linux would choose a preferred IPv6 address as the source of this host's own connections.
+    preferred = "0" if address.version == 6 else lifetime
     for text in held or [address.with_prefixlen]:
-        ip("address", "replace", text, "dev", interface, "valid_lft", lifetime, "preferred_lft", lifetime, *more)
+        ip("address", "replace", text, "dev", interface, "valid_lft", lifetime, "preferred_lft", preferred, *more)
     return not held
 
 
