@@ -6,8 +6,8 @@
 # /etc/barman.d/demo.conf lists all members, so that Barman follows the leader:
 #   [demo]
 #   description = demo
-#   conninfo = host=pg1,pg2,pg3 user=postgres dbname=postgres target_session_attrs=read-write
-#   streaming_conninfo = host=pg1,pg2,pg3 user=replicator dbname=postgres target_session_attrs=read-write
+#   conninfo = host=pg1,pg2,pg3 user=postgres dbname=postgres target_session_attrs=read-write connect_timeout=3 keepalives_idle=2 keepalives_interval=1
+#   streaming_conninfo = host=pg1,pg2,pg3 user=replicator dbname=postgres target_session_attrs=read-write connect_timeout=3 keepalives_idle=2 keepalives_interval=1
 #   backup_method = postgres
 #   archiver = on
 #   streaming_archiver = on

@@ -40,7 +40,7 @@ public class FindPrimary {
         while (true) {
             try {
                 String url = "jdbc:postgresql://" + addresses.call() + "/" + variable("PGDATABASE")
-                        + "?targetServerType=primary&hostRecheckSeconds=0&connectTimeout=2&loginTimeout=10";
+                        + "?targetServerType=primary&hostRecheckSeconds=0&connectTimeout=2&loginTimeout=10&tcpKeepAlive=true";
                 return DriverManager.getConnection(url, variable("PGUSER"), System.getenv("PGPASSWORD"));
             } catch (SQLException | KeeperException.NoNodeException error) {
                 if (isRefusedLogin(error) || System.nanoTime() - began > PATIENCE.toNanos()) throw error;
