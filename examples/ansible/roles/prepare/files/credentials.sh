@@ -15,6 +15,13 @@ RENEW_WITHIN_DAYS=180
 
 new_key() { openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$1"; }
 
+# is_valid CERTIFICATE KEY ADDRESS: whether they belong together, and need no renewal yet.
+is_valid() {
+    [ -e "$1" ] && [ -e "$2" ] && openssl x509 -in "$1" -checkend $((RENEW_WITHIN_DAYS * 86400)) >/dev/null &&
+        openssl x509 -in "$1" -noout -checkip "$3" | grep -q 'does match' &&
+        [ "$(openssl x509 -in "$1" -noout -pubkey)" = "$(openssl pkey -in "$2" -pubout)" ]
+}
+
 passwords() {
     [ -e .gitignore ] || echo '*' >.gitignore
     for name in id "$@"; do
@@ -27,6 +34,8 @@ passwords() {
 
 certificate() {
     cluster=$1 host=$2
+    # The first name is the host's own.
+    address=$(echo "$3" | sed 's/^IP://; s/,.*//')
     extensions=$(printf '%s\n' "subjectAltName=$3" extendedKeyUsage=serverAuth,clientAuth)
     if [ ! -e ca.crt ]; then
         # Each certificate that was issued has left its file of extensions.
@@ -38,9 +47,12 @@ certificate() {
         openssl req -x509 -key ca.key -days 7300 -subj "/CN=$cluster CA" -addext keyUsage=critical,keyCertSign,cRLSign -out ca.crt
         echo ca.crt
     fi
-    if [ -e "$host.crt" ] && [ -e "$host.key" ] && [ "$(cat "$host.ext")" = "$extensions" ] &&
-        openssl x509 -in "$host.crt" -checkend $((RENEW_WITHIN_DAYS * 86400)) >/dev/null; then
-        return
+    # A server of the store restarts for a new certificate. So it has a copy, which stays when only the other names change.
+    if is_valid "$host.crt" "$host.key" "$address"; then
+        is_valid "$host.store.crt" "$host.key" "$address" || cp "$host.crt" "$host.store.crt"
+        [ "$(cat "$host.ext")" != "$extensions" ] || return 0
+    else
+        rm -f "$host.store.crt"
     fi
     # A renewal keeps the key, so that the host's two files match at every moment.
     [ -e "$host.key" ] || new_key "$host.key"
@@ -50,6 +62,7 @@ certificate() {
         openssl x509 -req -CA ca.crt -CAkey ca.key -CAcreateserial -days "$DAYS" -extfile "$host.ext.new" -out "$host.crt.new"
     mv "$host.crt.new" "$host.crt"
     mv "$host.ext.new" "$host.ext"
+    [ -e "$host.store.crt" ] || cp "$host.crt" "$host.store.crt"
     echo "$host.crt"
 }
 

@@ -14,8 +14,8 @@
     mode: "0640"
   loop:
     - { name: ca.crt, source: "{{ matriarch_tls_directory }}/ca.crt" }
-    - { name: server.key, source: "{{ store_certificate }}.key" }
-    - { name: server.crt, source: "{{ store_certificate }}.crt" }
+    - { name: server.key, source: "{{ store_host_files }}.key" }
+    - { name: server.crt, source: "{{ store_certificate }}" }
   diff: false
 
 # They are used once, to create the users.

@@ -9,7 +9,7 @@
     newline: "\n"
   loop:
     - { name: ca.pem, sources: ["{{ matriarch_tls_directory }}/ca.crt"] }
-    - { name: server.pem, sources: ["{{ store_certificate }}.key", "{{ store_certificate }}.crt"] }
+    - { name: server.pem, sources: ["{{ store_host_files }}.key", "{{ store_certificate }}"] }
   no_log: true
   diff: false
 
