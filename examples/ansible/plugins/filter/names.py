@@ -70,7 +70,26 @@ def unknown_settings(tree: Mapping[Any, Any], variable: str, settings: list[str]
     return list(walk(tree, f"{variable}.", [setting.split(".") for setting in set(spelled)], parameters))
 
 
+def wrong_entries(entries: Iterable[Any], variable: str, keys: list[str]) -> list[str]:
+    """What is wrong with a list of roles or databases. No value but a name is shown, because it may be a password."""
+    found = []
+    for number, entry in enumerate(entries, 1):
+        if not isinstance(entry, Mapping):
+            found.append(f"Entry {number} of {variable} must have the form {{name: NAME}}.")
+            continue
+        place = f"the entry {entry.get('name') or number} of {variable}"
+        for key in (str(key) for key in entry if key not in keys):
+            if near := nearest(key, keys):
+                found.append(f"{key} in {place} is unknown; did you mean {near}?")
+            else:
+                # After a mistake in YAML's punctuation, the key can be a part of a password.
+                found.append(f"A key in {place} is unknown; the keys are {', '.join(keys)}.")
+        if entry.get("name") in (None, ""):
+            found.append(f"Entry {number} of {variable} has no name.")
+    return found
+
+
 class FilterModule:
-    def filters(self) -> dict[str, Callable[..., list[Unknown]]]:
+    def filters(self) -> dict[str, Callable[..., list[Any]]]:
         return {"unknown_variables": unknown_variables, "unknown_settings": unknown_settings,
-                "unknown_groups": unknown_groups}
+                "unknown_groups": unknown_groups, "wrong_entries": wrong_entries}

@@ -1,6 +1,6 @@
 ---
 - name: Find out whether a package is missing
-  ansible.builtin.command: dpkg-query --status keepalived procps
+  ansible.builtin.command: dpkg-query --status keepalived iproute2
   register: keepalived_packages
   check_mode: false
   changed_when: false
@@ -8,7 +8,7 @@
 
 - name: Install keepalived, without starting it
   ansible.builtin.apt:
-    name: [keepalived, procps]
+    name: [keepalived, iproute2]
     update_cache: "{{ keepalived_packages.rc != 0 }}"
     install_recommends: false
     policy_rc_d: 101

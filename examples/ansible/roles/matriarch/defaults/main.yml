@@ -8,6 +8,8 @@ matriarch_repository_key: "{{ inventory_dir }}/matriarch.asc"
 matriarch_version: ""
 matriarch_package_file: ""
 matriarch_postgresql_version: "{{ 17 if ansible_facts.distribution_major_version | default('') == '13' else 15 }}"
+matriarch_postgresql_repository: ""
+matriarch_postgresql_repository_key: "{{ inventory_dir }}/postgresql.asc"
 matriarch_postgres_uid: 5432
 matriarch_extra_packages: []
 
@@ -24,6 +26,7 @@ matriarch_pg_hba: []
 matriarch_client_networks: []
 
 matriarch_virtual_address: ""
+matriarch_virtual_source: false
 matriarch_pgbouncer: false
 matriarch_pgbouncer_settings: {}
 

@@ -24,6 +24,12 @@ argument_specs:
       matriarch_postgresql_version:
         type: int
         description: The major version of PostgreSQL, by default that of the host's Debian. It cannot be changed later.
+      matriarch_postgresql_repository:
+        type: str
+        description: An apt repository with PostgreSQL, as the URL, the suite and the components of a line in sources.list.
+      matriarch_postgresql_repository_key:
+        type: path
+        description: The file on the control node with that repository's public key.
       matriarch_postgres_uid:
         type: int
         description: The uid and gid of the user postgres, on members that do not have that user yet.
@@ -58,22 +64,17 @@ argument_specs:
         description: What this run may take away from the cluster, as the refusal of an earlier run has named it.
       matriarch_roles:
         type: list
-        elements: dict
-        description: The roles to create. None is ever dropped.
-        options:
-          name: { type: str, required: true, description: The role's name. }
-          password: { type: str, no_log: true, description: By default a new role gets a generated one. }
-          attributes: { type: list, elements: str, description: Attributes such as CREATEDB or NOLOGIN. }
-          member_of: { type: list, elements: str, description: The roles that are granted to it. }
+        elements: raw
+        no_log: true
+        description:
+          - The roles to create. None is ever dropped.
+          - Each has a name, and may have a password, attributes such as CREATEDB, and member_of, the roles that are granted to it.
       matriarch_databases:
         type: list
-        elements: dict
-        description: The databases to create. None is ever dropped.
-        options:
-          name: { type: str, required: true, description: The database's name. }
-          owner: { type: str, description: The role that owns it. }
-          locale: { type: str, description: Its LC_COLLATE and LC_CTYPE. }
-          extensions: { type: list, elements: str, description: The extensions to create in it. }
+        elements: raw
+        description:
+          - The databases to create. None is ever dropped.
+          - Each has a name, and may have an owner, a locale and a list of extensions.
       matriarch_pg_hba:
         type: list
         elements: str
@@ -81,6 +82,12 @@ argument_specs:
       matriarch_virtual_address:
         type: str
         description: An unused IPv4 address, which keepalived moves between the hosts of matriarch_haproxy.
+      matriarch_virtual_source:
+        type: bool
+        description: Whether the proxies connect to the primary from the virtual address, so that a move releases their locks at once.
+      matriarch_limit_retransmissions:
+        type: bool
+        description: Whether the kernels of members and proxies give up on an unreachable peer sooner. By default, only new hosts do.
       matriarch_pgbouncer:
         type: bool
         description: Whether the hosts of matriarch_haproxy run pgbouncer, whose clients wait during planned work.

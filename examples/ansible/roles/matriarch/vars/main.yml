@@ -14,17 +14,19 @@ matriarch_member_addresses: "{{ matriarch_member_hosts | map('extract', hostvars
 matriarch_haproxy_addresses: "{{ matriarch_haproxy_hosts | map('extract', hostvars, 'prepare_address') | list }}"
 matriarch_store_addresses: "{{ matriarch_store_hosts | map('extract', hostvars, 'prepare_address') | list }}"
 matriarch_pooler_hosts: "{{ matriarch_haproxy_hosts if matriarch_pgbouncer | bool else [] }}"
+# The addresses from which PostgreSQL sees the proxies' clients.
+matriarch_proxy_sources: "{{ matriarch_haproxy_addresses + ([matriarch_virtual_address] if matriarch_virtual_source | bool else []) }}"
 
 # The site's rules precede those for clients, so that they can also reject some.
 matriarch_all_pg_hba: >-
   {{ ['local all postgres peer', 'local all all scram-sha-256', 'local replication replicator scram-sha-256']
      + matriarch_member_addresses | matriarch.postgresql.each_in('hostssl replication replicator {}/32 scram-sha-256')
-     + (matriarch_haproxy_addresses if matriarch_pgbouncer | bool else [])
+     + (matriarch_proxy_sources if matriarch_pgbouncer | bool else [])
        | matriarch.postgresql.each_in('hostssl all matriarch_pooler {}/32 scram-sha-256')
      + (matriarch_member_addresses if matriarch_pg_hba else [])
        | matriarch.postgresql.each_in('hostssl all postgres,replicator,matriarch_pooler {}/32 scram-sha-256')
      + matriarch_pg_hba
-     + (matriarch_member_addresses + matriarch_haproxy_addresses) | unique | matriarch.postgresql.each_in('hostssl all all {}/32 scram-sha-256')
+     + (matriarch_member_addresses + matriarch_proxy_sources) | unique | matriarch.postgresql.each_in('hostssl all all {}/32 scram-sha-256')
      + matriarch_client_networks | matriarch.postgresql.each_in('hostssl all all {} scram-sha-256') }}
 
 matriarch_tls_directory: "{{ matriarch_certificate_directory or matriarch_credentials_directory }}"
@@ -51,10 +53,13 @@ matriarch_all_parameters: >-
   {{ (matriarch_fast_parameters if matriarch_is_fast | bool and matriarch_postgresql_version | int >= 14 else {})
      | combine(matriarch_parameters | default({}), matriarch_dynamic_settings.postgresql.parameters | default({})) }}
 
-matriarch_dynamic_configuration: >-
+matriarch_common_settings: >-
   {{ {'synchronous_mode': 'quorum', 'failsafe_mode': true, 'postgresql': {'use_pg_rewind': true, 'parameters': matriarch_all_parameters} }
+     | combine({'backup': {'schedule': matriarch_backup_schedule, 'keep': matriarch_backup_keep | int} } if matriarch_backup_directory else {}) }}
+# That of a new cluster.
+matriarch_dynamic_configuration: >-
+  {{ matriarch_common_settings
      | combine(matriarch_fast_settings if matriarch_is_fast | bool and matriarch_is_synchronous | bool else {})
-     | combine({'backup': {'schedule': matriarch_backup_schedule, 'keep': matriarch_backup_keep | int} } if matriarch_backup_directory else {})
      | combine(matriarch_dynamic_settings, recursive=true) }}
 
 # The text of the secret `item`. In check mode, a password that would be generated has no file yet.

@@ -32,6 +32,21 @@
     create: true
     mode: "0644"
 
+- name: Add the repository with PostgreSQL
+  when: matriarch_postgresql_repository | length > 0
+  block:
+    - name: Install the key of the repository with PostgreSQL
+      ansible.builtin.copy:
+        src: "{{ matriarch_postgresql_repository_key }}"
+        dest: "{{ member_repository_key }}"
+        mode: "0644"
+
+    - name: List the repository with PostgreSQL
+      ansible.builtin.copy:
+        content: "deb [signed-by={{ member_repository_key }}] {{ matriarch_postgresql_repository }}\n"
+        dest: /etc/apt/sources.list.d/matriarch-postgresql.list
+        mode: "0644"
+
 - name: Find out whether a package is missing
   ansible.builtin.command: dpkg-query --status postgresql-{{ matriarch_postgresql_version }} {{ matriarch_extra_packages | map('quote') | join(' ') }}
   register: member_packages

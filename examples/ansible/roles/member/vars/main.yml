@@ -3,6 +3,9 @@ member_generated_secrets: >-
   {{ ['superuser', 'replication', 'api'] + ([] if matriarch_store_kind == 'external' else ['store'])
      + (['pooler'] if matriarch_pgbouncer | bool else []) }}
 
+# apt tells a key's format from the name of its file.
+member_repository_key: /etc/apt/keyrings/matriarch-postgresql.{{ 'gpg' if matriarch_postgresql_repository_key.endswith('.gpg') else 'asc' }}
+
 # The agent has read the files that are older than this one.
 member_stamp: /var/lib/misc/matriarch-reloaded
 
@@ -20,7 +23,7 @@ member_pooler_scripts:
 
 # A parameter in the member's file would override the dynamic configuration, so the template omits those that the inventory sets.
 member_parameters: >-
-  {{ (member_memory if matriarch_tune_memory | bool else {}) | combine(member_keepalives if matriarch_virtual_address else {}) }}
+  {{ (member_memory if matriarch_tune_memory | bool else {}) | combine(member_keepalives if matriarch_haproxy_hosts else {}) }}
 member_memory: >-
   {{ prepare_present.memory | int | matriarch.postgresql.memory_parameters(matriarch_all_parameters.max_connections | default(100) | int(100)) }}
 # The sessions of a lost proxy would otherwise keep their locks for two hours.

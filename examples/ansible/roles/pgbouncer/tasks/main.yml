@@ -28,6 +28,8 @@
       [Service]
       Restart=always
       RestartSec=1
+      # While it stops, it serves no client and waits for the open transactions.
+      TimeoutStopSec=10
       LimitNOFILE=16384
     create: true
     mode: "0644"

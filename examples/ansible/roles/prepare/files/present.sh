@@ -22,11 +22,13 @@ if [ -n "$wanted" ] && dpkg --compare-versions "$version" gt "$wanted"; then ech
 echo "names=$(openssl x509 -in /etc/matriarch/member.crt -noout -ext subjectAltName 2>/dev/null | tail -n 1)"
 awk '/^MemTotal:/ { print "memory=" $2 }' /proc/meminfo
 if systemctl --quiet is-active matriarch; then echo has_agent=yes; fi
+if is_ours /etc/sysctl.d/50-matriarch.conf; then echo limits_retransmissions=yes; fi
 if [ -d /etc/matriarch/secrets ]; then echo has_secrets=yes; fi
 if [ -d /usr/lib/python3/dist-packages/psycopg2 ]; then echo has_driver=yes; fi
 if [ -d "$store_directory" ]; then echo has_store_directory=yes; fi
 store_path zookeeper /etc/zookeeper/conf/zoo.cfg dataDir
 store_path etcd /etc/default/etcd ETCD_DATA_DIR
+if grep -qs ':virtual ' /etc/haproxy/haproxy.cfg; then echo virtual_source=yes; fi
 if runs_ours pgbouncer /etc/pgbouncer/pgbouncer.ini; then echo pgbouncer=6432; fi
 if runs_ours keepalived /etc/keepalived/keepalived.conf; then
     echo keepalived=yes

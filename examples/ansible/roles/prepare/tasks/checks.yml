@@ -33,6 +33,10 @@
           {{ inventory_hostname }}. Mount the store's disk first. If the disk is new, create that directory.
       - found: "{{ matriarch_store_kind == 'zookeeper' and groups.matriarch_etcd | default([]) | length > 0 }}"
         text: Use either the group matriarch_zookeeper or the group matriarch_etcd. For a migration, list only the new store.
+      - found: "{{ matriarch_postgresql_repository is not match('$|[a-z+]+:[^ ]+( +[^ ]+)+$') }}"
+        text: matriarch_postgresql_repository must be a URL, a suite and its components, such as "https://HOST/apt bookworm-pgdg main".
+      - found: "{{ matriarch_postgresql_repository | length > 0 and matriarch_postgresql_repository_key is not file }}"
+        text: Put the public key of matriarch_postgresql_repository into {{ matriarch_postgresql_repository_key }}.
       - found: "{{ matriarch_store_hosts | length not in [0, 3, 5] }}"
         text: The store needs three or five servers.
       - found: >-
@@ -70,11 +74,14 @@
           {{ prepare_for == 'migrate_store' and prepare_new_roles | difference(['matriarch_' ~ matriarch_store_kind]) | length > 0
              or prepare_for == 'settings' and (prepare_new_roles | length > 0
                                                or ('pgbouncer' in prepare_roles) != ('pgbouncer' in prepare_present)
+                                               or 'keepalived' in prepare_roles and ('virtual_source' in prepare_present) != matriarch_virtual_source | bool
                                                or 'keepalived' in prepare_roles and prepare_present.address | default('') != matriarch_virtual_address)
              or prepare_for != 'cluster' and 'matriarch_removed' in group_names and 'has_agent' in prepare_present }}
         text: The inventory changes what {{ inventory_hostname }} runs. Apply that with the playbook matriarch.postgresql.cluster.
       - found: "{{ (matriarch_virtual_address | length > 0 or matriarch_pgbouncer | bool) and not matriarch_haproxy_hosts }}"
         text: matriarch_virtual_address and matriarch_pgbouncer require hosts in the group matriarch_haproxy.
+      - found: "{{ matriarch_virtual_source | bool and not matriarch_virtual_address }}"
+        text: matriarch_virtual_source requires matriarch_virtual_address.
       - found: >-
           {{ matriarch_virtual_address == matriarch_address
              or 'keepalived' in prepare_roles and ('interface' not in prepare_present or matriarch_virtual_address is not match(ipv4)) }}
@@ -93,7 +100,7 @@
       - found: "{{ matriarch_pgbouncer_settings | intersect(['listen_addr', 'listen_port', 'admin_users', 'auth_file']) | length > 0 }}"
         text: The hooks depend on listen_addr, listen_port, admin_users and auth_file. Remove them from matriarch_pgbouncer_settings.
       - found: >-
-          {{ 'address_responds' in prepare_present and matriarch_virtual_address not in
+          {{ 'address_responds' in prepare_present and matriarch_virtual_address is match(ipv4) and matriarch_virtual_address not in
              ansible_play_hosts | map('extract', hostvars, 'prepare_present') | map(attribute='address', default='') | list }}
         text: >-
           A host already has the address {{ matriarch_virtual_address }}. Choose an unused matriarch_virtual_address, or list that host
@@ -139,16 +146,14 @@
   run_once: true # noqa: run-once[task]
   when: problems | selectattr('found') | list | length > 0
   vars:
-    answers: "{{ matriarch_member_hosts | map('extract', hostvars, ['prepare_answers', 'results']) | flatten | selectattr('rc', 'eq', 0) | list }}"
-    rows: "{{ answers | selectattr('item', 'eq', 'list') | map(attribute='stdout') | map('from_json') | flatten }}"
-    configuration: "{{ answers | selectattr('item', 'eq', 'show-config') | map(attribute='stdout') | map('from_json') | first | default({}) }}"
+    rows: "{{ prepare_member_answers | selectattr('item', 'eq', 'list') | map(attribute='stdout') | map('from_json') | flatten }}"
     unlisted: "{{ rows | map(attribute='Member') | unique | reject('in', matriarch_member_hosts + groups.matriarch_removed | default([])) | list }}"
     forgotten: >-
       {{ rows | map(attribute='Missing members', default=[]) | flatten | map(attribute='name') | unique | reject('in', matriarch_member_hosts) | list }}
     parameters: >-
-      {{ configuration.postgresql.parameters | default({}) | reject('in', matriarch_all_parameters | list + matriarch_fast_parameters | list) | list }}
+      {{ prepare_configuration.postgresql.parameters | default({}) | reject('in', matriarch_all_parameters | list + matriarch_fast_parameters | list) | list }}
     scripts: >-
-      {{ configuration.postgresql | default({}) | combine(matriarch_dynamic_settings.postgresql | default({})) | dict2items | selectattr('value')
+      {{ prepare_configuration.postgresql | default({}) | combine(matriarch_dynamic_settings.postgresql | default({})) | dict2items | selectattr('value')
          | map(attribute='key') | intersect(['callbacks', 'hold_clients', 'release_clients']) }}
     problems:
       - found: "{{ unlisted | length > 0 }}"
@@ -159,7 +164,7 @@
         text: >-
           The cluster has missing members that are not in the inventory: {{ forgotten | join(', ') }}. List them in matriarch_members,
           or remove them with the playbook matriarch.postgresql.cluster.
-      - found: "{{ configuration.pause | default(false) | bool and not prepare_was_migrating }}"
+      - found: "{{ prepare_configuration.pause | default(false) | bool and not prepare_was_migrating }}"
         text: The cluster is paused. Run `matriarch resume` first.
       - found: "{{ matriarch_parameters is undefined and parameters | length > 0 }}"
         text: >-

@@ -39,6 +39,11 @@
 - name: Refuse another password for the store
   ansible.builtin.import_tasks: store_password.yml
 
+# Before the record, because a host that has one is no longer new.
+- name: Change how long the kernel retransmits
+  ansible.builtin.include_tasks: retransmissions.yml
+  when: prepare_for != 'migrate_store' and (prepare_limits_retransmissions | bool or 'limits_retransmissions' in prepare_present)
+
 # Before anything is installed, so that a run that was interrupted can be repeated.
 - name: Record that the host belongs to this cluster
   ansible.builtin.include_tasks: record.yml

@@ -6,6 +6,15 @@
     msg: matriarch_parameters has no value. To remove all parameters, set it to {}.
   when: matriarch_parameters | default({}) is none
 
+- name: Refuse a role or a database with an unknown key
+  ansible.builtin.fail:
+    msg: "{{ problems | join(' ') }} No host has been changed."
+  when: problems | length > 0
+  vars:
+    problems: >-
+      {{ matriarch_roles | matriarch.postgresql.wrong_entries('matriarch_roles', ['name', 'password', 'attributes', 'member_of'])
+         + matriarch_databases | matriarch.postgresql.wrong_entries('matriarch_databases', ['name', 'owner', 'locale', 'extensions']) }}
+
 - name: Look for unknown variables, settings and parameters
   ansible.builtin.set_fact:
     prepare_unknown: >-

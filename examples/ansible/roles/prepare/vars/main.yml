@@ -26,6 +26,21 @@ prepare_stores: >-
      | combine({prepare_record.permanent.store: prepare_record.permanent.store_servers}
                if prepare_record.permanent.store_servers | default([]) | select('match', inventory_hostname | regex_escape ~ '=') | list else {}) }}
 
+# The dynamic configuration, if a member could read it.
+prepare_member_answers: >-
+  {{ matriarch_member_hosts | map('extract', hostvars, ['prepare_answers', 'results']) | flatten | selectattr('rc', 'eq', 0) | list }}
+prepare_configuration: >-
+  {{ prepare_member_answers | selectattr('item', 'eq', 'show-config') | map(attribute='stdout') | map('from_json') | first | default({}) }}
+
+# This parameter affects the whole host, so a host that is already in use gets it only on request.
+prepare_limits_retransmissions: >-
+  {{ inventory_hostname in matriarch_member_hosts + matriarch_haproxy_hosts
+     and matriarch_limit_retransmissions | default('limits_retransmissions' in prepare_present
+                                                   or not prepare_record and matriarch_haproxy_hosts | length > 0) | bool }}
+prepare_least_tcp_retries2: 6
+prepare_kernel_file: /etc/sysctl.d/50-matriarch.conf
+prepare_kernel_parameter: net.ipv4.tcp_retries2
+
 # Identifies the credentials that the hosts were set up with.
 prepare_credentials_id: "{{ lookup('ansible.builtin.file', prepare_credentials_id_file) if prepare_credentials_id_file is file else '' }}"
 prepare_credentials_id_file: "{{ matriarch_credentials_directory }}/id"
