@@ -3,9 +3,9 @@
   run_once: true # noqa: run-once[task]
   when: not ansible_check_mode
   block:
-    - name: Read the members' roles and versions
+    - name: Read the members' roles and versions, and the settings
       ansible.builtin.command: "{{ matriarch_command }} {{ item }}"
-      loop: [list --format json, "version -c {{ matriarch_file }}"]
+      loop: [list --format json, "version -c {{ matriarch_file }}", show-config --format json]
       register: cluster_result
       changed_when: false
 
