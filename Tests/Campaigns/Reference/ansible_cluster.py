@@ -85,7 +85,8 @@ def create_table():
         psql(primary, "create role app login", "create database app owner app")
     # No later run may put the generated password back.
     psql(primary, "alter role app password 'app'")
-    psql(primary, "set role app", "create table writes (writer text, number bigint)", database="app")
+    psql(primary, "set role app", "create table writes (writer text, number bigint)",
+         "create table totals (writer text primary key, count bigint)", database="app")
 
 
 @contextlib.contextmanager

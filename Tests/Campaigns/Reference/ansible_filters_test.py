@@ -1,4 +1,4 @@
-"""What the Ansible collection counts as taken away or misspelled. Needs no hosts and no Ansible."""
+"""What the Ansible collection counts as taken away, misspelled or its own. Needs no hosts and no Ansible."""
 
 import pathlib
 import sys
@@ -6,8 +6,9 @@ import unittest
 
 COLLECTION = pathlib.Path(__file__).resolve().parents[3] / "examples/ansible"
 sys.path.insert(0, str(COLLECTION / "plugins/filter"))
-from names import unknown_settings  # noqa: E402
+from names import unknown_settings, wrong_entries  # noqa: E402
 from removals import removals  # noqa: E402
+from settings import changed_settings, retransmissions, timings_to_remove, timings_to_set  # noqa: E402
 
 CLIENTS = "hostssl app alice 10.1.0.0/24 scram-sha-256"
 MEMBER = ["hostssl replication replicator 10.0.0.3/32 scram-sha-256", "hostssl all all 10.0.0.3/32 scram-sha-256"]
@@ -102,6 +103,51 @@ class NamesBelowBootstrap(unittest.TestCase):
     def test_correct_names(self):
         dcs = {"ttl": 30, "slots": {"mine": {"type": "physical"}}, "postgresql": {"parameters": {"work_mem": 1}}}
         self.assertEqual(self.unknown(dcs), {})
+
+
+class Entries(unittest.TestCase):
+    def test_each_mistake_is_named_without_its_value(self):
+        for entry, expected in (({"name": "app", "pasword": "secret"}, "did you mean password?"),
+                                ({"name": "app", "password=secret": None}, "the keys are name, password."),
+                                ({"password": "secret"}, "has no name"),
+                                ("name=app password=secret", "must have the form")):
+            [text] = wrong_entries([{"name": "right"}, entry], "matriarch_roles", ["name", "password"])
+            self.assertIn(expected, text)
+            self.assertNotIn("secret", text)
+
+
+class Timings(unittest.TestCase):
+    OWN = {"takeover_after": "2s", "primary_start_timeout": 15}
+
+    def test_what_is_set(self):
+        for current, is_requested, expected in (
+            ({}, False, self.OWN),
+            ({"takeover_after": "5s", "primary_start_timeout": 120}, True, {}),
+            ({"takeover_after": 0, "primary_start_timeout": 0}, False, {"primary_start_timeout": 15}),
+            ({"primary_start_timeout": 15}, False, {}),
+            ({"primary_start_timeout": 120}, True, {"takeover_after": "2s"}),
+            ({"primary_start_timeout": 120, "synchronous_mode": False}, False, {"takeover_after": "2s"}),
+        ):
+            found = timings_to_set({"synchronous_mode": "quorum"} | current, self.OWN, is_requested)
+            self.assertEqual(found, expected, current)
+
+    def test_what_is_removed(self):
+        for current, expected in ((self.OWN, list(self.OWN)), ({}, []),
+                                  ({"takeover_after": "5s", "primary_start_timeout": 0}, ["primary_start_timeout"]),
+                                  ({"takeover_after": "2s", "primary_start_timeout": 120}, ["takeover_after"])):
+            self.assertEqual(timings_to_remove(current, self.OWN), dict.fromkeys(expected), current)
+
+    def test_changes_have_both_values(self):
+        before = {"ttl": 30, "pause": False, "postgresql": {"parameters": {"work_mem": "4MB"}}}
+        after = {"ttl": 30, "pause": True, "postgresql": {"parameters": {}}, "loop_wait": 0}
+        self.assertEqual(changed_settings(before, after), [
+            "loop_wait: from (not set) to 0", "pause: from false to true",
+            "postgresql.parameters.work_mem: from 4MB to (not set)"])
+
+    def test_a_connection_survives_retry_timeout(self):
+        for outages, expected in (([None, None], 6), ([3, 12], 6), (["13", 10], 7), ([30], 8), ([9999], 15),
+                                  (["long"], 15)):
+            self.assertEqual(retransmissions(outages, 6), expected, outages)
 
 
 unittest.main()

@@ -6,7 +6,10 @@ import sys
 import time
 
 import ansible_changes as changes
+import ansible_operator as operator
+import ansible_pools as pools
 import ansible_proxies as proxies
+import ansible_sessions as sessions
 import ansible_site as site
 import ansible_starts as starts
 import ansible_stores as stores
@@ -32,9 +35,15 @@ STEPS = [
     Step("refusals", changes.refuse_changes),
     Step("lockout", changes.refuse_lockout),
     Step("databases", changes.create_databases),
+    Step("operator", operator.keep_values),
+    Step("failure", operator.report_failure),
+    Step("proxies", operator.change_proxies),
     Step("address", proxies.move_address),
     Step("pgbouncer", proxies.add_pgbouncer),
     Step("pgbouncer-hold", proxies.hold_clients),
+    Step("hanging", proxies.leave_hanging_proxy),
+    Step("sessions", sessions.keep_sessions),
+    Step("pools", pools.measure),
     Step("pgbouncer-off", proxies.remove_pgbouncer),
     Step("move", stores.move_to_etcd),
     Step("move-back", stores.move_back),
@@ -48,6 +57,7 @@ STEPS = [
     Step("replace", changes.replace_store_host),
     Step("patroni", starts.replace_patroni),
     Step("released", starts.upgrade_collection),
+    Step("postgresql", starts.create_with_newer_postgresql),
     Step("etcd", starts.create_with_etcd),
     Step("etcd-power-cut", timings.measure),
     Step("etcd-calm", timings.stay_calm),

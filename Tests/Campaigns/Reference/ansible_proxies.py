@@ -105,6 +105,31 @@ def hold_clients():
             "on the leader")
 
 
+def leave_hanging_proxy():
+    """The processes exist, but serve nobody."""
+    gaps = {}
+    for program in ("haproxy", "pgbouncer"):
+        holder = active()
+        try:
+            with cluster.writing(0, cluster.through_proxy(6432)) as client:
+                holder.run(f"pkill -STOP -x {program}")
+        finally:
+            holder.run(f"pkill -CONT -x {program}")
+        gaps[f"{program} hangs"] = client.gap
+        await_backup(holder)
+    holder = active()
+    APPLICATION.start_job("long", "psql", cluster.through_proxy(6432), "-c", "select pg_sleep(80)")
+    try:
+        with cluster.writing(0, cluster.through_proxy(6432)) as client:
+            holder.run("systemctl restart pgbouncer")
+    finally:
+        APPLICATION.stop_job("long")
+    gaps["pgbouncer restarts during a long query"] = client.gap
+    summary = "; ".join(f"{name}: {gap:.1f} s" for name, gap in gaps.items())
+    require(max(gaps.values()) < 30, f"the clients wait too long: {summary}")
+    return f"seconds without a commit: {summary}"
+
+
 def remove_pgbouncer():
     site.set_variables("{}")
     with cluster.writing(switchovers=1) as client:

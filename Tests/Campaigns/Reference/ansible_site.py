@@ -26,6 +26,7 @@ CREDENTIALS = HOME / "credentials/main"
 REPOSITORY = SHARE / "repository"
 REPOSITORY_ADDRESS = ("10.0.0.254", 8080)
 ARCHIVE = "/mnt/wal"
+NEWER_POSTGRESQL = 18
 
 SECTION = "With Ansible"
 SETUP = manual.commands(SECTION, "ansible-galaxy")
@@ -131,6 +132,32 @@ def publish_next_version():
         subprocess.run(["dpkg-deb", "-Znone", "--build", tree, package], check=True, stdout=subprocess.DEVNULL)
         publish(package)
     return version
+
+
+def outside(*command):
+    """Runs a command on this machine's own network. That of the hosts does not reach the package indexes."""
+    subprocess.run(["nsenter", f"--net=/proc/{os.getppid()}/ns/net", *command], check=True, timeout=900)
+
+
+def wrap_postgresql():
+    """Returns a package with conda-forge's PostgreSQL, under the name and in the place that Debian's would have."""
+    name, place = f"postgresql-{NEWER_POSTGRESQL}", f"/usr/lib/postgresql/{NEWER_POSTGRESQL}"
+    package = WORK / f"{name}.deb"
+    if package.exists():
+        return package
+    require(shutil.which("micromamba"), "this step needs micromamba, to install PostgreSQL from conda-forge")
+    with tempfile.TemporaryDirectory() as tree:
+        os.chmod(tree, 0o755)
+        outside("micromamba", "create", "-q", "-y", "-p", tree + place, "--relocate-prefix", place, "-c", "conda-forge",
+                f"postgresql={NEWER_POSTGRESQL}")
+        # It would look for the server's socket in /tmp.
+        os.remove(f"{tree}{place}/bin/psql")
+        os.mkdir(f"{tree}/DEBIAN", 0o755)
+        pathlib.Path(tree, "DEBIAN/control").write_text(
+            f"Package: {name}\nVersion: {NEWER_POSTGRESQL}\nArchitecture: all\nMaintainer: none\n"
+            "Depends: postgresql-common, postgresql-client\nDescription: PostgreSQL for a test\n")
+        subprocess.run(["dpkg-deb", "-Znone", "--build", tree, package], check=True, stdout=subprocess.DEVNULL)
+    return package
 
 
 class QuietHandler(http.server.SimpleHTTPRequestHandler):

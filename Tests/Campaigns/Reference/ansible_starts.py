@@ -7,6 +7,7 @@ import time
 
 import ansible_cluster as cluster
 import ansible_site as site
+import ansible_timings as timings
 import manual
 import yaml
 from ansible_site import Run, require
@@ -103,6 +104,7 @@ def erase(keep_store=False):
         systemctl reset-failed
         systemctl daemon-reload
         rm -rf /etc/ansible/facts.d /etc/matriarch /etc/patroni /var/lib/postgresql/* /run/postgresql/.s.PGSQL.* {store}
+        rm -f /etc/sysctl.d/50-matriarch.conf && sysctl net.ipv4.tcp_retries2=15
         rm -f /etc/apt/sources.list.d/matriarch.list /etc/keepalived/keepalived.conf /etc/pgbouncer/pgbouncer.ini
         : >/etc/haproxy/haproxy.cfg"""))
     site.as_admin("rm -rf credentials")
@@ -174,13 +176,16 @@ def upgrade_collection():
     site.as_admin("tar xf /mnt/share/released.tar\nansible-galaxy collection install --force ./examples/ansible")
     Run()
     cluster.create_table()
-    before = [host.run("grep -v primary_start_timeout /etc/matriarch/matriarch.yml") for host in MEMBERS]
+    unchanged = "grep -v -e primary_start_timeout -e tcp_keepalives /etc/matriarch/matriarch.yml"
+    before = [host.run(unchanged) for host in MEMBERS]
     steps = manual.block("upgrades.md", "With Ansible", "sh").strip()
     with cluster.writing(switchovers=0, allows_errors=False) as client:
         run = Run(command=f"export ANSIBLE_COLLECTIONS_SCAN_SYS_PATH=false\n{steps}")
-    after = [host.run("grep -v primary_start_timeout /etc/matriarch/matriarch.yml") for host in MEMBERS]
+    after = [host.run(unchanged) for host in MEMBERS]
     require(after == before, f"the members' files have changed: {run.report()}")
     APPLICATION.run("test ! -e /etc/keepalived -a ! -e /etc/pgbouncer")
+    require("primary_start_timeout: from 0 to 15" in run.report(), f"the summary is: {run.report()}")
+    on_each([*MEMBERS, APPLICATION], lambda host: host.run("test $(sysctl -n net.ipv4.tcp_retries2) = 15"))
     return f"the cluster and the inventory of {RELEASE} work, and get none of the new parts; {client.summary}"
 
 
@@ -193,6 +198,26 @@ def require_working_cluster():
         Run().require_no_change()
     return (f"doctor warns only about etcd's release{cluster.exceptions()}; a second run has changed=0; "
             f"{client.summary}")
+
+
+def create_with_newer_postgresql():
+    erase()
+    on_each(MEMBERS, lambda host: host.run("apt-get -y purge postgresql-[0-9][0-9]", seconds=300))
+    site.publish(site.wrap_postgresql())
+    site.write_inventory(site.INVENTORY)
+    site.as_admin("cp /mnt/share/repository/matriarch.asc postgresql.asc")
+    variables = manual.block("ansible.md", "A newer PostgreSQL", "yaml")
+    site.set_variables(re.sub(r"https://.*", "http://{}:{}/apt ./".format(*site.REPOSITORY_ADDRESS), variables))
+    Run("--diff")
+    version = cluster.psql(cluster.leader(), "show server_version")
+    require(version.startswith(f"{site.NEWER_POSTGRESQL}."), f"the cluster has PostgreSQL {version}")
+    cluster.create_table()
+    gap = timings.lose_leader()
+    Run().require_no_change()
+    on_each(MEMBERS, lambda host: host.run("rm /etc/apt/sources.list.d/matriarch-postgresql.list"))
+    erase()
+    on_each(MEMBERS, lambda host: host.run(f"dpkg --purge postgresql-{site.NEWER_POSTGRESQL}"))
+    return f"PostgreSQL {version} from the site's repository; a failover takes {gap:.1f} s; a second run has changed=0"
 
 
 def create_with_etcd():

@@ -47,11 +47,16 @@ def switchover():
     return client.gap
 
 
-def power_cut(with_store_leader):
-    # Each takeover doubles the standbys' wait for ten minutes. New agents begin afresh.
+def renew_agents():
+    """Each takeover doubles the standbys' wait for ten minutes. New agents begin afresh."""
+    settle()
     for host in MEMBERS:
         host.run("systemctl kill --kill-whom=main --signal=KILL matriarch")
         settle()
+
+
+def power_cut(with_store_leader):
+    renew_agents()
     keeper, _ = store_leader()
     if (cluster.leader() is keeper) != with_store_leader:
         switch_over(keeper if with_store_leader else others(keeper)[0])

@@ -6,10 +6,14 @@ client.py one DIRECTORY NAME TARGET  the same for one more writer, which may run
 client.py report                     keeps a report open on each standby, and makes the primary's WAL conflict with it
 
 A writer notes its errors in NAME.errors. If its name begins with "new", it connects for each write.
+
+A writer that connects through a proxy or a service is one of a pool of connections. These update the same row in
+transactions, so a lock that a lost connection keeps stops the writer.
 """
 
 import contextlib
 import itertools
+import re
 import sys
 import threading
 import time
@@ -25,6 +29,9 @@ PATHS = {
     "libpq": "service=app",
 }
 INSERT = f"insert into writes values (%s, %s) returning host(inet_server_addr()), {TIMELINE}"
+UPDATE = "insert into totals values (%s, 1) on conflict (writer) do update set count = totals.count + 1"
+# The other connections of a writer's pool.
+COLLEAGUES = 2
 # The report holds a lock on its table until its server is promoted.
 REPORT = """do $$ begin
     perform from sales;
@@ -52,6 +59,22 @@ class Session:
         self.connection.close()
 
 
+class PooledSession(Session):
+    def lock_row(self):
+        self.cursor.execute("begin")
+        self.cursor.execute(UPDATE, (self.writer,))
+
+    def insert(self, number):
+        self.lock_row()
+        receipt = super().insert(number)
+        self.cursor.execute("commit")
+        return receipt
+
+
+def is_pooled(target):
+    return re.search(r"\b(port=(5000|6432)|service=)", target) is not None
+
+
 class WriterWithFiles(Writer):
     """Keeps its notes where ledger.py reads them."""
 
@@ -62,13 +85,31 @@ class WriterWithFiles(Writer):
         self.errors = errors
         # Its own numbers, so that each failed insert leaves a gap. They lie above those of an earlier process.
         self.numbers = itertools.count(time.monotonic_ns())
-        super().__init__(lambda: Session(target, "writer", name), habits(name))
+        kind = PooledSession if is_pooled(target) else Session
+        super().__init__(lambda: kind(target, "writer", name), habits(name))
+        for _ in range(COLLEAGUES if is_pooled(target) else 0):
+            threading.Thread(target=self.share_row, daemon=True).start()
+
+    def share_row(self):
+        """One of the pool's other connections. It thinks for a moment while it holds the lock."""
+        while True:
+            try:
+                with contextlib.closing(self.connect()) as session:
+                    while True:
+                        session.lock_row()
+                        time.sleep(0.01)
+                        session.cursor.execute("commit")
+                        time.sleep(0.04)
+            except self.ERRORS as error:
+                self.note_error(error)
+            time.sleep(0.1)
 
     def note_write(self, write):
         print(write.number, write.sent, write.acknowledged, write.server, write.timeline, file=self.notes)
 
     def note_error(self, error):
-        print(time.monotonic(), *str(error).split(), file=self.errors)
+        # In one piece, because the pool's threads share the file.
+        self.errors.write(f"{time.monotonic()} {' '.join(str(error).split())}\n")
 
 
 def habits(name):

@@ -118,7 +118,7 @@ class Cluster:
         leader = self.wait_until_whole(120)
         sql(leader, "create database app", database="postgres")
         sql(leader, "create table writes (writer text, number bigint)", "create table sales as select 1 as amount",
-            "create publication audit for table writes")
+            "create table totals (writer text primary key, count bigint)", "create publication audit for table writes")
 
     def recycle_wal(self):
         """A server in use has old WAL segments to reuse. A new one has to create each, even during a shutdown."""

@@ -179,6 +179,8 @@ boot() {
     if [[ -e $WORK/binds ]]; then mapfile -t binds <"$WORK/binds"; fi
     # systemd-nspawn is that of the root file system, so this machine needs no systemd. Its status is 133 for a reboot.
     libraries=$(echo "$WORK"/root/usr/lib/*-linux-gnu)
+    # The kernel parameters of the network belong to the host's own namespace, so the host may change them.
+    export SYSTEMD_NSPAWN_API_VFS_WRITABLE=network
     # The systemd of Debian 13 refuses the old hierarchy of control groups.
     if ! grep -q bookworm "$WORK/root/etc/os-release" && mountpoint -q /sys/fs/cgroup/unified; then
         mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup

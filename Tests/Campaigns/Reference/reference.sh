@@ -33,7 +33,8 @@ PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-ps
     etcd-client prometheus krb5-kdc krb5-admin-server faketime openssl pgbackrest postgresql-15-cron)
 # The hosts for Ansible have only what it needs to log in, and the writer's driver. They install the rest themselves.
 EMPTY_HOST=(openssh-server python3 python3-apt python3-psycopg2)
-MIRROR=(postgresql zookeeper haproxy keepalived pgbouncer etcd-server etcd-client ansible openssh-client openssl "${LIBRARIES[@]}")
+MIRROR=(postgresql zookeeper haproxy keepalived pgbouncer etcd-server etcd-client ansible openssh-client openssl "${LIBRARIES[@]}"
+    nftables default-jdk-headless libhikaricp-java libpostgresql-jdbc-java)
 
 if [[ " $* " == *' '@(-h|--help)' '* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
