@@ -92,6 +92,20 @@ struct FailsafeRulesTests {
         #expect(FailsafeRules.granted(off) == nil)
     }
 
+    @Test(arguments: [(29, true), (30, false)])
+    func `a lost record of grants is waited out for the last leader's lease, although ttl is shorter now`(
+        seconds: Int, waits: Bool
+    ) {
+        var status = ClusterStatus()
+        status.lease = .seconds(30)
+        let stored = ClusterStatus.read(Array(status.storedValue().serialized().utf8)).status
+        let world = standby {
+            $0.grants.lost(at: Self.now - .seconds(seconds))
+            $0.changeView { $0.status = stored }
+        }
+        #expect((FailsafeRules.granted(world)?.rule == "failsafe.sitOut") == waits)
+    }
+
     @Test func `a member that the key failsafe does not list never leads`() throws {
         let world = standby { $0.changeView { $0.failsafe = ["pg1": "http://pg1/"] } }
         let view = try #require(world.view)

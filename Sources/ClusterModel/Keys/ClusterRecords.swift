@@ -89,6 +89,8 @@ public struct ClusterStatus: Hashable, Sendable {
     public var roster: Roster?
     /// Matriarch only, in failsafe mode: the term whose leader released the leader key in the transaction that wrote this.
     public var releasedTerm: Fence?
+    /// Matriarch only, in failsafe mode: the length of the leader's lease, and so of the grants for which it asks.
+    public var lease: Duration?
     /// Matriarch only, with `archive_mode = on`.
     public var archive: ArchiveProgress?
     /// Matriarch only: the latest run of each backup job.
@@ -125,6 +127,7 @@ public struct ClusterStatus: Hashable, Sendable {
         if !backups.isEmpty { own["backups"] = .array(backups.map(\.json)) }
         own["backup_timeline"] = backupTimeline.map { .integer(Int64($0.number)) }
         own["released_term"] = releasedTerm.map { .string($0.description) }
+        own["lease_ms"] = lease.map { .integer($0.milliseconds) }
         if !own.isEmpty { object[Member.ownField] = .object(own) }
         return .object(object)
     }
@@ -158,6 +161,7 @@ public struct ClusterStatus: Hashable, Sendable {
         status.backups = BackupRun.all(in: own?["backups"])
         status.backupTimeline = Timeline(stored: own?["backup_timeline"])
         status.releasedTerm = own?["released_term"]?.string.flatMap { Fence($0) }
+        status.lease = own?["lease_ms"]?.integer.flatMap { $0 > 0 ? Duration.milliseconds($0).believable : nil }
         if own?["acknowledged"] != nil && status.acknowledged == nil
             || own?["unfenced"] != nil && status.unfenced == nil
         {

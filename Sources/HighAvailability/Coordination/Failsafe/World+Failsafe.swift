@@ -152,9 +152,10 @@ extension World {
     /// How long a grant may last that was in the lost record.
     var longestLostGrant: Duration {
         // A leader asks for the length of its own lease. The store may have made that longer than `ttl`, and a leader
-        // without the store keeps it when `ttl` changes.
+        // without the store keeps it when `ttl` changes. Its member key expires with the lease, but `status` stays.
         let led = memory.lastLedView
-        let leases = [led?.leader.flatMap { led?.member($0.name)?.lease }, store.facts?.granted].compactMap(\.self)
+        let ofLeader = led?.leader.flatMap { led?.member($0.name)?.lease }
+        let leases = [ofLeader, view?.status?.lease, store.facts?.granted].compactMap(\.self)
         return max(settings.ttl, min(leases.max() ?? .zero, HAMachine.longestGrant))
     }
 

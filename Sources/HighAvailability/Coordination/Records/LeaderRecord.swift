@@ -186,6 +186,8 @@ package enum LeaderRecord: Hashable, Sendable {
         status.unfenced = now.view.status?.unfenced
         status.stallFailovers = world.recentStallFailovers > 0 ? now.view.status?.stallFailovers : nil
         status.crashFailover = world.crashFailover
+        // As precise as the store has it, or it would be news for ever.
+        status.lease = world.isFailsafeOn ? .milliseconds(now.term.deadlines.granted.milliseconds) : nil
         (status.logicalClients, status.slotWarnings) = world.logicalStatus(now.view, now.sample)
         status.failoverSlots = world.readySlots.filter(now.sample.failoverSlots.map(\.name).contains)
         status.archive = world.publishedArchive
@@ -199,6 +201,7 @@ package enum LeaderRecord: Hashable, Sendable {
         let isUrgent =
             status.logicalClients != now.view.status?.logicalClients
             || status.leaderZone != now.view.status?.leaderZone
+            || status.lease != now.view.status?.lease
             || status.slotWarnings != now.view.status?.slotWarnings ?? []
             || status.failoverSlots != now.view.status?.failoverSlots ?? []
             || status.archive?.json != now.view.status?.archive?.json
