@@ -20,7 +20,7 @@ enum RegistrationRules {
             guard let identifier = world.systemIdentifier,
                 identifier == world.rollback.loss?.before.systemIdentifier
             else { break }
-            if let verdict = MigrationRules.elsewhere(world) { return verdict }
+            if let verdict = MigrationRules.elsewhere(world) ?? leftToLastLeader(world) { return verdict }
             return Verdict(
                 "store.register", .action, "registering the cluster again, because the store has lost it",
                 [Fact("system_identifier", identifier)], .registerAgain(identifier))
@@ -77,6 +77,19 @@ enum RegistrationRules {
                 Verdict(
                     "adopt.register", .action, "registering this existing cluster and taking the leader key", facts),
                 world)
+    }
+
+    /// Only the last leader knows that it has not changed `sync` since this member read it. While its agent answers, it gets as long
+    /// to register the cluster as an old leader key counts. A running standby needs no such time: the election compares its position.
+    private static func leftToLastLeader(_ world: World) -> Verdict? {
+        guard let name = world.syncInForce.leader, name != world.me, !world.isOrderedToLead,
+            let until = world.oldKeyExpiry, world.now < until, let peer = world.peers[name],
+            !world.peers.isUnreachable(name), peer.systemIdentifier == world.systemIdentifier, peer.isInRecovery != true
+        else { return nil }
+        return .wait(
+            "store.returned",
+            "waiting until \(name) registers the cluster again, because only the last leader knows which standbys have all commits",
+            [Fact("leader", name), Fact("for_ms", milliseconds: until - world.now)], until: until)
     }
 
     /// A member that answers, and reports a running primary on a timeline not older than ours.
