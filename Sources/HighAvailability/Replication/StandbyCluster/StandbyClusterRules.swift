@@ -18,11 +18,18 @@ enum StandbyClusterRules {
         if let twin = world.rejoin.twin {
             return Verdict(
                 "standbyLeader.diverged", .warning,
-                "stopping PostgreSQL to copy the remote cluster's data: both clusters created a timeline \(twin)",
+                "stopping PostgreSQL to copy the remote cluster's data: \(whyCopied(twin, world))",
                 [Fact("fence", term.fence)], .startJob(.stop(.fast)))
         }
         return (world.view?.failover.flatMap { SwitchoverRules.request(world, $0) }).otherwise(
             follow(world, term, sample))
+    }
+
+    /// Only the marker proves that the data is on this cluster's timeline with that number.
+    private static func whyCopied(_ twin: Timeline, _ world: World) -> String {
+        world.lineage.isMadeHere(twin)
+            ? "both clusters created a timeline \(twin)"
+            : "a promotion in this cluster may have created this member's timeline \(twin)"
     }
 
     /// The leader key of a standby cluster allows no writes, and the guard cannot know that. Unlike a primary that is to
@@ -233,7 +240,7 @@ enum StandbyClusterRules {
                     .disown(twin)
                 ).until(world.earliest(world.upkeep.nextAt))
             }
-            return clone(world, target, "both clusters created a timeline \(twin)", facts)
+            return clone(world, target, whyCopied(twin, world), facts)
         }
         if let why = world.rejoin.needsClone { return clone(world, target, why, facts) }
         if world.isTwin(on: world.timeline(of: control)) {
