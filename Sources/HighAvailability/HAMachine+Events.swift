@@ -184,7 +184,7 @@ extension HAMachine {
         // The marker has been cleared or replaced since, so the promotion is prepared again.
         guard world.lineage.lastWrite == id else { return enterPromotion(.none) }
         enterPromotion(.preparing(fence, timeline, marker: nil, intent: intent))
-        world.lineage.mark(PromotionMarker(timeline: timeline, fence: world.lineage.name(in: fence)), isUsed: false)
+        world.lineage.mark(PromotionMarker(own: timeline, fence: world.lineage.name(in: fence)), isUsed: false)
         if let intent { announcePromotion(intent, fence, timeline) }
     }
 }

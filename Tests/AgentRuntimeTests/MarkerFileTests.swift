@@ -40,4 +40,11 @@ struct MarkerFileTests {
             #expect(state.marker() == marker)
         }
     }
+
+    @Test func `the marker of this member's own promotion is read as such`() throws {
+        try withState { state, _ in
+            try state.save(PromotionMarker(own: Timeline(3), fence: Fence(era: 1, number: 12)))
+            #expect(state.marker()?.isOwn == true)
+        }
+    }
 }

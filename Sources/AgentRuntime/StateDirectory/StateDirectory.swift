@@ -116,6 +116,7 @@ package struct StateDirectory: Sendable {
         if fence == .none, let name = value["origin"]?.string, let origin = Self.originsWithoutTerm[name] {
             return PromotionMarker(timeline: timeline, origin: origin)
         }
+        if value["own"]?.bool == true { return PromotionMarker(own: timeline, fence: fence) }
         return PromotionMarker(timeline: timeline, fence: fence)
     }
 
@@ -129,6 +130,7 @@ package struct StateDirectory: Sendable {
         if let name = Self.originsWithoutTerm.first(where: { $0.value == marker.origin })?.key {
             fields["origin"] = .string(name)
         }
+        if marker.isOwn { fields["own"] = true }
         let value = JSONValue.object(fields)
         try write("promotion", Array(value.serialized().utf8))
     }

@@ -111,6 +111,8 @@ public struct PromotionMarker: Hashable, Sendable {
     public var timeline: Timeline
     /// What created it; nil if only the number 0.0 is known, as in the markers of earlier releases.
     package private(set) var origin: TimelineOrigin?
+    /// Whether this member's agent wrote it before a promotion of its own. Earlier releases did not record that.
+    package private(set) var isOwn = false
 
     /// The number of the promotion; 0.0 if no agent of this cluster made it.
     public var fence: Fence {
@@ -121,6 +123,11 @@ public struct PromotionMarker: Hashable, Sendable {
     public init(timeline: Timeline, fence: Fence) {
         self.timeline = timeline
         self.origin = fence == .none ? nil : .term(fence)
+    }
+
+    package init(own timeline: Timeline, fence: Fence) {
+        self.init(timeline: timeline, fence: fence)
+        isOwn = true
     }
 
     package init(timeline: Timeline, origin: TimelineOrigin) {

@@ -124,6 +124,6 @@ extension World {
             sample.takenAt >= synchrony.appliedAt, !needsStandbyNames(sample), !lacksSettings
         else { return nil }
         let timeline = PromotionRules.nextTimeline(self, view, after: sample.timeline, era: view.era ?? 0)
-        return PromotionMarker(timeline: timeline, fence: notice.term)
+        return PromotionMarker(own: timeline, fence: notice.term)
     }
 }

@@ -10,7 +10,7 @@ extension HAMachine {
     mutating func prepare(_ fence: Fence, _ timeline: Timeline) {
         let marker = newID()
         world.lineage.name(fence, in: fence)
-        emit(.persistMarker(marker, PromotionMarker(timeline: timeline, fence: fence)))
+        emit(.persistMarker(marker, PromotionMarker(own: timeline, fence: fence)))
         enterPromotion(.preparing(fence, timeline, marker: marker, intent: newID()))
         if world.guardian.armedTerm != fence, let term = world.term { emit(.arm(fence, term.deadlines)) }
     }

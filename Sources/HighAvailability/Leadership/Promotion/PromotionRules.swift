@@ -68,7 +68,7 @@ enum PromotionRules {
         case .preparing(let fence, let next, nil, nil) where fence == term.fence:
             // The marker is gone if PostgreSQL has ended in the meantime.
             let isPrepared =
-                world.lineage.marker == PromotionMarker(timeline: next, fence: world.lineage.name(in: fence))
+                world.lineage.marker == PromotionMarker(own: next, fence: world.lineage.name(in: fence))
             return isPrepared ? signal(world, term, facts) : prepare(world, term, timeline, facts)
         case .preparing(let fence, _, _, _) where fence == term.fence:
             return .wait("promote.preparing", "recording the promotion before it starts", facts)

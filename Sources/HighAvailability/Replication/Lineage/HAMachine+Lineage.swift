@@ -44,7 +44,7 @@ extension HAMachine {
             world.lineage.isPromotion(in: term.fence), let marker = world.lineage.marker,
             marker.timeline != sample.timeline
         else { return }
-        mark(PromotionMarker(timeline: sample.timeline, fence: marker.fence))
+        mark(PromotionMarker(own: sample.timeline, fence: marker.fence))
     }
 
     // MARK: - Timelines that this agent has not created
@@ -172,7 +172,8 @@ extension Lineage {
 extension World {
     /// Whether the marker is that of another member's promotion. Then this member got it by streaming that timeline.
     func isStreamed(_ marker: PromotionMarker) -> Bool {
-        guard let record = view?.promotions.records[marker.timeline] else { return false }
+        // The record of our own promotion has another name if this member was renamed since.
+        guard !marker.isOwn, let record = view?.promotions.records[marker.timeline] else { return false }
         return record.origin == marker.origin && record.leader != me
     }
 
