@@ -40,7 +40,7 @@ extension RuleTable {
         PostgreSQL starts as a standby, or connects to the leader, while the leader runs in failsafe mode.
 
         failsafe.sitOut
-        This member has no record of the failsafe grants that it may have given, so it takes part in no election for one `ttl`.
+        This member has no record of the failsafe grants that it may have given, so it takes part in no election for one `ttl`, or for the last leader's lease if that was longer.
 
         failsafe.missing failsafe.refused
         A member has refused the leader a failsafe grant, or has not responded.

@@ -147,9 +147,9 @@ package struct Grants: Hashable, Sendable {
     var isOnDisk: Bool { write == nil && !isFailing }
 
     /// This member does not compete until then, because it may have granted. After another restart it waits no longer.
-    mutating func sitOut(until: Instant, ttl: Duration) {
+    mutating func sitOut(until: Instant, lasts: Duration) {
         record.until = until
-        record.lasts = ttl
+        record.lasts = lasts
     }
 
     mutating func beginWrite(_ id: EffectID, newestFence: Fence) {

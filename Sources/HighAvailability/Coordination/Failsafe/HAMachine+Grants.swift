@@ -103,7 +103,7 @@ extension HAMachine {
             world.grants.limitLost(to: world.longestLostGrant)
         }
         if let until = world.sitsOutLostGrants, world.grants.record.until < until {
-            world.grants.sitOut(until: until, ttl: world.settings.ttl)
+            world.grants.sitOut(until: until, lasts: world.longestLostGrant)
             persistGrant()
         }
         let isUnlisted =
