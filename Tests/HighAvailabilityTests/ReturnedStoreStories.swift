@@ -126,6 +126,28 @@ struct ReturnedStoreStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test func `synchronous standbys leave an emptied store to the last leader, which has reached it after them`()
+        throws
+    {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(4)) { settings, _ in
+            settings.synchronous = SynchronousSettings(mode: .quorum, isStrict: false, count: 1)
+            settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
+        }
+        cluster.stopStore()
+        cluster.killHost(cluster[leader])
+        cluster.run(for: .seconds(1))
+        cluster.emptyStore()
+        try #require(
+            cluster.run(until: { now in others.allSatisfy { now.said($0, "store.returned") } }, within: .seconds(10))
+                != nil, "\(cluster.story())")
+        cluster.run(for: .seconds(2))
+        cluster.startHost(cluster[leader])
+        try #require(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(60)) != nil, "\(cluster.story())")
+        #expect(cluster.said(leader, "adopt.register"), "\(cluster.story())")
+        #expect(!others.contains { cluster.said($0, "store.register") }, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `a member that remembers the cluster registers it for those that have started since`() throws {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(4))
         cluster.killHost(cluster[leader])

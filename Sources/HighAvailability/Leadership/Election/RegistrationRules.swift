@@ -79,12 +79,13 @@ enum RegistrationRules {
                 world)
     }
 
-    /// Only the last leader knows that it has not changed `sync` since this member read it. While its agent answers, it gets as long
-    /// to register the cluster as an old leader key counts. A running standby needs no such time: the election compares its position.
+    /// Only the last leader knows that it has not changed `sync` since this member read it. If its member key shows that it has
+    /// reached the store, it gets as long to register the cluster as an old leader key counts. As a running standby it registers at
+    /// once if it remembers the cluster, and otherwise never, so then only the election compares its position.
     private static func leftToLastLeader(_ world: World) -> Verdict? {
         guard let name = world.syncInForce.leader, name != world.me, !world.isOrderedToLead,
-            let until = world.oldKeyExpiry, world.now < until, let peer = world.peers[name],
-            !world.peers.isUnreachable(name), peer.systemIdentifier == world.systemIdentifier, peer.isInRecovery != true
+            let until = world.oldKeyExpiry, world.now < until, let member = world.view?.member(name),
+            member.role != .replica || member.state != .running
         else { return nil }
         return .wait(
             "store.returned",
