@@ -79,18 +79,24 @@ enum RegistrationRules {
                 world)
     }
 
-    /// Only the last leader knows that it has not changed `sync` since this member read it. If its member key shows that it has
-    /// reached the store, it gets as long to register the cluster as an old leader key counts. As a running standby it registers at
-    /// once if it remembers the cluster, and otherwise never, so then only the election compares its position.
+    /// Only the last leader knows that it has not changed `sync` since this member read it. If it is back, it gets as long to
+    /// register the cluster as an old leader key counts.
     private static func leftToLastLeader(_ world: World) -> Verdict? {
         guard let name = world.syncInForce.leader, name != world.me, !world.isOrderedToLead,
-            let until = world.oldKeyExpiry, world.now < until, let member = world.view?.member(name),
-            member.role != .replica || member.state != .running
+            let until = world.oldKeyExpiry, world.now < until, mayRegister(name, world)
         else { return nil }
         return .wait(
             "store.returned",
             "waiting until \(name) registers the cluster again, because only the last leader knows which standbys have all commits",
             [Fact("leader", name), Fact("for_ms", milliseconds: until - world.now)], until: until)
+    }
+
+    /// Either sign suffices, because the member key can be newer than the view, and the member can be cut off from this one alone.
+    /// A running standby registers at once if it remembers the cluster, and otherwise never, so only the election counts its position.
+    private static func mayRegister(_ name: String, _ world: World) -> Bool {
+        if let member = world.view?.member(name), member.role != .replica || member.state != .running { return true }
+        guard let peer = world.peers[name], !world.peers.isUnreachable(name) else { return false }
+        return peer.systemIdentifier == world.systemIdentifier && peer.isInRecovery != true
     }
 
     /// A member that answers, and reports a running primary on a timeline not older than ours.
