@@ -186,6 +186,20 @@ struct RenamedMemberStories {
         return facts
     }
 
+    @Test func `a leader removes the key of its former name, which a restored store has brought back`() throws {
+        let (cluster, leader, _) = try failsafeCluster()
+        let run = cluster[leader].postgres.run
+        var former = try #require(cluster.store.members[leader]?.value)
+        former.name = "former"
+        cluster.store.putAlien(former, session: try #require(former.session))
+        cluster.signalAll()
+        #expect(
+            cluster.run(until: { $0.store.members["former"] == nil }, within: .seconds(700)) != nil,
+            "\(cluster.story())")
+        #expect(cluster.primary == leader && cluster[leader].postgres.run?.started == run?.started)
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `the leader key of the former name gets the present one, and PostgreSQL goes on`() throws {
         var now = Instant(nanoseconds: 1_000_000_000)
         let settings = SimulatedCluster(1)["pg1"].settings

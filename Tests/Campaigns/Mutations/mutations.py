@@ -1287,4 +1287,8 @@ MUTATIONS = [
      "guard let name = world.syncInForce.leader,", "guard !@, let name = world.syncInForce.leader,",
      "a standby restores the sync that it remembers, although the last leader has changed it and answers",
      Found(by="are lost in synchronous mode", at=6008890)),
+    ("leader-keeps-former-key", FORMERNAME,
+     "guard world.isViewFresh,", "guard !@ || world.term == nil, world.isViewFresh,",
+     "a leader keeps the member key of its former name, which a restored store has brought back",
+     Found(by="the members' keys are", at=7001307)),
 ]

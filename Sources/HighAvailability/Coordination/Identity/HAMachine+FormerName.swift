@@ -3,13 +3,14 @@ import ClusterModel
 /// A member that was renamed resumes the session of its former name, and with it the keys: they get the new name.
 extension HAMachine {
     mutating func keepFormerName() -> Instant? {
-        guard world.term == nil, world.isViewFresh, let view = world.view, let facts = world.store.facts,
+        guard world.isViewFresh, let view = world.view, let facts = world.store.facts,
             !world.store.isCommitting(.rename),
             // Our own key comes first: its writer has checked that no other member has the name.
             view.member(world.me)?.session == facts.id, !world.publication.nameCheck.isTaken
         else { return nil }
         let former = view.members.filter { $0.name != world.me && $0.session == facts.id }.prefix(8)
-        let leader = world.formerLeader
+        // During a term the leader key is the lease's concern. A restored store can still bring a former member key back.
+        let leader = world.term == nil ? world.formerLeader : nil
         guard leader != nil || !former.isEmpty else { return nil }
         guard world.now >= world.publication.nextAt else { return world.publication.nextAt }
         var change = ClusterChange(if: [], [])
