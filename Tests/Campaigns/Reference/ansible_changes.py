@@ -125,7 +125,7 @@ def downgrade_package():
 
 def refuse_lockout():
     inventory = site.inventory()
-    plain = re.sub("matriarch_virtual_address=.*\n", "", inventory)
+    plain = re.sub("matriarch_virtual_(address|source)=.*\n", "", inventory)
     try:
         site.write_inventory(plain.replace("[matriarch_haproxy]", "[matriarch_haprox]"))
         Run(refusal="did you mean matriarch_haproxy?").require_no_change()
