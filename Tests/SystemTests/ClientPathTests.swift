@@ -81,7 +81,7 @@ import Testing
         try cluster.waitUntilHealthy(within: 120)
     }
 
-    /// Writes every 2 ms with autocommit, and connects again 10 ms after an error.
+    /// Updates the row that all clients share, in a transaction every 2 ms, and connects again 10 ms after an error.
     private final class Client: Sendable {
         struct Tally {
             var (writes, errors, refusals) = (0, 0, 0)
@@ -100,7 +100,9 @@ import Testing
                 while !tally.isStopped {
                     do {
                         if session == nil { session = try Session(login) }
-                        _ = try session?.value("insert into orders values (1)", within: 30)
+                        for statement in ["begin", "update totals set count = count + 1", "commit"] {
+                            _ = try session?.value(statement, within: 30)
+                        }
                         let now = clockNow()
                         state.withLock {
                             ($0.writes, $0.longestWait) = ($0.writes + 1, max($0.longestWait, now - last))

@@ -46,7 +46,7 @@ final class ClientPaths {
         ].map { ($0, "\($1) dbname=app user=postgres password=\(cluster.password)") }
         for (name, login) in logins {
             _ = try waitUntil("\(name) leads to the primary", within: 60, every: 0.2) {
-                try Session(login).value("create table if not exists orders (number int)")
+                try Session(login).value("create table if not exists totals as select 0 as count")
             }
         }
     }
