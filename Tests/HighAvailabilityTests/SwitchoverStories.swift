@@ -77,6 +77,16 @@ struct SwitchoverStories {
         #expect(cluster.primary == leader)
     }
 
+    @Test func `a refusal at once says why the candidate does not respond`() throws {
+        let (cluster, leader, others) = try calmCluster()
+        cluster.killAgent(cluster[others[0]])
+        cluster.run(for: .milliseconds(100))
+        let id = cluster.ask(leader, .switchover(leader: leader, candidate: others[0], scheduledAt: nil))
+        cluster.run(until: { $0.answer(id) != nil }, within: .seconds(5))
+        let text = try #require(cluster.answer(id)).text
+        #expect(text.contains("no good candidates have been found: \(others[0]): does not respond (connection re"))
+    }
+
     @Test func `the leader waits a moment for a candidate that catches up`() throws {
         let (cluster, leader, others) = try calmCluster { settings, _ in settings.maximumLagOnFailover = 1000 }
         cluster[others[0]].postgres.isReplicationHeld = true

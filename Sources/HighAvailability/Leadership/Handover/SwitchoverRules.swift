@@ -94,6 +94,10 @@ enum SwitchoverRules {
                 ? world.ownObjections : world.objections(to: world.peers[member.name] ?? PeerStatus(member))
             guard let objection = objections.first(where: \.barsMember) else { return nil }
             if case .obstacle(let why) = objection { reasons += ": \(member.name): \(why)" }
+            if objection == .unreachable {
+                let failure = world.peers.failures[member.name].map { " (\($0))" } ?? ""
+                reasons += ": \(member.name): \(objection.text)\(failure)"
+            }
         }
         return refused("\(word) is not possible: no good candidates have been found" + reasons)
     }
