@@ -16,8 +16,8 @@
                 var options = ZooKeeperServer.Options(tick: 100, extra: longSessions)
                 options.login = .init(
                     module:
-                        #"org.apache.zookeeper.server.auth.DigestLoginModule required user_pg="s3cret" user_solr="other";"#
-                )
+                        #"org.apache.zookeeper.server.auth.DigestLoginModule required user_pg="s3cret" user_solr="other";"#,
+                    properties: ["zookeeper.fips-mode=false"])
                 let server = try ZooKeeperServer(try .init(), options: options)
                 try server.start()
                 try await server.waitUntilServing()
@@ -99,6 +99,15 @@
                 #expect(admission.answer(at: start + Admission.refusalLifetime) == nil)
                 admission.note(.noNode, at: start + .seconds(1))
                 #expect(admission.answer(at: start + .seconds(60)) == .noNode)
+            }
+
+            @Test func `a refusal before the password was used does not blame it`() throws {
+                let exchange = DigestExchange(user: "pg", password: Secret("s3cret"))
+                _ = try exchange.step([])
+                #expect(exchange.refusal.contains("-Dzookeeper.fips-mode=false"))
+                #expect(!exchange.refusal.contains("check the password"))
+                _ = try exchange.step(Array(#"realm="zk-sasl-md5",nonce="abc""#.utf8))
+                #expect(exchange.refusal.contains("check the password"))
             }
 
             @Test func `a server without SASL is named`() async throws {

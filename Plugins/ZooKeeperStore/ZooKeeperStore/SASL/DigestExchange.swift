@@ -27,9 +27,14 @@
             self.ownNonce = ownNonce
         }
 
+        /// A server that lacks the mechanism refuses the first step, which has neither the name nor the password.
         var refusal: String {
-            "the server refused the login as '\(user)'; check the password against user_\(user) in the servers' JAAS file, "
-                + "and that they do not use Kerberos"
+            guard case .answered = phase.withLock({ $0 }) else {
+                return "the server does not offer DIGEST-MD5, so the password was not tried; ZooKeeper 3.9.6 and later "
+                    + "offer it only with -Dzookeeper.fips-mode=false, and a server that uses Kerberos never does"
+            }
+            return "the server refused the login as '\(user)'; check the password against user_\(user) in the servers' "
+                + "JAAS file"
         }
 
         func step(_ challenge: [UInt8]) throws(LoginProblem) -> [UInt8]? {
