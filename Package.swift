@@ -153,7 +153,8 @@ let package = Package(
             name: "RESTServer",
             dependencies: [
                 "ClusterModel", "SystemServices", "HighAvailability", "ConfigurationTree", "PluginInterfaces",
-                hummingbirdCore, httpTypes, nioCore, nioHTTP, nioPosix, nioSSL, nioTLS, logging, serviceLifecycle,
+                "NetworkClients", hummingbirdCore, httpTypes, nioCore, nioHTTP, nioPosix, nioSSL, nioTLS, logging,
+                serviceLifecycle,
             ], resources: ["html", "css", "js"].map { .embedInCode("Page/page.\($0)") }, swiftSettings: strict),
         // What the members report, explained for operators: the page's back end, the rule codes and what-if.
         module(
@@ -194,7 +195,8 @@ let package = Package(
             [
                 .target(name: "CZooKeeper", condition: .when(traits: ["ZooKeeper"])),
                 .target(name: "CZooKeeperLock", condition: .when(traits: ["ZooKeeper"])),
-                .target(name: "CKerberos", condition: .when(traits: ["ZooKeeper"])), nioCore, nioPosix, nioSSL, nioTLS,
+                .target(name: "CKerberos", condition: .when(traits: ["ZooKeeper"])), "NetworkClients", nioCore,
+                nioPosix, nioSSL, nioTLS,
             ]),
         plugin("ConsulStore", ["NetworkClients", httpClient, nioCore, nioHTTP, nioPosix, nioSSL]),
         plugin("EmbeddedStore", ["CSQLite"]),
@@ -235,7 +237,7 @@ let package = Package(
             "RESTServerTests",
             [
                 "RESTServer", "ClusterModel", "ConfigurationTree", "HighAvailability", "PeerClient", "PluginInterfaces",
-                logging, serviceLifecycle,
+                "AgentRuntime", "ClusterReports", "OperatorCLI", "TestServers", logging, serviceLifecycle,
             ]),
         tests("ClusterReportsTests", ["ClusterReports", "ClusterModel", "HighAvailability"]),
         tests(

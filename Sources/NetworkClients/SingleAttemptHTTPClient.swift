@@ -4,6 +4,7 @@ import Dispatch
 public import NIOCore
 public import NIOHTTP1
 public import NIOSSL
+import Synchronization
 import SystemServices
 
 /// An HTTP/1.1 client that neither repeats nor redirects a request, and reports a refused connection at once.
@@ -20,6 +21,8 @@ public final class SingleAttemptHTTPClient: Sendable {
 
     private let http: HTTPClient
     private let tls: TLSConfiguration
+    /// The servers without TLS that have answered, and not failed since.
+    private let plainServers = Mutex<Set<Substring>>([])
 
     /// Creates a client whose connections run on `loops`, and are closed when they were unused for `idleTimeout`.
     public init(tls: TLSConfiguration, connectTimeout: Duration, idleTimeout: Duration, on loops: any EventLoopGroup) {
@@ -49,7 +52,7 @@ public final class SingleAttemptHTTPClient: Sendable {
     /// Sends a request and reads the answer, whose body may have `maximumBytes`; nil if the time limit expires.
     public func send(_ request: HTTPClientRequest, maximumBytes: Int, within limit: Duration) async throws -> Answer? {
         // The library's own time limit ends with the headers, and its clock stops while the host is suspended.
-        try await cancelling(after: limit) { [http] () -> Result<Answer, any Error> in
+        let answer = try await cancelling(after: limit) { [http] () -> Result<Answer, any Error> in
             do {
                 let response = try await http.execute(request, timeout: .nanoseconds(limit.nanosecondsClamped))
                 let body = Array(buffer: try await response.body.collect(upTo: maximumBytes))
@@ -58,11 +61,53 @@ public final class SingleAttemptHTTPClient: Sendable {
                 return .failure(error)
             }
         }?.get()
+        if answer != nil { noteAnswer(from: request.url) }
+        return answer
     }
 
     /// Sends a request whose answer is a stream. There is no time limit: the caller must cancel it.
     public func openStream(_ request: HTTPClientRequest) async throws -> HTTPClientResponse {
-        try await http.execute(request, deadline: .distantFuture)
+        let response = try await http.execute(request, deadline: .distantFuture)
+        noteAnswer(from: request.url)
+        return response
+    }
+
+    /// Like `HTTPFailure(error)`, but a reason that has to do with TLS names the certificate and the setting.
+    ///
+    /// - Parameter left: the time that the caller has left. A look at the server's certificate may take half of it.
+    package func failure(
+        _ error: any Error, url: String, tls: ClientTLS, left: Duration
+    ) async -> HTTPFailure {
+        var failure = HTTPFailure(error)
+        guard let address = ServiceURL(url)?.address else { return failure }
+        let server = Self.plainServer(url)
+        let port = address.port ?? (server == nil ? 443 : 80)
+        let limit = min(left / 2, .seconds(2))
+        if let trouble = TLSTrouble(error),
+            let reason = await tls.reason(for: error, host: address.host, port: port, within: limit)
+        {
+            return HTTPFailure(trouble, error, reason)
+        }
+        // The loss of a server that has just worked is reported without delay.
+        guard let server, failure.mayBeLackOfTLS, plainServers.withLock({ $0.remove(server) }) == nil,
+            await !PresentedCertificates.of(address.host, port: port, within: limit).isEmpty
+        else { return failure }
+        failure.cause = .tls
+        failure.reason = HTTPFailure.tlsMark + tls.reasonOfPlainClient
+        return failure
+    }
+
+    private func noteAnswer(from url: String) {
+        guard let server = Self.plainServer(url) else { return }
+        plainServers.withLock {
+            if $0.count >= 1000 { $0 = [] }
+            $0.insert(server)
+        }
+    }
+
+    /// Host and port; nil with TLS.
+    private static func plainServer(_ url: String) -> Substring? {
+        url.hasPrefix("http://") ? url.dropFirst(7).prefix { $0 != "/" } : nil
     }
 
     /// Closes all connections; running and later requests fail.

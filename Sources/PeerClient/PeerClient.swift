@@ -25,31 +25,35 @@ package final class PeerClient: Sendable {
     /// The settings of new requests.
     private struct Credentials {
         var settings: PeerClientSettings
-        /// Nil until changed: then the client's own configuration applies.
-        var tls: TLSConfiguration?
+        var tls: ClientTLS
+        /// Until then, the HTTP client's own configuration applies.
+        var isChanged = false
     }
 
     private let http: SingleAttemptHTTPClient
     private let credentials: Mutex<Credentials>
     private let logger: Logger
     private let followers = Followers()
+    /// The reason that the log has for each member to which there is no TLS connection.
+    private let loggedReasons = Mutex<[String: String]>([:])
 
-    /// Throws if certificates or keys cannot be read.
+    /// Throws if the certificate or its key cannot be read. CAs that cannot be read only make calls with TLS fail.
     package init(settings: PeerClientSettings = PeerClientSettings(), logger: Logger) throws {
-        self.credentials = Mutex(Credentials(settings: settings))
+        let tls = try settings.readTLS()
+        self.credentials = Mutex(Credentials(settings: settings, tls: tls))
         self.logger = logger
         // The idle timeout is below the servers' own, so that no call meets a connection that is being closed.
         self.http = SingleAttemptHTTPClient(
-            tls: try Self.tls(settings), connectTimeout: .seconds(5), idleTimeout: .seconds(4), on: Self.loops)
+            tls: tls.configuration, connectTimeout: .seconds(5), idleTimeout: .seconds(4), on: Self.loops)
     }
 
     /// Uses other credentials and certificates from the next request on. If one cannot be read, throws and changes
     /// nothing.
     package func use(_ settings: PeerClientSettings) throws {
-        let tls = try Self.tls(settings)
+        let tls = try settings.readTLS()
         // Refuses a key that does not belong to the certificate.
-        _ = try NIOSSLContext(configuration: tls)
-        credentials.withLock { $0 = Credentials(settings: settings, tls: tls) }
+        _ = try tls.makeContext()
+        credentials.withLock { $0 = Credentials(settings: settings, tls: tls, isChanged: true) }
     }
 
     /// A member's status. Ignores the HTTP status: a member that is not the primary answers 503.
@@ -132,7 +136,11 @@ package final class PeerClient: Sendable {
             name: name, apiURL: apiURL,
             open: { [weak self] url in
                 guard let self else { throw PeerError.shutDown }
-                return try await self.http.openStream(self.request("GET", url))
+                do {
+                    return try await self.http.openStream(self.request("GET", url))
+                } catch {
+                    throw await self.examined(error, url: url, within: PeerFollower.silence, left: .seconds(2))
+                }
             }, loop: Self.loopExecutor.loop, logger: logger)
         let task = Task(executorPreference: Self.loopExecutor) {
             await follower.run { word in
@@ -175,7 +183,7 @@ package final class PeerClient: Sendable {
         {
             request.setBasicAuth(username: username, password: password)
         }
-        request.tlsConfiguration = credentials.tls
+        if credentials.isChanged { request.tlsConfiguration = credentials.tls.configuration }
         return request
     }
 
@@ -183,37 +191,44 @@ package final class PeerClient: Sendable {
         _ request: HTTPClientRequest, within: Duration
     ) async throws(PeerError) -> SingleAttemptHTTPClient.Answer {
         guard !followers.isClosed else { throw .shutDown }
+        let deadline = SystemClock.now() + within
         do {
             if let answer = try await http.send(request, maximumBytes: Self.maximumAnswer, within: within) {
+                loggedReasons.withLock { if !$0.isEmpty { $0[Self.base(of: request.url)] = nil } }
                 return answer
             }
         } catch {
-            throw Self.explained(error, url: request.url, within: within)
+            throw await examined(error, url: request.url, within: within, left: deadline - SystemClock.now())
         }
         throw .timedOut(within)
     }
 
+    /// Finds out why a request has failed. Logs a problem with TLS once, because it does not pass by itself.
+    private func examined(_ error: any Error, url: String, within: Duration, left: Duration) async -> PeerError {
+        let failure = await http.failure(error, url: url, tls: credentials.withLock { $0.tls }, left: left)
+        let explained = Self.explained(failure, url: url, within: within)
+        guard PeerError.isAboutTLS(failure.reason), !Task.isCancelled else { return explained }
+        let isNew = loggedReasons.withLock { reasons in
+            if reasons.count >= 1000 { reasons = [:] }
+            return reasons.updateValue(failure.reason, forKey: Self.base(of: url)) != failure.reason
+        }
+        if isNew { logger.warning("cannot ask \(explained)") }
+        return explained
+    }
+
     static func explained(_ error: any Error, url: String, within: Duration) -> PeerError {
-        if let error = error as? PeerError { return error }
-        let failure = HTTPFailure(error)
+        error as? PeerError ?? explained(HTTPFailure(error), url: url, within: within)
+    }
+
+    private static func explained(_ failure: HTTPFailure, url: String, within: Duration) -> PeerError {
         switch failure.cause {
-        case .answerTimeout: return .timedOut(within)
-        case .shutDown: return .shutDown
-        case .connectTimeout, .tls, .other: return .unreachable("\(url): \(failure.reason)")
+        case .answerTimeout: .timedOut(within)
+        case .shutDown: .shutDown
+        case .connectTimeout, .tls, .other: .unreachable("\(base(of: url)): \(failure.reason)")
         }
     }
 
-    private static func tls(_ settings: PeerClientSettings) throws -> TLSConfiguration {
-        let verification: CertificateVerification =
-            switch settings.verification {
-            case .none: .none
-            case .chain: .noHostnameVerification
-            case .chainAndHost: .fullVerification
-            }
-        return try .client(
-            verification: verification, authorities: settings.caPath.map { .file($0) },
-            certificatePath: settings.certificatePath, keyPath: settings.keyPath, keyPassword: settings.keyPassword)
-    }
+    private static func base(of url: String) -> String { (try? PeerURL(url).base) ?? url }
 }
 
 /// Runs tasks on an event loop's thread. They must not block.

@@ -1,5 +1,6 @@
 import ConfigurationTree
 import NIOSSL
+import NetworkClients
 import Synchronization
 
 /// The TLS context for new connections; replaced when the certificate's files change.
@@ -15,42 +16,32 @@ final class TLSContexts: Sendable {
 
     /// Reads certificate, key and CAs. Blocks on files: do not call it on the cooperative pool.
     static func load(_ settings: RESTSettings) throws(RESTServerError) -> NIOSSLContext? {
-        guard settings.isTLS, let certificatePath = settings.certificatePath else { return nil }
+        guard settings.isTLS else { return nil }
+        let caPath = settings.caPath.flatMap { $0.isEmpty ? nil : $0 }
+        let files = TLSFiles(
+            names, authority: caPath, certificate: settings.certificatePath, key: settings.keyPath,
+            keyPassword: settings.keyPassword?.value)
         do {
-            let chain = try NIOSSLCertificate.fromPEMFile(certificatePath)
-            guard !chain.isEmpty else {
-                throw RESTServerError("restapi.certfile: \(certificatePath) contains no certificate")
-            }
-            let keyPath = settings.keyPath ?? certificatePath
-            let key: NIOSSLPrivateKey
-            if let password = settings.keyPassword {
-                key = try NIOSSLPrivateKey(file: keyPath, format: .pem) { (done: ([UInt8]) -> Void) in
-                    done(Array(password.value.utf8))
-                }
-            } else {
-                key = try NIOSSLPrivateKey(file: keyPath, format: .pem)
-            }
+            guard let (chain, key) = try files.identity() else { return nil }
             var configuration = TLSConfiguration.makeServerConfiguration(
                 certificateChain: chain.map { .certificate($0) }, privateKey: .privateKey(key))
             configuration.minimumTLSVersion = .tlsv12
             if let ciphers = settings.ciphers, !ciphers.isEmpty { configuration.cipherSuites = ciphers }
-            // Without a CA of its own it trusts no client: the system's CAs sign certificates for everyone.
-            configuration.trustRoots = settings.caPath.flatMap { $0.isEmpty ? nil : .file($0) } ?? .certificates([])
+            // Without a CA of its own it trusts no client: the system's CAs sign certificates for everyone. The new
+            // context reads the file at once.
+            configuration.trustRoots = caPath.map { .file($0) } ?? .certificates([])
             switch settings.verifyClient {
             case .none: configuration.certificateVerification = .none
             case .optional: configuration.certificateVerification = .optionalVerification
             case .required: configuration.certificateVerification = .noHostnameVerification
             }
             return try NIOSSLContext(configuration: configuration)
-        } catch let error as RESTServerError {
-            throw error
         } catch {
-            throw RESTServerError(
-                "restapi: cannot set up TLS with certfile \(certificatePath)"
-                    + (settings.keyPath.map { ", keyfile \($0)" } ?? "")
-                    + (settings.caPath.map { ", cafile \($0)" } ?? "")
-                    + ": \(error); check that the files are readable and belong together, and that the key's password is correct"
-            )
+            throw RESTServerError((error as? TLSFileProblem ?? files.problem(ofContext: error)).description)
         }
     }
+
+    private static let names = TLSFiles.Names(
+        authority: "restapi.cafile", certificate: "restapi.certfile", key: "restapi.keyfile",
+        password: "restapi.keyfile_password")
 }

@@ -187,7 +187,7 @@
             #expect {
                 try factory.makeStore(
                     section(["scheme": scalar("https"), "cacert": scalar("/no/such/ca.pem")]), context)
-            } throws: { "\($0)".contains("c.yml:1:1: consul: cannot read the TLS files /no/such/ca.pem") }
+            } throws: { "\($0)".contains("c.yml:1:1: consul: consul.cacert: cannot read /no/such/ca.pem") }
         }
     }
 #endif

@@ -177,7 +177,8 @@
             } catch let complaints as ConfigurationComplaints {
                 #expect(
                     complaints.description
-                        == "c.yml:9:1: etcd3.cacert: /nonexistent/ca.crt: cannot be read as certificates in PEM form")
+                        == "c.yml:9:1: etcd3.cacert: cannot read /nonexistent/ca.crt: No such file or directory; check its path and owner"
+                )
             }
             #expect(EtcdStoreFactory().check(node).isEmpty)
         }

@@ -189,8 +189,8 @@
 
                 let wrongAuthority = await refusal(
                     try encrypted.open(address, root: root()) { $0.authorityFile = strangers.authority },
-                    saying: "not signed by zookeeper.cacert")
-                #expect(wrongAuthority.contains("not signed by zookeeper.cacert"), "\(wrongAuthority)")
+                    saying: "does not match the CA of that name")
+                #expect(wrongAuthority.contains("\(strangers.authority) (zookeeper.cacert)"), "\(wrongAuthority)")
                 #expect(wrongAuthority.contains(address[0]), "\(wrongAuthority)")
 
                 let none = await refusal(
@@ -225,7 +225,7 @@
                 let encrypted = try await EncryptedEnsemble.shared
                 for (name, alternatives, days, sign) in [
                     ("elsewhere", "DNS:elsewhere.example", 1, "for another host"),
-                    ("expired", "IP:127.0.0.1", -1, "has expired"),
+                    ("expired", "IP:127.0.0.1", -1, "its certificate expired on"),
                 ] {
                     let pair = try encrypted.certificates.make(name, alternatives: alternatives, days: days)
                     let server = try await ZooKeeperServer.standalone(

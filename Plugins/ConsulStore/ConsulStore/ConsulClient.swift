@@ -36,6 +36,7 @@ final class ConsulClient: Sendable {
     /// The HTTP client with its open connections. A reload replaces it; the old one ends with its last call.
     private final class Way: Sendable {
         let http: SingleAttemptHTTPClient
+        let tls: ClientTLS
         let endpoints: [ConsulEndpoint]
         let token: Secret?
         let datacenter: String?
@@ -44,8 +45,9 @@ final class ConsulClient: Sendable {
             endpoints = settings.endpoints
             token = settings.token
             datacenter = settings.datacenter
+            tls = try ConsulClient.tls(settings.encryption)
             http = SingleAttemptHTTPClient(
-                tls: try ConsulClient.tls(settings.encryption), connectTimeout: ConsulClient.connectLimit,
+                tls: tls.configuration, connectTimeout: ConsulClient.connectLimit,
                 idleTimeout: .seconds(30), on: ConsulClient.loops)
         }
     }
@@ -174,13 +176,16 @@ final class ConsulClient: Sendable {
         } else if call.method != "GET" {
             request.body = .bytes(ByteBuffer())
         }
+        let deadline = SystemClock.now() + limit
         do {
             guard let response = try await way.http.send(request, maximumBytes: maximumAnswer, within: limit) else {
                 return .failure(timedOut(call, endpoint))
             }
             return .success(answer(response))
         } catch {
-            return .failure(explain(error, call, endpoint))
+            let left = deadline - SystemClock.now()
+            let failure = await way.http.failure(error, url: endpoint.description, tls: way.tls, left: left)
+            return .failure(explain(failure, call, endpoint))
         }
     }
 
@@ -198,9 +203,8 @@ final class ConsulClient: Sendable {
     }
 
     private static func explain(
-        _ error: any Error, _ call: ConsulCall, _ endpoint: ConsulEndpoint
+        _ failure: HTTPFailure, _ call: ConsulCall, _ endpoint: ConsulEndpoint
     ) -> ConsulFailure {
-        let failure = HTTPFailure(error)
         switch failure.cause {
         case .shutDown: return ConsulFailure(.notSent, .closed, "the store was closed")
         case .answerTimeout: return timedOut(call, endpoint)
@@ -211,18 +215,20 @@ final class ConsulClient: Sendable {
         }
     }
 
-    private static func tls(_ encryption: ConsulEncryption) throws(StoreError) -> TLSConfiguration {
+    private static let remedies = ClientTLS.Remedies(
+        serverCertificate: "Consul's cert_file",
+        otherHost: "use one of those in the section consul, or issue its certificate again",
+        plainServer: "correct consul.scheme, or the port", plainClient: "set consul.scheme to https")
+
+    private static func tls(_ encryption: ConsulEncryption) throws(StoreError) -> ClientTLS {
+        let files = TLSFiles(
+            .init(store: "consul"), authority: encryption.authorityPath, certificate: encryption.certificatePath,
+            key: encryption.keyPath)
         do {
-            return try .client(
-                verification: encryption.verifies ? .fullVerification : .none,
-                authorities: encryption.authorityPath.map(NIOSSLTrustRoots.read),
-                certificatePath: encryption.certificatePath, keyPath: encryption.keyPath)
+            return try ClientTLS(
+                files, verification: encryption.verifies ? .fullVerification : .none, remedies: remedies)
         } catch {
-            let files = [encryption.authorityPath, encryption.certificatePath, encryption.keyPath].compactMap { $0 }
-            throw StoreError(
-                .misconfigured,
-                "cannot read the TLS files \(files.joined(separator: ", ")): \(error); they must be PEM, readable by "
-                    + "the agent's user, and the key must not have a passphrase")
+            throw StoreError(.misconfigured, error.description)
         }
     }
 }

@@ -60,6 +60,11 @@ struct ConsulRefusals: Hashable, Sendable {
         if text.containsInAnyCase("no cluster leader") {
             return StoreError(.unreachable, "\(endpoint) cannot \(purpose): Consul's servers have no leader")
         }
+        if text.containsInAnyCase("http request to an https server") {
+            return StoreError(
+                .misconfigured,
+                "\(endpoint) cannot \(purpose): it accepts only TLS on this port; set consul.scheme to https")
+        }
         switch answer.status {
         case 413: return StoreError(.tooLarge, "\(endpoint) cannot \(purpose): \(text)")
         case 429, 500...: return StoreError(.unreachable, "\(endpoint) cannot \(purpose): \(text)")

@@ -1,5 +1,6 @@
 import ClusterModel
 package import ConfigurationTree
+import NetworkClients
 package import PluginInterfaces
 
 /// Creates stores from the section `etcd3:`.
@@ -40,13 +41,10 @@ extension EtcdSettings {
     static func complaint(
         unreadable section: ConfigurationNode, path: String, _ error: any Error
     ) -> ConfigurationComplaint {
-        for key in ["cacert", "cert", "key"] {
-            guard let node = section[key], let file = node.text,
-                let why = CertificateFiles.objection(file, isKey: key == "key")
-            else { continue }
-            return ConfigurationComplaint(at: node.mark, path: "\(path).\(key)", "\(file): \(why)")
+        guard let problem = error as? TLSFileProblem else {
+            return ConfigurationComplaint(at: section.mark, path: path, "\(error)")
         }
-        return ConfigurationComplaint(
-            at: section.mark, path: path, "cannot use the certificates (\(error)); check cacert, cert and key")
+        let key = problem.file.rawValue
+        return ConfigurationComplaint(at: section[key]?.mark ?? section.mark, path: "\(path).\(key)", problem.message)
     }
 }

@@ -17,14 +17,21 @@ final class GatewayClient: Sendable {
     private static let maximumAnswer = 64 << 20
 
     private let http: SingleAttemptHTTPClient
+    private let tls: ClientTLS
 
-    /// Throws if certificates or the key cannot be read.
+    private static let remedies = ClientTLS.Remedies(
+        serverCertificate: "the server's cert-file",
+        otherHost: "use one of those in etcd3.hosts and in its advertise-client-urls, or issue its certificate again",
+        plainServer: "correct etcd3.protocol, or the port in etcd3.hosts", plainClient: "set etcd3.protocol to https")
+
+    /// Throws a `TLSFileProblem` if certificates or the key cannot be read.
     init(_ settings: EtcdSettings) throws {
-        let tls = try TLSConfiguration.client(
-            verification: .fullVerification, authorities: settings.caPath.map(NIOSSLTrustRoots.read),
-            certificatePath: settings.certificatePath, keyPath: settings.keyPath)
+        let files = TLSFiles(
+            .init(store: "etcd3"), authority: settings.caPath, certificate: settings.certificatePath,
+            key: settings.keyPath)
+        tls = try ClientTLS(files, verification: .fullVerification, remedies: Self.remedies)
         http = SingleAttemptHTTPClient(
-            tls: tls, connectTimeout: settings.connectTimeout, idleTimeout: .seconds(60), on: Self.loops)
+            tls: tls.configuration, connectTimeout: settings.connectTimeout, idleTimeout: .seconds(60), on: Self.loops)
     }
 
     /// Whether another client has read the same certificates and key.
@@ -76,7 +83,7 @@ final class GatewayClient: Sendable {
                 return (answer.status, answer.body)
             }
         } catch {
-            throw Self.explained(error, endpoint)
+            throw await explained(error, endpoint, left: deadline - SystemClock.now())
         }
         throw GatewayFailure(stage: .unknown, message: "\(endpoint) did not answer in time", isTimeout: true)
     }
@@ -111,7 +118,7 @@ final class GatewayClient: Sendable {
                     }
                     return GatewayFailure(stage: .unknown, message: "\(endpoint) ended the watch")
                 } catch {
-                    return Self.explained(error, endpoint)
+                    return await self.explained(error, endpoint, left: start)
                 }
             }
             group.addTask {
@@ -169,16 +176,13 @@ final class GatewayClient: Sendable {
         return Refusal(status: status, code: object["code"]?.integer.flatMap { Int(exactly: $0) }, message: text)
     }
 
-    static func explained(_ error: any Error, _ endpoint: Endpoint) -> GatewayFailure {
+    private func explained(_ error: any Error, _ endpoint: Endpoint, left: Duration) async -> GatewayFailure {
         if let error = error as? GatewayFailure { return error }
-        let failure = HTTPFailure(error)
+        let failure = await http.failure(error, url: endpoint.url, tls: tls, left: left)
         if failure.cause == .shutDown { return GatewayFailure(stage: .notSent, message: "the store was closed") }
-        let remedy =
-            failure.cause == .tls
-            ? "; check etcd3.cacert, cert and key, and that the server's certificate is issued for this host" : ""
         return GatewayFailure(
             stage: failure.mayHaveBeenSent ? .unknown : .notSent,
-            message: "\(endpoint): \(failure.reason)\(remedy)",
+            message: "\(endpoint): \(failure.reason)",
             isTimeout: failure.cause == .connectTimeout || failure.cause == .answerTimeout)
     }
 }

@@ -96,7 +96,8 @@ struct Refusal: Hashable, Sendable {
     }
 
     func failure(at endpoint: Endpoint) -> GatewayFailure {
-        GatewayFailure(stage: .refused(self), message: "\(endpoint): \(message)")
+        let remedy = message.contains("HTTP request to an HTTPS server") ? "; set etcd3.protocol to https" : ""
+        return GatewayFailure(stage: .refused(self), message: "\(endpoint): \(message)\(remedy)")
     }
 }
 

@@ -5,6 +5,7 @@
     import NIOCore
     import NIOPosix
     import NIOSSL
+    import NetworkClients
     import PluginInterfaces
     import Synchronization
 
@@ -168,6 +169,18 @@
             if isNew, let trouble { logger.warning("zookeeper: no TLS connection to \(target.server): \(trouble)") }
         }
 
+        /// The library does not wait for the reason, which may take another connection to find.
+        private func note(_ error: any Error, _ context: EncryptionContext?, _ target: Target) {
+            let failure = HTTPFailure(error)
+            guard let tls = context?.tls, failure.cause == .tls else { return note(failure.reason, target) }
+            Task { [weak self] in
+                let reason = await tls.reason(
+                    for: error, host: target.server.host, port: target.server.port, name: target.name,
+                    within: .seconds(2))
+                self?.note(reason, target)
+            }
+        }
+
         // MARK: On the forwarder's thread
 
         /// Connects to the server for a new local connection; nil if the connection is not from this process.
@@ -202,9 +215,9 @@
                     }
                     ready.succeed(())
                 }
-                end.whenTroubled = { [weak self] trouble in
-                    self?.note(trouble, target)
-                    ready.fail(SettingProblem(key: "use_ssl", message: trouble ?? "closed"))
+                end.whenTroubled = { [weak self] error in
+                    if let error { self?.note(error, context, target) } else { self?.note(nil, target) }
+                    ready.fail(error ?? ChannelError.eof)
                 }
                 end.whenAnswered = { [weak self] in self?.note(nil, target) }
                 let bound = NIOLoopBound(end, eventLoop: loop)
@@ -242,13 +255,13 @@
                             }
                             ready.futureResult.whenComplete { _ in alarm.cancel() }
                         case .failure(let error):
-                            self?.note(Self.explain(error), target)
+                            self?.note(error, context, target)
                             ready.fail(error)
                         }
                     }
                 return ready.futureResult.map { bound.value }
             } catch {
-                note(Self.explain(error), target)
+                note(error, context, target)
                 return nil
             }
         }

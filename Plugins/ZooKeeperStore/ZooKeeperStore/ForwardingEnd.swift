@@ -23,7 +23,7 @@
         /// The far end is connected, and a TLS handshake is complete.
         var whenReady: (() -> Void)?
         /// The handshake or the connection failed; nil if it was closed without a reason.
-        var whenTroubled: ((String?) -> Void)?
+        var whenTroubled: (((any Error)?) -> Void)?
         /// The first data arrived, so the server has accepted our certificate too.
         var whenAnswered: (() -> Void)?
 
@@ -105,7 +105,7 @@
         }
 
         func channelInactive(context: ChannelHandlerContext) {
-            whenTroubled.take()?(isReady ? nil : "the connection was closed during the handshake")
+            whenTroubled.take()?(isReady ? nil : ChannelError.eof)
             let other = self.other
             self.other = nil
             other?.finish()
@@ -124,7 +124,7 @@
 
         func errorCaught(context: ChannelHandlerContext, error: any Error) {
             // If a working connection is lost, the library notices; this is not a TLS problem.
-            if !isAnswered { whenTroubled.take()?(Forwarder.explain(error)) }
+            if !isAnswered { whenTroubled.take()?(error) }
             context.close(promise: nil)
         }
 

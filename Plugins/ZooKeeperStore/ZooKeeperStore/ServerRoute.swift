@@ -2,8 +2,10 @@
     import ClusterModel
     import ConfigurationTree
     import Logging
+    import NetworkClients
     import PluginInterfaces
     import Synchronization
+    import SystemServices
 
     /// How to reach the servers: names, current addresses, TLS and SASL. All connections of a store share it, and a reload
     /// can change it.
@@ -30,6 +32,7 @@
             var surveyLimit = GrowingLimit()
             var longestLimit = Duration.zero
             var expectsLease: Bool?
+            var serversWithTLS: [ServerAddress] = []
 
             func addresses(of announcement: EnsembleAnnouncement?) -> [ServerAddress] {
                 announcement?.addresses(like: servers, isEncrypted: encryption != nil) ?? []
@@ -71,6 +74,7 @@
                 // They are resolved again, so that none is left without TLS.
                 state.reserve = []
                 state.retired = []
+                state.serversWithTLS = []
                 state.followsReconfig = settings.followsReconfig
                 state.servers = settings.servers
                 state.connectTimeout = settings.connectTimeout
@@ -133,7 +137,28 @@
         /// The same as text.
         var hosts: String { servers.map(\.description).joined(separator: ", ") }
         /// The current TLS problem, if any.
-        var trouble: String? { state.withLock { $0.forwarder }?.trouble }
+        var trouble: String? {
+            guard let server = serversWithTLS.first else { return state.withLock { $0.forwarder }?.trouble }
+            return "\(server) accepts only TLS on this port; set zookeeper.use_ssl: true"
+        }
+        /// The servers that want TLS although it is off, as far as that is known.
+        var serversWithTLS: [ServerAddress] { state.withLock { $0.encryption == nil ? $0.serversWithTLS : [] } }
+
+        /// Finds out whether no connection comes about because TLS is off. The library only sees it closed.
+        func lookForTLS() async {
+            var found: [ServerAddress] = []
+            for server in servers where !isEncrypted {
+                let isSilent = await blocking {
+                    server.resolved().first.map { ServerProbe.ask($0, within: .seconds(1), tick: false) == nil }
+                        ?? false
+                }
+                guard isSilent else { continue }
+                let certificates = await PresentedCertificates.of(server.host, port: server.port, within: .seconds(2))
+                if certificates.isEmpty { continue }
+                found.append(server)
+                state.withLock { $0.serversWithTLS = found }
+            }
+        }
 
         /// For each server, why a login would fail.
         var loginObstacles: [LoginProblem?] {

@@ -29,6 +29,7 @@
                     + (route.trouble.map { [Self.judge(trouble: $0)] } ?? [])
             }
             let share = min(limit, .seconds(2))
+            let withTLS = route.serversWithTLS
             let answers = await blocking {
                 servers.map { server in
                     // A server may listen on only one of the two families.
@@ -38,7 +39,9 @@
                     for place in places where probe == nil {
                         probe = ServerProbe.ask(place, within: share, tick: true)
                     }
-                    return ServerAnswer(name: server.description, probe: probe, isKnown: !all.isEmpty)
+                    return ServerAnswer(
+                        name: server.description, probe: probe, isKnown: !all.isEmpty, usesTLS: withTLS.contains(server)
+                    )
                 }
             }
             let isAlone = answers.contains { $0.probe?.role == .standalone }
@@ -52,8 +55,9 @@
         static func judge(trouble: String) -> StoreFinding {
             StoreFinding(
                 .warning, trouble,
+                // A reason that has to do with certificates includes its remedy.
                 remedy: trouble.contains("certificate")
-                    ? "check cacert, cert and key"
+                    ? nil
                     : "check that the server is running, and that this host can reach its secureClientPort")
         }
 
@@ -75,6 +79,7 @@
             var probe: ServerProbe?
             /// Whether its name can be resolved.
             var isKnown = true
+            var usesTLS = false
         }
 
         /// - Parameter tick: `tick_time`, if configured.
@@ -99,6 +104,10 @@
             guard answer.isKnown else {
                 return StoreFinding(
                     .warning, "\(answer.name): cannot resolve the host name", remedy: "check zookeeper.hosts")
+            }
+            if answer.usesTLS, answer.probe == nil {
+                return StoreFinding(
+                    .warning, "\(answer.name) accepts only TLS on this port", remedy: "set zookeeper.use_ssl: true")
             }
             guard let probe = answer.probe else {
                 return StoreFinding(

@@ -144,6 +144,10 @@
                 queue.asyncAfter(deadline: .now() + .seconds(1)) { self.open() }
                 return
             }
+            queue.asyncAfter(deadline: .now() + .seconds(1)) { [weak self] in
+                guard let self, phase == .opening else { return }
+                Task { [route] in await route.lookForTLS() }
+            }
             // A server that hangs would block the library for two thirds of the lifetime, so check first which servers
             // answer.
             let best = hasChoice(servers) ? route.survey(servers).ordered : servers
