@@ -105,8 +105,8 @@ final class FakeCluster: ClusterAPI, Sendable {
         state.withLock { $0.answers[request] = bodies.map { .answer(APIAnswer(status: status, body: $0)) } }
     }
 
-    func silence(_ request: String) {
-        state.withLock { $0.answers[request] = [.unreachable("connection refused")] }
+    func silence(_ request: String, because reason: String = "connection refused") {
+        state.withLock { $0.answers[request] = [.unreachable(reason)] }
     }
 
     func reply(_ lines: String...) { state.withLock { $0.replies = lines } }

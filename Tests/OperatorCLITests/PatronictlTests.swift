@@ -164,6 +164,25 @@ import Testing
         #expect(fake.output.hasSuffix("ttl: 30\n"))
     }
 
+    @Test func `they say why no member has answered`() async {
+        let fake = silent()
+        #expect(await fake.run("-c", "x.yml", "list") == 0, "\(fake.complaints)")
+        #expect(fake.output.contains("pg2 at http://10.0.0.2:8008: connection refused"), "\(fake.output)")
+        #expect(await fake.run("-c", "x.yml", "switchover", "--candidate", "pg2", "--force") == 0, "\(fake.complaints)")
+        #expect(fake.output.contains("(http://10.0.0.1:8008): connection refused"), "\(fake.output)")
+
+        let reason = "TLS: its certificate expired on 2021-02-03T04:05:06+00:00; renew its restapi.certfile"
+        let all = silent()
+        all.silence("GET /patroni", because: reason)
+        #expect(await all.run("-c", "x.yml", "list") == 0, "\(all.complaints)")
+        #expect(all.output.contains("pg1 at http://10.0.0.1:8008: \(reason)"), "\(all.output)")
+        #expect(all.output.contains("No member can be asked") && !all.output.contains("check the agents"))
+
+        all.answer("GET http://10.0.0.2:8008/patroni", #"{"state":"running","role":"replica"}"#)
+        #expect(await all.run("-c", "x.yml", "list") == 0, "\(all.complaints)")
+        #expect(all.output.contains("pg1 cannot be asked: \(reason)\n"), "\(all.output)")
+    }
+
     @Test func theyChangeTheConfiguration() async {
         let fake = silent()
         #expect(await fake.run("-c", "x.yml", "edit-config", "--force", "-s", "ttl=40") == 0, "\(fake.complaints)")

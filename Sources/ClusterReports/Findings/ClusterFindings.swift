@@ -1,10 +1,22 @@
 import ClusterModel
 import HighAvailability
+import PeerClient
 
 /// The findings about the cluster as a whole.
 extension ClusterReport {
     /// Whether the members were asked, and none responded. The cause may well be on the operator's side.
     var isOutOfReach: Bool { !members.isEmpty && members.allSatisfy { $0.wasAsked && $0.status == nil } }
+
+    private var outOfReach: ClusterFinding {
+        let causes = members.compactMap { member in
+            member.failure.map { "\(member.name) at \(member.base ?? "an unknown address"): \($0)".printable }
+        }
+        let isTLS = members.allSatisfy { $0.failure.map(PeerError.isAboutTLS) ?? false }
+        let fact = "No member \(isTLS ? "can be asked" : "responds"): the table shows the data in the store"
+        return ClusterFinding(
+            .unreachable, .warning, ([fact] + causes).joined(separator: ".\n  "),
+            remedy: isTLS ? nil : "check the agents, and that this host can reach their REST API")
+    }
 
     /// The members that have not reached the store for longer than a reconnection takes.
     private var cutFromStore: [(member: Member, silence: Duration)] {
@@ -45,12 +57,7 @@ extension ClusterReport {
         var found = (view?.problems ?? []).map {
             ClusterFinding(.invalidKey, .unknown, "Invalid key in the store: \($0)", brief: "invalid key \($0)")
         }
-        if isOutOfReach {
-            found.append(
-                ClusterFinding(
-                    .unreachable, .warning, "No member responds: the table shows the data in the store",
-                    remedy: "check the agents, and that this host can reach their REST API"))
-        }
+        if isOutOfReach { found.append(outOfReach) }
         let refusals = refusalFindings
         found += refusals
         let repair = "start the store's servers until a majority of them is up, or repair the network to them"

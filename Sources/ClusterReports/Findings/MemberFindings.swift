@@ -1,5 +1,6 @@
 import ClusterModel
 package import HighAvailability
+import PeerClient
 
 /// The findings about one member.
 extension ClusterReport {
@@ -97,6 +98,10 @@ extension ClusterReport {
 
     private func unreachable(_ member: Member) -> ClusterFinding {
         let name = member.name
+        // Nothing says that it is down.
+        if let failure = member.failure, PeerError.isAboutTLS(failure) {
+            return ClusterFinding(.unreachable, of: name, .warning, "\(name) cannot be asked: \(failure)")
+        }
         let silence = silence(of: member)
         var text = silence.map { "\(name) has not responded for \($0.ageText)" } ?? "\(name) does not respond"
         text += member.failure.map { " (\($0))" } ?? ""

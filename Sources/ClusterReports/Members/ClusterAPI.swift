@@ -41,6 +41,7 @@ package struct APIAnswer: Hashable, Sendable {
     package var message: String {
         let text = body.split(separator: "\n", omittingEmptySubsequences: true).joined(separator: " ")
         if text.isEmpty || text.hasPrefix("<") { return "HTTP status \(status)" }
+        if status == 403, text == "client certificate required" { return text + "; set ctl.certfile and ctl.keyfile" }
         return text
     }
 
@@ -65,6 +66,8 @@ extension ClusterAPI {
             if case .unreachable(let why)? = outcome {
                 report.members[index].failure =
                     why.lowercased().contains("connection refused") ? "connection refused" : why
+            } else if let answer = outcome?.answer, report.members[index].status == nil {
+                report.members[index].failure = "HTTP status \(answer.status) instead of a member's status"
             }
             if report.isOutdated { report.members[index].believeStatus() }
         }

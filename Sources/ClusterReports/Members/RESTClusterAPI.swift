@@ -14,7 +14,7 @@ package struct RESTClusterAPI: ClusterAPI {
     {
         switch await client.call(method: method, base: base, path: path, body: body, within: within) {
         case .success(let answer): .answer(APIAnswer(status: answer.status, body: answer.body))
-        case .failure(let error): .unreachable(error.description)
+        case .failure(let error): .unreachable(error.reason)
         }
     }
 

@@ -206,7 +206,7 @@ struct ClusterAccess: Sendable {
             }
         }
         if let store {
-            switch await store.answer(method, path, body) {
+            switch await store.answer(method, path, body, causes: complaints) {
             case .answer(let answer): return answer
             case .unreachable(let why): complaints.append("the store: \(why)")
             }

@@ -27,7 +27,9 @@ actor StoreAnswers {
     }
 
     /// The answer, or why the store cannot give one.
-    func answer(_ method: String, _ path: String, _ body: JSONValue?) async -> APIOutcome {
+    ///
+    /// - Parameter causes: why the members have not answered.
+    func answer(_ method: String, _ path: String, _ body: JSONValue?, causes: [String] = []) async -> APIOutcome {
         do {
             let store = try open()
             let view = try await read(store)
@@ -47,7 +49,8 @@ actor StoreAnswers {
             case ("PATCH", "/config"), ("PUT", "/config"):
                 return .answer(try await configure(store, view, body?.object ?? [:], merges: method == "PATCH"))
             case ("POST", "/switchover"), ("POST", "/failover"), ("DELETE", "/switchover"):
-                return .answer(try await request(store, view, method == "DELETE" ? nil : body?.object ?? [:]))
+                let wanted = method == "DELETE" ? nil : body?.object ?? [:]
+                return .answer(try await request(store, view, wanted, causes: causes))
             default: return .unreachable("only a member can do this")
             }
         } catch {
@@ -98,7 +101,9 @@ actor StoreAnswers {
     }
 
     /// Writes the key `failover`, as patronictl does. The leader, or the candidate, carries it out.
-    private func request(_ store: OpenedStore, _ view: ClusterView, _ body: JSONObject?) async throws -> APIAnswer {
+    private func request(_ store: OpenedStore, _ view: ClusterView, _ body: JSONObject?, causes: [String]) async throws
+        -> APIAnswer
+    {
         var wanted: FailoverRequest?
         if let body {
             let time = body["scheduled_at"]?.string.flatMap { WallTime.parse($0)?.0 }
@@ -117,7 +122,8 @@ actor StoreAnswers {
             : APIAnswer(
                 status: 202,
                 body:
-                    "No member responds: the request is saved in the store, and the members carry it out when they can")
+                    "No member responds: the request is saved in the store, and the members carry it out when they can"
+                    + causes.map { "; " + $0 }.joined())
     }
 
     /// False if the store refused because something changed in the meantime.
