@@ -260,8 +260,14 @@ package struct PostgresLayout: Hashable, Sendable {
     package var mainConfigFile: String { configDirectory + "/" + configBaseName + ".conf" }
     package var baseConfigFile: String { configDirectory + "/" + configBaseName + ".base.conf" }
 
-    /// The role that pg_rewind uses.
-    package var rewindLogin: RoleLogin { rewind ?? superuser }
+    /// The role that pg_rewind uses. If that is one of the other two, its password need not be repeated.
+    package var rewindLogin: RoleLogin {
+        guard var login = rewind else { return superuser }
+        if login.password == nil {
+            login.password = [superuser, replication].first { $0.user == login.user }?.password
+        }
+        return login
+    }
 
     /// The parameters that operators have configured, for all roles. A name may occur several times.
     package var configuredParameters: [ServerSetting] {
