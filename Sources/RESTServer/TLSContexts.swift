@@ -21,12 +21,14 @@ final class TLSContexts: Sendable {
         let files = TLSFiles(
             names, authority: caPath, certificate: settings.certificatePath, key: settings.keyPath,
             keyPassword: settings.keyPassword?.value)
+        var ciphers: String?
+        if let list = settings.ciphers, !list.isEmpty { ciphers = try CipherList.usable(list) }
         do {
             guard let (chain, key) = try files.identity() else { return nil }
             var configuration = TLSConfiguration.makeServerConfiguration(
                 certificateChain: chain.map { .certificate($0) }, privateKey: .privateKey(key))
             configuration.minimumTLSVersion = .tlsv12
-            if let ciphers = settings.ciphers, !ciphers.isEmpty { configuration.cipherSuites = ciphers }
+            if let ciphers { configuration.cipherSuites = ciphers }
             // Without a CA of its own it trusts no client: the system's CAs sign certificates for everyone. The new
             // context reads the file at once.
             configuration.trustRoots = caPath.map { .file($0) } ?? .certificates([])

@@ -1,0 +1,36 @@
+import NIOSSL
+import Testing
+
+@testable import RESTServer
+
+struct CipherListTests {
+    @Test func `exclusions come last, and what is not supported is named`() throws {
+        #expect(try CipherList.usable("!aNULL:HIGH, +RSA") == "HIGH:+RSA:-aNULL:PSK-AES128-CBC-SHA")
+        let error = #expect(throws: RESTServerError.self) { try CipherList.usable("DEFAULT:@SECLEVEL=2") }
+        #expect("\(error)".contains("'@SECLEVEL=2' is not supported"))
+    }
+
+    @Test func `no list that is let through ends the process`() throws {
+        let parts = [
+            "DHE-RSA-AES256-GCM-SHA384", "ALL", "DEFAULT", "PSK", "SHA", "ECDHE+AESGCM", "TLSv1.2", "@STRENGTH", "!",
+            "-",
+            "+", ":", ":", ":", " ", ",", "[", "]", "|", "[ECDHE|RSA]", "=", "ä",
+        ]
+        var state: UInt64 = 114
+        var accepted = 0
+        for round in 0..<3000 {
+            let text = (0...round % 6).map { _ in
+                state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
+                return parts[Int(state >> 33) % parts.count]
+            }.joined()
+            guard let list = try? CipherList.usable(text) else { continue }
+            var configuration = TLSConfiguration.makeClientConfiguration()
+            configuration.certificateVerification = .none
+            configuration.trustRoots = .certificates([])
+            configuration.cipherSuites = list
+            _ = try NIOSSLContext(configuration: configuration)
+            accepted += 1
+        }
+        #expect(accepted > 300)
+    }
+}
