@@ -135,6 +135,12 @@ let package = Package(
                 "ClusterModel", "HighAvailability", "SystemServices", "NetworkClients", "PluginInterfaces", httpClient,
                 nioCore, nioHTTP, nioPosix, nioSSL, logging,
             ]),
+        module(
+            "FailoverTrials",
+            [
+                "ClusterModel", "SystemServices", "HighAvailability", "PluginInterfaces", "AgentConfiguration",
+                "ConfigurationTree", "PostgresControl", "ChildProcesses", "PeerClient", nioSSL,
+            ], settings: waiting),
         module("LeaseGuard", ["ClusterModel", "SystemServices", "CLeaseGuard", logging]),
         // Processes and store servers on one machine: for `matriarch demo` and the tests.
         module("LocalCluster", ["ClusterModel", "SystemServices", "CLocalCluster"], settings: waiting),
@@ -146,8 +152,8 @@ let package = Package(
             "AgentRuntime",
             [
                 "ClusterModel", "SystemServices", "HighAvailability", "PluginInterfaces", "AgentConfiguration",
-                "ClusterStore", "PostgresControl", "ChildProcesses", "PeerClient", "LeaseGuard", logging,
-                serviceLifecycle,
+                "ClusterStore", "PostgresControl", "ChildProcesses", "PeerClient", "LeaseGuard", "FailoverTrials",
+                logging, serviceLifecycle,
             ]),
         .target(
             name: "RESTServer",
@@ -168,7 +174,7 @@ let package = Package(
             [
                 "ClusterModel", "SystemServices", "HighAvailability", "Simulation", "AgentConfiguration",
                 "ConfigurationTree", "ClusterStore", "ChildProcesses", "LeaseGuard", "LocalCluster", "PluginInterfaces",
-                "PeerClient", "PostgresControl", "ClusterReports", argumentParser, logging,
+                "PeerClient", "PostgresControl", "ClusterReports", "FailoverTrials", argumentParser, logging,
             ], settings: waiting),
         module(
             "MatriarchMain",
@@ -237,7 +243,7 @@ let package = Package(
             "RESTServerTests",
             [
                 "RESTServer", "ClusterModel", "ConfigurationTree", "HighAvailability", "PeerClient", "PluginInterfaces",
-                "AgentRuntime", "ClusterReports", "OperatorCLI", "TestServers", logging, serviceLifecycle,
+                "AgentRuntime", "ClusterReports", "OperatorCLI", "TestServers", logging, nioSSL, serviceLifecycle,
             ]),
         tests("ClusterReportsTests", ["ClusterReports", "ClusterModel", "HighAvailability"]),
         tests(
@@ -270,6 +276,7 @@ let package = Package(
                 "HighAvailability", "LeaseGuard", "PeerClient",
                 "PluginInterfaces", "PostgresControl", "ScriptHooks", "TestServers", logging,
             ]),
+        tests("FailoverTrialsTests", ["FailoverTrials", "ClusterModel", "HighAvailability", "PostgresControl"]),
         tests("SystemTests", ["ClusterHarness", "ClusterModel", "TestServers"]),
         // An agent that the system tests can crash at a given step of a store migration, and its queue of callbacks.
         .executableTarget(

@@ -79,6 +79,7 @@ package actor Agent {
     var jobTasks: [EffectID: Task<Void, Never>] = [:]
     var surveys = WALSurveys()
     var inventory = ServerInventory()
+    var trials = TrialRounds()
     var archiveLook = ArchiveInspection()
     var backupJob: Task<Void, Never>?
     nonisolated let health = Mutex(HealthChecks())
@@ -241,6 +242,9 @@ package actor Agent {
         logStanding()
         status.configurationRemarks = remarks.all
         status.parameters = inventory.parameters
+        status.failedTrials = trials.failures
+        status.admission = trials.admission
+        status.reloads = trials.reloads
         status.reloadFailure = remarks.first(of: .reload)
         status.certificateEnds = certificateEnds.mapValues(\.end)
         // The others wait for this vote.

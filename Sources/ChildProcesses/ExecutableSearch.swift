@@ -1,15 +1,15 @@
 import Glibc
 
 /// Finds the executable of a command.
-enum ExecutableSearch {
-    enum Found: Equatable {
+package enum ExecutableSearch {
+    package enum Found: Equatable {
         case file(String)
         /// Nothing can be started, with the reason.
         case nothing(String)
     }
 
     /// A name with a slash is a path, relative to the working directory; any other name is looked up in PATH.
-    static func find(_ word: String, workingDirectory: String?, path: String?) -> Found {
+    package static func find(_ word: String, workingDirectory: String?, path: String?) -> Found {
         if word.isEmpty { return .nothing("the command is empty") }
         if word.utf8.contains(0) { return .nothing("the command's name contains a NUL character") }
         if word.contains("/") {

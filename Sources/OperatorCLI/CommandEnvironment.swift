@@ -62,6 +62,8 @@ package struct CommandEnvironment: Sendable {
     var examine: @Sendable (_ path: String?, _ limit: Duration) async throws -> DoctorFacts = { _, _ in
         throw CommandFailure("this program was built without store plugins")
     }
+    /// Tries what only a failover would use.
+    var makeTrials: @Sendable (DoctorFacts) async -> TrialFacts? = { _ in nil }
     /// Writes a file atomically, readable only by its owner.
     package var writeFile: @Sendable (_ path: String, _ text: String) throws -> Void = { path, _ in
         throw CommandFailure("cannot write \(path)")

@@ -56,6 +56,7 @@ extension CommandEnvironment {
             examine: { path, limit in
                 await ConfigurationReading.examine(path, within: limit, plugins: plugins)
             },
+            makeTrials: { await TrialLook.facts($0, plugins: plugins) },
             writeFile: { path, text in try writeWhole(path, text) })
     }
 }

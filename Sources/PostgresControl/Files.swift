@@ -4,7 +4,7 @@ import SystemServices
 /// File operations whose errors include the path. All of them block: call them inside `blocking`.
 package enum Files {
     /// The needed part of `stat`'s result.
-    package struct Facts: Hashable {
+    package struct Facts: Hashable, Sendable {
         package var isDirectory: Bool
         package var isLink: Bool
         /// Whether it is a regular file.

@@ -137,7 +137,7 @@ package enum MetricsDocument {
             status.storeSilentSince == nil)
         page.gauge(
             "matriarch_configuration_warnings", "Warnings about this member's configuration that matriarch list shows.",
-            String(status.configurationRemarks.count))
+            String(status.configurationRemarks.count + status.failedTrials.count))
         page.flag(
             "matriarch_leader_silent", "1 if this member has lost contact with the leader.", status.silentTerm != nil)
         page.count(

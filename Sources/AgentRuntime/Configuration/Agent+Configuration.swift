@@ -135,6 +135,8 @@ extension Agent {
 
     private func noteReload(failure: String?) {
         remarks.set(failure.map { [$0] } ?? [], of: .reload)
+        trials.noteReload()
+        inventory.noteReload()
         yield(.wake)
     }
 

@@ -145,14 +145,6 @@ extension UpstreamTarget {
     }
 }
 
-extension ServerEndpoint {
-    /// Reads a member's `conn_url`.
-    init?(url text: String) {
-        guard let url = ServiceURL(text), ["postgres", "postgresql"].contains(url.scheme) else { return nil }
-        self.init(host: url.address.host, port: url.address.port ?? 5432)
-    }
-}
-
 extension TimelineHistory {
     init(_ ancestry: TimelineAncestry) {
         self.init(

@@ -14,14 +14,24 @@ struct ServerInventory {
     var configurationTime: String?
     /// The server whose catalogs were last read, its position then, and when they are read again.
     var catalogs: (server: String, position: LSN, nextAt: Instant)?
+    /// The databases that have refused the agent's login.
+    var closed: Set<String> = []
     var nextListingAt = Instant.distantPast
     var nextTryAt = Instant.distantPast
 
     /// Most samples do not start a session in each database.
     func wantsCatalogs(_ sample: PostgresSample, at now: Instant) -> Bool {
         guard let catalogs, catalogs.server == sample.postmasterStartTime else { return true }
-        // A missing package may have been installed, which writes no WAL.
-        return now >= catalogs.nextAt && (catalogs.position != sample.position || !databases.mismatches.isEmpty)
+        if now < catalogs.nextAt { return false }
+        // A package may have been installed or removed, which writes no WAL.
+        return catalogs.position != sample.position || !databases.mismatches.isEmpty
+            || now >= catalogs.nextAt + .seconds(3600)
+    }
+
+    /// After an operator's reload, all databases are examined again.
+    mutating func noteReload() {
+        catalogs = nil
+        closed = []
     }
 }
 
@@ -86,7 +96,10 @@ extension Agent {
 
     private func readCatalogs(_ sample: PostgresSample) async throws(PostgresError) {
         let began = SystemClock.now()
-        let mismatches = try await operations.mismatches(within: .seconds(600))
+        if inventory.catalogs?.server != sample.postmasterStartTime { inventory.closed = [] }
+        let found = try await operations.mismatches(except: inventory.closed, within: .seconds(600))
+        let mismatches = found.texts
+        inventory.closed = found.closed
         for text in mismatches where !inventory.databases.mismatches.contains(text) {
             logger.warning("on this host, \(text)")
         }

@@ -33,7 +33,7 @@ package struct ClusterFinding: Hashable, Sendable {
         case delayed, unpublished, stalled, timeline, lag
         case replayPaused = "replay_paused"
         case healthCheck = "health_check"
-        case agent, unfit, unfenced, mismatch
+        case agent, unfit, unfenced, mismatch, trial
         case diskFull = "disk_full"
         case storage, archive, configuration
         case noStandby = "no_standby"
@@ -102,7 +102,7 @@ extension ClusterReport {
         }
         var all = storeFindings + leaderFindings + missingFindings + failoverFindings
         all += members.flatMap { findings(of: $0, maximumLag: Int64(maximumLag) << 20) }
-        all += slotFindings + pastFindings + maintenanceFindings
+        all += trialFindings + slotFindings + pastFindings + maintenanceFindings
         return ClusterFinding.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity }
         }
     }

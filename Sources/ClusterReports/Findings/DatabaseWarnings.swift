@@ -1,7 +1,7 @@
 import ClusterModel
 import HighAvailability
 
-/// What the databases lose on another host, or in a change of leader.
+/// What would go wrong on another host, or in a change of leader.
 extension ClusterReport {
     /// What a member's host provides differently than the databases expect. A standby is compared with the leader.
     func mismatches(of member: Member) -> [String] {
@@ -9,7 +9,7 @@ extension ClusterReport {
         return member.status?.databases.mismatches(unlike: theirs ?? DatabaseFacts()) ?? []
     }
 
-    static func remedy(for mismatch: String, isLeader: Bool) -> String {
+    package static func remedy(for mismatch: String, isLeader: Bool) -> String {
         guard mismatch.hasPrefix("the collation") else {
             return isLeader
                 ? "install it on every member that lacks it" : "install on that host what the other members have"
@@ -21,12 +21,33 @@ extension ClusterReport {
                 + "leader's C library and ICU, or follow docs/tasks/os-upgrade.md"
     }
 
+    /// What a member has tried in vain. If the other member is down or has left since, its own finding says enough.
+    private func failedTrials(of member: Member) -> [FailedTrial] {
+        (member.status?.details?.failedTrials ?? []).filter { trial in
+            trial.peer.map { self.member($0)?.status?.state == .running } ?? true
+        }
+    }
+
+    var trialFindings: [ClusterFinding] {
+        members.flatMap { member in
+            failedTrials(of: member).map {
+                ClusterFinding(.trial, of: member.name, .warning, "\(member.name): \($0.text)", remedy: $0.remedy)
+            }
+        }
+    }
+
     /// What an operator has to know before the primary stops being one.
     ///
     /// - Parameter candidates: the members that may be promoted.
     package func warnings(beforePromoting candidates: [String]) -> [String] {
         var warnings = candidates.compactMap(member).flatMap { member in
             mismatches(of: member).map { "on \(member.name), \($0); \(Self.remedy(for: $0, isLeader: false))" }
+        }
+        warnings += members.flatMap { member in
+            failedTrials(of: member).filter { trial in
+                candidates.contains(trial.peer ?? member.name) || candidates.contains(member.name)
+                    || member.isLeader && trial.peer == nil
+            }.map { "on \(member.name), \($0.text); \($0.remedy)" }
         }
         if leader?.role == .leader, leader?.status?.databases.hasUnloggedTables == true {
             warnings.append("the unlogged tables will be empty, because no standby has their rows")

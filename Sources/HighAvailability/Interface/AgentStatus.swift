@@ -61,6 +61,11 @@ public struct AgentStatus: Sendable {
     public var parameters: [ServerParameter] = []
     /// Settings that are not in effect here, each with the reason.
     public var configurationRemarks: [String] = []
+    /// What a failover would need, and has not worked when the agent tried it.
+    package var failedTrials: [FailedTrial] = []
+    /// See ``MemberDetails/admission`` and ``MemberDetails/reloads``.
+    package var admission: String?
+    package var reloads = 0
     /// The remark that the last reload of the configuration file has failed; nil if it has not.
     public var reloadFailure: String?
     /// When the agent's certificates expire, by file.

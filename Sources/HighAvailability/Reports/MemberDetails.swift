@@ -22,6 +22,10 @@ package struct MemberDetails: Sendable {
     package let storeRefusal: String?
     /// Empty if PostgreSQL is not running, and in older releases.
     package let parameters: [ServerParameter]
+    package let failedTrials: [FailedTrial]
+    /// These change when its PostgreSQL or its REST API may accept a login that it has refused. They have no other meaning.
+    package let admission: String?
+    package let reloads: Int64?
 
     init(_ json: JSONValue) {
         self.json = json
@@ -36,6 +40,9 @@ package struct MemberDetails: Sendable {
         backupRuns = BackupRun.all(in: json["archive"]?["jobs"])
         archiveEnd = json["archive"]?["end"]?.string.flatMap { LSN(text: $0) }
         parameters = ServerParameter.all(in: json["parameters"])
+        failedTrials = FailedTrial.all(in: json["failed_trials"])
+        admission = json["admission"]?.string
+        reloads = json["reloads"]?.integer
         storeSilence = Duration(reported: json["store_silent_ms"])
         storeRefusal = ReportedHealth.line(json["store_refusal"])
         let silent = json["silent_ms"]?.object?.members ?? []
@@ -65,6 +72,9 @@ package struct MemberDetails: Sendable {
                     ]
                 }),
             "parameters": ServerParameter.json(of: sample == nil ? [] : status.parameters),
+            "failed_trials": .array(status.failedTrials.map(\.json)),
+            "admission": status.admission.map(JSONValue.string) ?? .null,
+            "reloads": .integer(Int64(status.reloads)),
             "archive": [
                 "known": .bool(archive.isKnown), "waiting": .integer(Int64(archive.waiting)),
                 "missing": .integer(Int64(status.archive.missing)), "backup_running": .bool(archive.isBackupRunning),

@@ -153,7 +153,7 @@ struct ClusterAccess: Sendable {
 
     /// The report with each member's own status.
     func fullReport(within: Duration = .seconds(2)) async throws -> ClusterReport {
-        try await api.withStatuses(report(), within: within)
+        try await api.withStatuses(report(), within: within, path: "/patroni?details=true")
     }
 
     /// What one member says about itself; nil if it does not respond.

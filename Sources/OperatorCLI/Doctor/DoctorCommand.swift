@@ -14,6 +14,9 @@ package struct DoctorCommand: AsyncParsableCommand {
             but it does run a guard process for a moment and opens a session in the store, which it closes at once. \
             It also asks the members whether they are stalled, and reports what would happen to a stalled primary.
 
+            It tries what only a failover, a rewind, a new copy or a restore would use: it logs in to the other members, \
+            starts PostgreSQL's programs, and reads the archive. It looks for your scripts, but does not run them.
+
             Each result is ok, a warning (it works, but not as well as it could) or an error, and says how to fix it.
 
             Exit status: 0 no errors, 1 errors.
@@ -42,7 +45,9 @@ package struct DoctorCommand: AsyncParsableCommand {
         let environment = CommandEnvironment.current
         let path = try options.place(file)
         let name = path ?? AgentFileOptions.variables
-        let found = DoctorRules.judge(try await environment.examine(path, .seconds(timeout)))
+        var facts = try await environment.examine(path, .seconds(timeout))
+        facts.trials = await environment.makeTrials(facts)
+        let found = DoctorRules.judge(facts)
         let shown = found.filter { !isQuiet || $0.grade != .fine }
         switch format {
         case .table, .pretty:

@@ -14,6 +14,7 @@ struct DoctorFacts: Sendable {
     var settings: Settings?
     var host: HostFacts?
     var store: StoreFacts?
+    var trials: TrialFacts?
 }
 
 /// The facts about the host.
@@ -76,6 +77,10 @@ struct HostFacts: Hashable, Sendable {
     var isAgentRunning = false
     /// Whether a postmaster uses the data directory.
     var isServerRunning = false
+    /// Whether that server has accepted this command's login.
+    var admitsLogin = false
+    /// What could not be checked, each with the reason.
+    var omissions: [String] = []
     /// The roles and databases whose commits do not wait for synchronous standbys, each with its setting.
     var weakerCommits: [String] = []
     /// Certificates that expire soon or have expired.
@@ -137,7 +142,7 @@ struct ZoneFacts: Hashable, Sendable {
 }
 
 /// The facts about the store, as this host sees it.
-struct StoreFacts: Hashable, Sendable {
+struct StoreFacts: Sendable {
     struct Lease: Hashable, Sendable {
         var asked: Duration
         var granted: Duration
@@ -166,6 +171,10 @@ struct StoreFacts: Hashable, Sendable {
     var took: Duration = .zero
     var keys = 0
     var leader: String?
+    var view: ClusterView?
+    var dynamic: DynamicSettings?
+    /// The members whose REST API has responded.
+    var responding: Set<String> = []
     var findings: [StoreFinding] = []
     /// What the keys and the members report.
     var cluster: [DoctorFinding] = []

@@ -8,7 +8,7 @@ extension DoctorRules {
         .missing: .store, .stalled: .stalls, .healthCheck: .stalls, .archive: .archive, .outdated: .programs,
         .rollingRestart: .programs, .partner: .partner, .diskFull: .files, .storage: .files,
         .configuration: .configuration, .unreachable: .replicas, .notRunning: .replicas, .notStreaming: .replicas,
-        .notFollowing: .replicas, .mismatch: .replicas,
+        .notFollowing: .replicas, .mismatch: .replicas, .trial: .failover,
         .pastSilences: .lease,
     ]
 

@@ -19,7 +19,7 @@ enum DoctorRules {
                     fullDisk(host, facts.store) + slots(host) + copyRoom(host) + archive(host) + blanks(settings)
                     + replicas(settings, host)
                 found += [api(settings)] + ports(settings, host) + clock(host)
-                found += host.storeDisks.map(\.finding)
+                found += host.storeDisks.map(\.finding) + host.omissions.map(omission)
             }
             if let store = facts.store {
                 found += self.store(store) + lease(store) + shortestLease(store) + takeover(store, facts.host)
@@ -28,6 +28,9 @@ enum DoctorRules {
                 if store.error == nil, let host = facts.host, let recovery = host.crashRecovery {
                     found.append(recovery.finding(store, hasWeakerCommits: !host.weakerCommits.isEmpty))
                 }
+            }
+            if let tried = facts.trials {
+                found += trials(tried, of: settings.name, isLeader: facts.store?.leader == settings.name, known: found)
             }
         }
         let order = DoctorFinding.Area.allCases

@@ -17,20 +17,28 @@ enum HostLook {
         let trial = await tryGuard(settings.guardProcess.executable)
         var facts = await blocking { look(settings, path, trial) }
         facts.storeDisks = await blocking(within: .seconds(5)) { StoreDisk.find(settings) } ?? []
-        if facts.isServerRunning {
-            // The server may refuse this account. The facts below then stay unknown.
-            let server = operations(settings)
-            do throws(PostgresError) {
-                try await server.logIn(within: .seconds(3))
+        guard facts.isServerRunning else { return facts }
+        let server = operations(settings)
+        /// Runs one check. If it fails, that is reported, and the others go on.
+        func check(_ what: String, _ body: (inout HostFacts) async throws -> Void) async {
+            do {
+                try await body(&facts)
             } catch {
-                // Each further query to a stalled server would wait for the same timeout.
-                if error.kind == .timedOut { return facts }
+                facts.omissions.append("\(what): \(error)")
             }
-            facts.weakerCommits = (try? await server.weakerCommits(within: .seconds(3))) ?? []
-            facts.refusedSettings = (try? await server.refusedSettings(within: .seconds(3))) ?? []
-            facts.keptWAL = (try? await server.walKeptBySlots(within: .seconds(3))) ?? []
-            try? await askServer(settings, &facts)
         }
+        // Each further query would wait for the same timeout, or be another failed login.
+        await check("the local server") { facts in
+            try await server.logIn(within: .seconds(3))
+            facts.admitsLogin = true
+        }
+        guard facts.admitsLogin else { return facts }
+        await check("synchronous_commit") { $0.weakerCommits = try await server.weakerCommits(within: .seconds(3)) }
+        await check("the configuration files") {
+            $0.refusedSettings = try await server.refusedSettings(within: .seconds(3))
+        }
+        await check("the replication slots") { $0.keptWAL = try await server.walKeptBySlots(within: .seconds(3)) }
+        await check("the replication role") { try await askServer(settings, &$0) }
         return facts
     }
 
@@ -80,6 +88,7 @@ enum HostLook {
         layout.database = local.database
         layout.superuser = login(local.authentication.superuser, default: "postgres", local)
         layout.replication = login(local.authentication.replication, default: "replicator", local)
+        layout.rewind = local.authentication.rewind.map { login($0, default: "rewind_user", local) }
         return layout
     }
 

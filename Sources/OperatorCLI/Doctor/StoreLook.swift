@@ -48,8 +48,12 @@ enum StoreLook {
             preferred: dynamic.settings.preferredZone, isStrict: dynamic.settings.synchronousZoneStrict)
         (facts.zones.storeAddresses, facts.zones.addresses) = await SiteLook.addresses(view, settings)
         let answers = await report(view, settings)
+        facts.view = view
+        facts.dynamic = dynamic.settings
+        facts.responding = Set(((try? answers.get())?.members ?? []).filter { $0.status != nil }.map(\.name))
         facts.partner = await SiteLook.partner(view, settings)
         facts.cluster = DoctorRules.cluster((try? answers.get()) ?? ClusterReport(view))
+        if case .failure(let error) = answers { facts.cluster.append(DoctorRules.omission("the members: \(error)")) }
         facts.stalls = StallLook.facts(view, dynamic.settings, answers)
         facts.risks = (try? answers.get())?.failoverRisks(configuration: view.configuration ?? JSONObject()) ?? []
         facts.wantsMajority = dynamic.settings.failsafeMajority

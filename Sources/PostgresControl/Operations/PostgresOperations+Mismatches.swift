@@ -1,57 +1,109 @@
 import ClusterModel
 import SystemServices
 
+/// What a host provides differently than the catalogs record.
+package struct HostMismatches: Hashable, Sendable {
+    /// Each is a clause.
+    package var texts: [String] = []
+    /// The databases to which the agent is not admitted.
+    package var closed: Set<String> = []
+}
+
 /// What the databases need from a host. Replication copies the catalogs, but neither the C library nor the extensions' files.
 extension PostgresOperations {
-    /// What this host provides differently than the catalogs record, each as a clause. A database that the agent may not
-    /// connect to is left out.
-    package func mismatches(within time: Duration) async throws(PostgresError) -> [String] {
+    /// Examines each database. An error in one is a mismatch, unless it is temporary or the agent is not admitted there.
+    ///
+    /// - Parameter closed: the databases that have refused the login. They are left out, because a site may count such failures.
+    package func mismatches(
+        except closed: Set<String> = [], within time: Duration
+    ) async throws(PostgresError) -> HostMismatches {
         let until = SystemClock.now() + time
         // A session in a template would delay CREATE DATABASE. The limit -2 marks what an interrupted DROP DATABASE has left.
         let list = """
-            SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 ORDER BY datname
+            SELECT datname, \(LibraryPath.columns) FROM pg_database
+            WHERE datallowconn AND NOT datistemplate AND datconnlimit <> -2 ORDER BY datname
             """
-        let names = try await onConnection(until: until) { connection throws(PostgresError) in
-            try await run(connection, list, until).rows.compactMap { $0.first ?? nil }
+        let rows = try await onConnection(until: until) { connection throws(PostgresError) in
+            try await run(connection, list, until).rows
         }
+        var result = HostMismatches(closed: closed)
         var databases: [String: [String]] = [:]
-        for name in names {
-            for mismatch in try await mismatches(in: name, until: until) {
-                databases[mismatch, default: []].append(name)
-            }
-        }
-        return databases.sorted { $0.key < $1.key }.prefix(DatabaseFacts.mostMismatches).map { mismatch, names in
-            let others = names.count > 3 ? " and \(names.count - 3) more" : ""
-            return "\(mismatch) (database \(names.prefix(3).joined(separator: ", "))\(others))".printable
-        }
-    }
-
-    private func mismatches(in database: String, until: Instant) async throws(PostgresError) -> [String] {
-        do throws(PostgresError) {
-            return try await onConnection(until: until, database: database) { connection throws(PostgresError) in
-                let version = await connection.serverVersion
-                var found = try await run(connection, Self.missingExtensions, until).rows
-                do throws(PostgresError) {
-                    found += try await run(connection, Self.otherCollations(version: version), until).rows
-                } catch  where error.kind == .statementFailed {
-                    found.append(["a collation cannot be used"])
+        for row in rows where row.count == 3 {
+            guard let name = row[0], !closed.contains(name) else { continue }
+            var found: [String] = []
+            do throws(PostgresError) {
+                let libraries = LibraryPath(own: row[1] ?? "", path: row[2] ?? "")
+                found = try await mismatches(in: name, libraries, until: until)
+            } catch {
+                guard error.kind == .notAuthorized, !error.isTemporary else { throw error }
+                if error.isRefusedLogin {
+                    result.closed.insert(name)
+                } else if ["LC_COLLATE", "LC_CTYPE"].contains(where: { error.message.contains($0) }) {
+                    // The names of the locale's categories are the same in every language.
+                    found = ["the locale is not installed"]
+                } else {
+                    found = ["no session can begin: \(error.reason)"]
                 }
-                return found.compactMap { $0.first ?? nil }
             }
-        } catch {
-            // The names of the locale's categories are the same in every language.
-            if ["LC_COLLATE", "LC_CTYPE"].contains(where: { error.message.contains($0) }) {
-                return ["the locale is not installed"]
+            for mismatch in found { databases[mismatch, default: []].append(name) }
+        }
+        result.texts = databases.sorted { $0.key < $1.key }.prefix(DatabaseFacts.mostMismatches).map { text, names in
+            let others = names.count > 3 ? " and \(names.count - 3) more" : ""
+            return "\(text.prefix(200)) (database \(names.prefix(3).joined(separator: ", "))\(others))".printable
+        }
+        return result
+    }
+
+    private func mismatches(
+        in database: String, _ libraries: LibraryPath, until: Instant
+    ) async throws(PostgresError) -> [String] {
+        try await onConnection(until: until, database: database) { connection throws(PostgresError) in
+            var failures: [String] = []
+            /// The values that a statement returns. If it fails, that is recorded, and the next one is tried.
+            func values(_ statement: String, or failure: String) async throws(PostgresError) -> [String] {
+                do throws(PostgresError) {
+                    return try await run(connection, statement, until).rows.joined().compactMap(\.self)
+                } catch  where error.kind == .statementFailed && !error.isTemporary {
+                    failures.append("\(failure): \(error.reason)")
+                    return []
+                }
             }
-            if error.kind == .notAuthorized { return [] }
-            throw error
+            var found = try await values(Self.otherExtensions, or: "the extensions cannot be listed")
+            // What a missing extension lacks need not be listed as well.
+            if found.isEmpty {
+                let names = try await values(Self.libraries, or: "the functions cannot be listed")
+                found = await blocking { names.filter(libraries.lacks) }.map { "the library \($0) is not installed" }
+            }
+            // Only a comparison opens the locale.
+            for name in try await values(Self.collations, or: "the collations cannot be listed") {
+                _ = try await values("SELECT 'a' < 'b' COLLATE \(name)", or: "the locale of \(name) cannot be used")
+            }
+            let versions = Self.otherCollations(version: await connection.serverVersion)
+            found += try await values(versions, or: "a locale cannot be used")
+            return found + failures
         }
     }
 
-    private static let missingExtensions = """
-        SELECT format('the extension %I is not installed', extname) FROM pg_extension
-        WHERE extname NOT IN (SELECT name FROM pg_available_extensions)
+    /// A newer package need not be able to install an older version, but it can update from there.
+    private static let otherExtensions = """
+        SELECT CASE WHEN a.name IS NULL THEN format('the extension %I is not installed', extname)
+          ELSE format('the package of the extension %I has version %s, and lacks %s', extname, default_version, extversion) END
+        FROM pg_extension LEFT JOIN pg_available_extensions a ON a.name = extname
+        WHERE CASE WHEN a.name IS NULL THEN true WHEN extversion = default_version THEN false
+          WHEN EXISTS (SELECT FROM pg_available_extension_versions v WHERE v.name = extname AND v.version = extversion) THEN false
+          ELSE NOT EXISTS (SELECT FROM pg_extension_update_paths(extname) WHERE source = extversion) END
         """
+
+    /// The libraries of the functions that did not come with initdb.
+    private static let libraries = """
+        SELECT DISTINCT probin FROM pg_proc WHERE oid >= 16384 AND prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')
+        LIMIT 1000
+        """
+
+    private static let isInUse =
+        "oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass AND deptype <> 'p')"
+
+    private static let collations = "SELECT oid::regcollation::text FROM pg_collation WHERE \(isInUse) LIMIT 1000"
 
     /// The collations that are in use, and whose library has another version than when they were recorded.
     private static func otherCollations(version: Int) -> String {

@@ -1,0 +1,99 @@
+import AgentConfiguration
+import ClusterModel
+import FailoverTrials
+import HighAvailability
+import LeaseGuard
+import Logging
+import PeerClient
+import PluginInterfaces
+import PostgresControl
+import SystemServices
+
+/// What the agent's trials have found, and when the next round is due.
+struct TrialRounds {
+    private(set) var memory = TrialMemory(confirmsDoubts: true)
+    private(set) var failures: [FailedTrial] = []
+    /// Changes with all by which the server admits the other members.
+    private(set) var admission: String?
+    /// How often an operator has reloaded the agent.
+    private(set) var reloads = 0
+    private var isRunning = false
+    private var nextAt = Instant.distantPast
+    /// The members and their roles, and the server's configuration, at the last sample.
+    private var cluster: [String] = []
+    private var configurationTime: String?
+
+    /// After a reload, all trials are repeated, also the refused logins.
+    mutating func noteReload() {
+        reloads += 1
+        memory = TrialMemory(confirmsDoubts: true)
+        nextAt = .distantPast
+    }
+
+    /// Whether a round begins now. After a change of the members, it waits until the cluster has settled.
+    mutating func begin(_ view: ClusterView, configurationTime: String?, at now: Instant) -> Bool {
+        let cluster = [view.leader?.name ?? ""] + view.members.flatMap { [$0.name, $0.stateText, $0.connURL ?? ""] }
+        if cluster != self.cluster {
+            nextAt = now + TrialMemory.settling
+        } else if configurationTime != self.configurationTime {
+            nextAt = min(nextAt, now + TrialMemory.settling)
+        }
+        self.cluster = cluster
+        self.configurationTime = configurationTime
+        guard !isRunning, now >= nextAt, view.leader != nil else { return false }
+        isRunning = true
+        nextAt = now + TrialMemory.interval
+        return true
+    }
+
+    /// - Parameters:
+    ///   - trials: nil if the round could not be made.
+    ///   - reloads: as of the round's beginning.
+    mutating func end(with trials: Trials?, after reloads: Int, at now: Instant) {
+        isRunning = false
+        guard let trials, reloads == self.reloads else { return }
+        memory = trials.memory
+        failures = memory.failures
+        admission = trials.admission.map { String($0, radix: 36) }
+        if memory.hasDoubts { nextAt = min(nextAt, now + TrialMemory.settling) }
+    }
+}
+
+extension Agent {
+    /// Tries in the background what only a failover, a rewind, a new copy or a restore would use, as far as that is due.
+    func makeTrials(configurationTime: String?) {
+        guard let view = status.view, status.storeSilentSince == nil, status.job == nil, status.handover == nil,
+            trials.begin(view, configurationTime: configurationTime, at: SystemClock.now())
+        else { return }
+        var subject = TrialSubject(
+            inForce.effective, layout: inForce.layout, plugins: setup.registry, view: view,
+            peers: view.members.filter { $0.name != local.name }
+        ) { [peers] method, url, path in
+            await peers.call(
+                method: method, base: url, path: path, body: method == "GET" ? nil : [:], within: .seconds(5)
+            )
+            .mapError { PluginFailure($0.description) }
+        }
+        subject.guardProgram = link.executable
+        let (memory, reloads) = (trials.memory, trials.reloads)
+        Task { [subject] in
+            var subject = subject
+            var made: Trials?
+            do throws(PostgresError) {
+                subject.server = try await PostgresOperations(layout: subject.layout, logger: logger).survey(
+                    within: .seconds(10))
+                made = await Trials.run(subject, memory)
+            } catch {
+                // The health checks report a server that cannot be used.
+                logger.debug("cannot make the trials: \(error)")
+            }
+            let before = trials.failures
+            trials.end(with: made, after: reloads, at: SystemClock.now())
+            for failure in trials.failures where !before.contains(failure) {
+                logger.warning("\(failure.text); \(failure.remedy)")
+            }
+            if trials.failures.isEmpty, !before.isEmpty { logger.info("all trials pass again") }
+            yield(.wake)
+        }
+    }
+}

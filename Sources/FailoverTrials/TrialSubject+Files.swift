@@ -1,0 +1,146 @@
+import AgentConfiguration
+import ClusterModel
+import Glibc
+import HighAvailability
+import NIOSSL
+import PeerClient
+import PostgresControl
+
+/// The files that only a start, a promotion, a rewind or a copy opens. All of this blocks.
+extension TrialSubject {
+    // MARK: Libraries
+
+    var missingLibraries: [FailedTrial] {
+        guard let server else { return [] }
+        let preloaded = (server["shared_preload_libraries"] ?? "").split(separator: ",").map { name in
+            (name.filter { $0 != "\"" }.split(separator: " ").joined(separator: " "), "the next start of PostgreSQL")
+        }
+        var ofPrimary = (server.slotPlugins + configuration.dynamic.slots.compactMap(\.plugin)).map {
+            ($0, "logical replication slots on this member")
+        }
+        if server["archive_mode"] != "off", let name = primaryValue("archive_library") {
+            ofPrimary.append((name, "archiving on this member"))
+        }
+        return (preloaded + (mayLead ? ofPrimary : [])).filter { !$0.0.isEmpty && server.libraries.lacks($0.0) }.map {
+            FailedTrial(
+                "the library \($0) is not installed, so \($1) would fail",
+                remedy: "install on this host what the other members have")
+        }
+    }
+
+    // MARK: Certificates
+
+    /// The agent checks the certificates of the REST API and of the store itself.
+    func failedCertificates(at now: WallTime) -> [FailedTrial] {
+        var files: [(path: String, isAuthority: Bool)] = []
+        var logins = [layout.superuser, layout.replication]
+        if postgresql.usesPgRewind { logins.append(layout.rewindLogin) }
+        for option in logins.flatMap(\.options) where ["sslcert", "sslrootcert"].contains(option.name) {
+            files.append((option.value, option.name == "sslrootcert"))
+        }
+        var found: [FailedTrial] = []
+        if let server, server["ssl"] == "on", let certificate = server["ssl_cert_file"].map(serverPath) {
+            files.append((certificate, false))
+            files += server["ssl_ca_file"].map { [(serverPath($0), true)] } ?? []
+            found +=
+                obstacle(toTLSOf: server).map { obstacle in
+                    let text = "the next start of PostgreSQL would fail, and a change of leader needs one: \(obstacle)"
+                    return [
+                        FailedTrial(text, remedy: "correct the file; it must belong to the user that runs PostgreSQL")
+                    ]
+                } ?? []
+        }
+        let reported = Set(configuration.local.certificateFiles.map(\.path))
+        return found
+            + files.filter { $0.path.hasPrefix("/") && !reported.contains($0.path) }.compactMap { path, isAuthority in
+                CertificateEnd(of: path, isAuthority: isAuthority)?.complaint(path, at: now).map {
+                    FailedTrial(
+                        $0, remedy: "renew the file, which PostgreSQL's connections use, and run `matriarch reload`")
+                }
+            }
+    }
+
+    /// A running server keeps its old files if it cannot load the new ones.
+    private func obstacle(toTLSOf server: ServerSurvey) -> String? {
+        for name in ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file"] {
+            guard let path = server[name].map(serverPath), access(path, R_OK) != 0 else { continue }
+            return "\(name) \(path) cannot be read (\(String(cString: strerror(errno))))"
+        }
+        guard let certificate = server["ssl_cert_file"].map(serverPath),
+            let key = server["ssl_key_file"].map(serverPath),
+            let facts = Files.facts(key)
+        else { return nil }
+        if facts.mode & (facts.owner == 0 ? 0o037 : 0o077) != 0 {
+            return "ssl_key_file \(key) has group or world access"
+        }
+        guard let text = try? Files.readText(certificate), text.contains(" CERTIFICATE-----") else {
+            return "ssl_cert_file \(certificate) contains no certificate"
+        }
+        // An encrypted key would need the site's command, and this library does not know all kinds of keys that OpenSSL does.
+        guard let pem = try? Files.readText(key), !pem.contains("ENCRYPTED") else { return nil }
+        guard pem.contains("PRIVATE KEY-----") else { return "ssl_key_file \(key) contains no key" }
+        guard let chain = try? NIOSSLCertificate.fromPEMFile(certificate), !chain.isEmpty,
+            let secret = try? NIOSSLPrivateKey(file: key, format: .pem)
+        else { return nil }
+        do {
+            _ = try NIOSSLContext(
+                configuration: .makeServerConfiguration(
+                    certificateChain: [.certificate(chain[0])], privateKey: .privateKey(secret)))
+        } catch NIOSSLError.failedToLoadPrivateKey {
+            return "ssl_key_file \(key) does not belong to the certificate \(certificate)"
+        } catch {
+            return nil
+        }
+        return nil
+    }
+
+    // MARK: Directories
+
+    var failedDirectories: [FailedTrial] { failedTargets + closedFiles }
+
+    /// The directories outside of the data directory to which pg_basebackup is told to write.
+    private var failedTargets: [FailedTrial] {
+        guard replicaMethods.contains("basebackup") else { return [] }
+        return postgresql.basebackup.compactMap { option in
+            let name = option.name.replacing("_", with: "-")
+            guard ["waldir", "tablespace-mapping"].contains(name), let value = option.value, !value.contains("\\"),
+                let path = value.split(separator: "=").last.map(String.init), path.hasPrefix("/"),
+                let obstacle = Self.obstacle(toWritingIn: path)
+            else { return nil }
+            return FailedTrial(
+                "a new copy would fail, because the \(name) \(path) of postgresql.basebackup is not writable: \(obstacle)",
+                remedy: "create that directory, owned by the user that runs the agent")
+        }
+    }
+
+    /// Why no file can be created in a directory, or in the nearest one above it that exists; nil if one can.
+    static func obstacle(toWritingIn directory: String) -> String? {
+        if access(directory, W_OK | X_OK) == 0 { return nil }
+        if errno == ENOENT, directory.count > 1 { return obstacle(toWritingIn: Files.parent(directory)) }
+        return "\(directory): \(String(cString: strerror(errno)))"
+    }
+
+    /// The files that an administrator has left in the data directory, and that PostgreSQL's user cannot use.
+    private var closedFiles: [FailedTrial] {
+        let root = layout.dataDirectory
+        let names = ((try? Files.list(root)) ?? []).filter { !["base", "global", "pg_wal"].contains($0) }
+        // PostgreSQL itself fills the other directories whose names begin like this.
+        let below = names.filter { !$0.hasPrefix("pg_") || $0 == "pg_log" }.flatMap { name in
+            let isDirectory = Files.facts("\(root)/\(name)", followingLinks: false)?.isDirectory == true
+            return isDirectory ? ((try? Files.list("\(root)/\(name)")) ?? []).map { "\(name)/\($0)" } : []
+        }
+        let found = (names + below).prefix(10_000).lazy.compactMap { name -> FailedTrial? in
+            let path = "\(root)/\(name)"
+            guard let facts = Files.facts(path, followingLinks: false), !facts.isLink else { return nil }
+            let remedy = "move it out of the data directory, or let the user that runs PostgreSQL read and write it"
+            if access(path, facts.isDirectory ? R_OK | X_OK : R_OK) != 0, errno == EACCES {
+                let text = "\(path) is not readable, so base backups and rewinds from this member would fail"
+                return FailedTrial(text, remedy: remedy)
+            }
+            guard postgresql.usesPgRewind, access(path, W_OK) != 0, errno == EACCES else { return nil }
+            let text = "\(path) is not writable, so pg_rewind would fail if the new leader has it too"
+            return FailedTrial(text, remedy: remedy)
+        }
+        return Array(found.prefix(3))
+    }
+}

@@ -1,0 +1,95 @@
+import AgentConfiguration
+import ClusterModel
+import ClusterReports
+import ConfigurationTree
+import FailoverTrials
+import HighAvailability
+import PluginInterfaces
+import PostgresControl
+
+/// The results of the trials that `doctor` makes for this member.
+struct TrialFacts: Hashable, Sendable {
+    var failures: [FailedTrial] = []
+    /// What this host provides differently than the databases expect.
+    var mismatches: [String] = []
+    /// What could not be checked, each with the reason.
+    var omissions: [String] = []
+    /// How many other members were asked.
+    var peers = 0
+}
+
+/// Makes the agent's trials now, whatever the agent has found before.
+enum TrialLook {
+    /// Nil if the configuration is not usable.
+    static func facts(_ facts: DoctorFacts, plugins: PluginRegistry) async -> TrialFacts? {
+        guard let settings = facts.settings, let host = facts.host, !facts.complaints.containsError else { return nil }
+        let (effective, _) = ConfigurationLoader.effective(
+            local: settings, dynamic: facts.store?.dynamic ?? DynamicSettings(), allPeersOurs: true,
+            majorVersion: host.serverVersion)
+        var layout = HostLook.layout(settings)
+        layout.database = effective.postgresql.database
+        if let passfile = settings.postgresql.pgpass { layout.passfile = passfile }
+        // A client that cannot be created has been reported with the members.
+        let api = try? RESTClusterAPI(ControlConfiguration(node: settings.tree))
+        let view = facts.store?.view
+        let peers = (view?.members ?? []).filter {
+            $0.name != settings.name && facts.store?.responding.contains($0.name) == true
+        }
+        var subject = TrialSubject(effective, layout: layout, plugins: plugins, view: view, peers: peers) {
+            method, url, path in
+            switch await api?.call(
+                method, base: url, path: path, body: method == "GET" ? nil : [:], within: .seconds(5))
+            {
+            case .answer(let answer)?: .success((answer.status, answer.body))
+            case .unreachable(let reason)?: .failure(PluginFailure(reason))
+            case nil: .failure(PluginFailure("the section ctl is not usable"))
+            }
+        }
+        subject.isCommand = true
+        var result = TrialFacts(peers: peers.count)
+        if host.admitsLogin {
+            let server = HostLook.operations(settings)
+            do throws(PostgresError) {
+                subject.server = try await server.survey(within: .seconds(10))
+            } catch {
+                result.omissions.append("the server's commands, libraries and certificates: \(error)")
+            }
+            do throws(PostgresError) {
+                result.mismatches = try await server.mismatches(within: .seconds(60)).texts
+            } catch {
+                result.omissions.append("the databases' collations and extensions: \(error)")
+            }
+        }
+        result.failures = await Trials.run(subject, TrialMemory(confirmsDoubts: false)).memory.failures
+        await api?.close()
+        return result
+    }
+}
+
+extension DoctorRules {
+    /// - Parameter known: the other results. The agent may have found the same.
+    static func trials(_ facts: TrialFacts, of name: String, isLeader: Bool, known: [DoctorFinding]) -> [DoctorFinding]
+    {
+        func isNew(_ text: String) -> Bool { !known.contains { $0.text.contains(text) } }
+        var found = facts.omissions.map(omission)
+        found += facts.failures.map { DoctorFinding(.failover, .warning, "\(name): \($0.text)", remedy: $0.remedy) }
+        found += facts.mismatches.filter(isNew).map {
+            DoctorFinding(
+                .replicas, .warning, "On \(name), \($0)", remedy: ClusterReport.remedy(for: $0, isLeader: isLeader))
+        }
+        guard facts.failures.isEmpty, facts.omissions.isEmpty else { return found.filter { isNew($0.text) } }
+        let logins =
+            facts.peers == 0
+            ? "no other member responds, so no login was tried"
+            : "its connections to \(counted(facts.peers, "other member")) work"
+        return found + [
+            DoctorFinding(
+                .failover, .fine, "the trials of \(name)'s programs, scripts and files have passed; \(logins)")
+        ]
+    }
+
+    static func omission(_ text: String) -> DoctorFinding {
+        DoctorFinding(
+            .configuration, .warning, "cannot check \(text)", remedy: "remove the cause, and run this command again")
+    }
+}

@@ -1,0 +1,74 @@
+package import ClusterModel
+import SystemServices
+
+/// What the running server says about the things that it would need after a change of its role.
+package struct ServerSurvey: Hashable, Sendable {
+    /// The values of ``names``, as far as this version has them.
+    package var settings: [String: String] = [:]
+    package var libraries: LibraryPath
+    /// The output plugins of the logical replication slots.
+    package var slotPlugins: [String] = []
+    package var isInRecovery = false
+    package var freeSenders = 1
+    package var freeSlots = 1
+    /// Changes with the agent's roles, their memberships and their privileges.
+    package var roles = ""
+    /// When the server last read its configuration files.
+    package var loadedAt = WallTime(seconds: 0)
+
+    package init(libraries: LibraryPath) {
+        self.libraries = libraries
+    }
+
+    /// Nil if the setting is empty.
+    package subscript(name: String) -> String? {
+        settings[name].flatMap { ["", "(disabled)"].contains($0) ? nil : $0 }
+    }
+
+    static let names = [
+        "archive_cleanup_command", "archive_command", "archive_library", "archive_mode", "data_checksums",
+        "full_page_writes", "hba_file", "ident_file", "recovery_end_command", "restore_command",
+        "shared_preload_libraries", "ssl", "ssl_ca_file", "ssl_cert_file", "ssl_crl_file", "ssl_key_file",
+        "ssl_passphrase_command", "wal_log_hints",
+    ]
+}
+
+extension PostgresOperations {
+    package func survey(within time: Duration) async throws(PostgresError) -> ServerSurvey {
+        let until = SystemClock.now() + time
+        return try await onConnection(until: until) { connection throws(PostgresError) in
+            let row = try await connection.query(
+                Self.surveyStatement, [layout.replication.user, layout.rewindLogin.user],
+                within: until - SystemClock.now())
+            let names = ServerSurvey.names.map(Quoting.literal).joined(separator: ", ")
+            let settings = try await run(
+                connection, "SELECT name, setting FROM pg_settings WHERE name IN (\(names))", until)
+            let plugins = try await run(
+                connection, "SELECT DISTINCT plugin FROM pg_replication_slots ORDER BY 1", until)
+            var survey = ServerSurvey(libraries: LibraryPath(own: row["libdir"] ?? "", path: row["path"] ?? ""))
+            for row in settings.rows where row.count == 2 { survey.settings[row[0] ?? ""] = row[1] }
+            survey.slotPlugins = plugins.rows.joined().compactMap(\.self)
+            survey.isInRecovery = row["recovery"] == "t"
+            survey.freeSenders = row["senders"].flatMap { Int($0) } ?? 1
+            survey.freeSlots = row["slots"].flatMap { Int($0) } ?? 1
+            survey.roles = row["roles"] ?? ""
+            survey.loadedAt = WallTime(seconds: row["loaded"].flatMap { Int64($0) } ?? 0)
+            return survey
+        }
+    }
+
+    /// A row's `xmin` changes with the row, and reveals nothing about a password.
+    private static let surveyStatement = """
+        WITH ours AS (SELECT oid, xmin::text AS version FROM pg_authid WHERE rolname IN ($1, $2))
+        SELECT libraries.*, pg_is_in_recovery() AS recovery,
+          current_setting('max_wal_senders')::int - (SELECT count(*) FROM pg_stat_replication) AS senders,
+          current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots) AS slots,
+          concat_ws(' ', (SELECT array_agg(version ORDER BY oid) FROM ours),
+            (SELECT array_agg(roleid ORDER BY roleid) FROM pg_auth_members WHERE member IN (SELECT oid FROM ours)),
+            (SELECT datacl FROM pg_database WHERE datname = current_database()),
+            (SELECT array_agg(proacl::text ORDER BY oid) FROM pg_proc
+              WHERE proname IN ('pg_ls_dir', 'pg_stat_file', 'pg_read_binary_file'))) AS roles,
+          floor(extract(epoch FROM pg_conf_load_time()))::bigint AS loaded
+        FROM (SELECT \(LibraryPath.columns)) AS libraries (libdir, path)
+        """
+}

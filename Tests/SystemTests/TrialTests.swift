@@ -1,0 +1,149 @@
+import ClusterHarness
+import ClusterModel
+import Glibc
+import TestServers
+import Testing
+
+/// What only a failover uses is broken on a healthy cluster. `doctor` and `list` must report it, and their advice must work.
+@Suite(.serialized) struct TrialTests {
+    private typealias Finding = (text: String, remedy: String)
+
+    private static func listed(_ cluster: TestCluster) throws -> [Finding] {
+        let rows = try JSONValue.parse(try cluster.matriarch(["list", "--format", "json"]).output).array ?? []
+        return rows.flatMap { $0["Findings"]?.array ?? [] }.filter {
+            ["trial", "mismatch"].contains($0["code"]?.string)
+        }
+        .map { ($0["text"]?.string ?? "", $0["remedy"]?.string ?? "") }
+    }
+
+    /// Waits until `list` has a finding with each of these texts, and no other. Returns their remedies.
+    @discardableResult
+    private static func waitForList(_ texts: String..., in cluster: TestCluster) throws -> [String] {
+        var found: [Finding] = []
+        try waitUntil("list reports \(texts)", within: 240, every: 1) {
+            found = try listed(cluster)
+            let isComplete = texts.allSatisfy { text in found.contains { $0.text.contains(text) } }
+            try check(isComplete && found.allSatisfy { texts.contains(where: $0.text.contains) }, "\(found)")
+            return true
+        }
+        return texts.compactMap { text in found.first { $0.text.contains(text) }?.remedy }
+    }
+
+    private static func doctor(_ member: TestCluster.Member, _ cluster: TestCluster, shows texts: String...) throws {
+        let output = try cluster.matriarchWithoutURL(["doctor", member.configuration]).output
+        try check(texts.allSatisfy(output.contains), "doctor does not report \(texts): \(output)")
+    }
+
+    private static func reload(_ cluster: TestCluster) throws {
+        for member in cluster.members { try cluster.send(SIGHUP, to: member, .agent) }
+    }
+
+    private static func pair(_ cluster: TestCluster) throws -> (TestCluster.Member, TestCluster.Member) {
+        let leader = try cluster.leader()
+        return (leader, try #require(cluster.members.first { $0.name != leader.name }))
+    }
+
+    @Test("Logins are tried in both directions, and a refused one only once", .timeLimit(.minutes(30)))
+    func logins() async throws {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 2
+        try await TestCluster.with(plan) { cluster in
+            let (leader, standby) = try Self.pair(cluster)
+            try Self.doctor(standby, cluster, shows: "have passed; its connections to 1 other member work")
+
+            // Only the leader would notice this rule, after a switchover.
+            let hba = standby.dataDirectory + "/pg_hba.conf"
+            let rules = try #require(readText(hba))
+            try writePrivate("host replication all all reject\n" + rules, to: hba, account: cluster.environment.account)
+            _ = try cluster.query(standby, "select pg_reload_conf()")
+            _ = try cluster.query(leader, "revoke execute on function pg_read_binary_file(text) from rewinder")
+            try cluster.waitUntilReplayed(from: leader, by: standby)
+            let rejected = "\(leader.name): the replication login of replicator on \(standby.name) fails"
+            try Self.doctor(leader, cluster, shows: rejected, "rewinder lacks privileges")
+            try Self.reload(cluster)
+            let remedies = try Self.waitForList("rewinder lacks privileges", rejected, in: cluster)
+            let planned = try cluster.matriarch(["plan", "switchover", "--candidate", standby.name]).output
+            try check(planned.contains("pg_hba.conf rejects"), planned)
+
+            // The agents notice both repairs without a reload, and so they do a new password.
+            _ = try cluster.query(leader, String(remedies[0].split(separator: "`")[1]))
+            try writePrivate(rules, to: hba, account: cluster.environment.account)
+            _ = try cluster.query(standby, "select pg_reload_conf()")
+            try Self.waitForList(in: cluster)
+            let verifier = try cluster.query(leader, "select rolpassword from pg_authid where rolname = 'rewinder'")
+            _ = try cluster.query(leader, "alter role rewinder password 'another'")
+            let refused = "password authentication failed for user \"rewinder\""
+            try Self.waitForList("\(leader.name): the rewind login", "\(standby.name): the rewind login", in: cluster)
+
+            // A finding that comes later shows that the standby has made further rounds.
+            func failures() -> Int { readText(leader.stateDirectory + "/postgres.log")?.ranges(of: refused).count ?? 0 }
+            let stray = standby.dataDirectory + "/pg_hba.conf.old"
+            func setStray(mode: mode_t, reported: Bool) throws {
+                try writePrivate("", to: stray, account: cluster.environment.account)
+                chmod(stray, mode)
+                try waitUntil("the next round", within: 240, every: 1) {
+                    try Self.listed(cluster).contains { $0.text.contains("\(stray) is not writable") } == reported
+                }
+            }
+            try setStray(mode: 0o400, reported: true)
+            let before = failures()
+            unlink(stray)
+            try setStray(mode: 0o600, reported: false)
+            try check(before > 0 && failures() == before, "\(before) failed logins have become \(failures())")
+            try Self.doctor(standby, cluster, shows: refused)
+            try check(failures() > before, "doctor has not tried the login")
+
+            // No trial makes a member ineligible.
+            _ = try cluster.query(leader, "alter role rewinder password '\(verifier)'")
+            try cluster.handOver(to: standby)
+            try Self.waitForList(in: cluster)
+        }
+    }
+
+    @Test("A standby's scripts, programs, libraries and archive are tried", .timeLimit(.minutes(30)))
+    func host() async throws {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 2
+        plan.hasSecrets = true
+        plan.hasFailsafe = true
+        plan.topLines = ["wal_archive: {directory: @DIR@/..}"]
+        try await TestCluster.with(plan) { cluster in
+            let (leader, standby) = try Self.pair(cluster)
+            let account = cluster.environment.account
+            let script = standby.directory + "/script"
+            try writePrivate("#!/bin/sh\ntouch \(script).ran\n", to: script, account: account)
+            try cluster.waitUntilArchived(cluster.completeSegment(on: leader), by: leader)
+            // An error in one database must not hide what the next one lacks.
+            for statement in [
+                "create database a", "alter database a set session_preload_libraries = 'gone'",
+                "create function f(text) returns text as 'fuzzystrmatch', 'soundex' language c",
+                "update pg_proc set probin = '$libdir/absent' where proname = 'f'",
+            ] { _ = try cluster.query(leader, statement) }
+            try cluster.waitUntilReplayed(from: leader, by: standby)
+            let changes = [
+                ("\npostgresql:\n", "\npostgresql:\n  pre_promote: \(script) secret\n  rewind: [no-such-option]\n"),
+                ("{directory: \(standby.directory)/..}", "{directory: \(standby.directory)}"),
+                ("username: operator", "username: other"),
+            ]
+            try cluster.edit(standby, changes)
+            try Self.reload(cluster)
+            try Self.waitForList(
+                "pre_promote cannot be started: \(script): is not executable", "unrecognized option '--no-such-option'",
+                "it has no WAL of this cluster", "rejects this member's requests", "no session can begin",
+                "the library $libdir/absent is not installed", in: cluster)
+            try Self.doctor(
+                standby, cluster, shows: "pre_promote cannot be started", "no-such-option", "no WAL of this")
+
+            chmod(script, 0o700)
+            try cluster.edit(standby, changes.dropFirst().map { ($1, $0) } + [("  rewind: [no-such-option]\n", "")])
+            for statement in ["alter database a reset all", "drop function f"] {
+                _ = try cluster.query(leader, statement)
+            }
+            try cluster.waitUntilReplayed(from: leader, by: standby)
+            try Self.reload(cluster)
+            try Self.waitForList(in: cluster)
+            try Self.doctor(standby, cluster, shows: "have passed")
+            try check(access(script + ".ran", F_OK) != 0, "a trial has run the site's script")
+        }
+    }
+}
