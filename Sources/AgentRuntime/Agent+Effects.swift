@@ -121,7 +121,7 @@ extension Agent {
                 }
                 switch result {
                 case .success(let sample): yield(.sample(sample))
-                case .failure(let error) where error.kind == .notAuthorized:
+                case .failure(let error) where error.isRefusal:
                     yield(.sampleRefused(error.description))
                 case .failure(let error): yield(.sampleFailed(error.description))
                 }

@@ -3,7 +3,8 @@ package struct PostgresError: Error, Hashable, Sendable, CustomStringConvertible
     package enum Kind: String, Hashable, Sendable {
         /// There is no answer at this address.
         case unreachable
-        /// The server does not accept connections now: it is starting up, shutting down or in recovery.
+        /// The server does not accept connections now: it is starting up, shutting down or in recovery, or has no free
+        /// connection.
         case notAccepting
         /// Authentication failed: the role, its password or pg_hba.conf.
         case notAuthorized
@@ -29,12 +30,22 @@ package struct PostgresError: Error, Hashable, Sendable, CustomStringConvertible
     /// What was attempted, what happened, and how to fix it.
     package var message: String
     package var sqlState: String?
+    /// Whether it happened before the session began.
+    package var isOfLogin = false
+    /// Whether the server asks for a password, and got a wrong one or none.
+    package var isOfPassword = false
 
     package init(_ kind: Kind, _ message: String, sqlState: String? = nil) {
         self.kind = kind
         self.message = message
         self.sqlState = sqlState
     }
+
+    /// Whether the server has no free connection, at least for this role or database.
+    package var lacksConnection: Bool { sqlState == "53300" }
+
+    /// Whether a server that works turns this role away.
+    package var isRefusal: Bool { kind == .notAuthorized || lacksConnection }
 
     package var description: String { sqlState.map { "\(message) (SQLSTATE \($0))" } ?? message }
 }

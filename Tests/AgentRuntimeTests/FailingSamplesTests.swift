@@ -14,6 +14,9 @@ struct FailingSamplesTests {
         for kind in [PostgresError.Kind.unreachable, .timedOut, .notAccepting, .notAuthorized] {
             _ = samples.note(PostgresError(kind, "no session"))
         }
+        var refused = PostgresError(.notAuthorized, "password authentication failed", sqlState: "28P01")
+        refused.isOfLogin = true
+        for _ in 1...5 { _ = samples.note(refused) }
         #expect(samples.complaint == nil)
     }
 }

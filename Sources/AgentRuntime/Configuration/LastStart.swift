@@ -114,7 +114,7 @@ extension Agent {
         case .failure(let error):
             note(sampleError: error)
             if error.isLockout { return note(lockout: Lockout(reason: error.description, isBlind: true)) }
-            guard error.kind == .notAuthorized, !error.isFailedQuery else { return }
+            guard error.isRefusal, !error.isFailedQuery else { return }
             remarks.set([error.refusedLogin(of: inForce.layout.superuser.user)], of: .logins)
         }
     }

@@ -28,7 +28,7 @@ struct FailingSamples: Hashable, Sendable {
 extension PostgresError {
     /// Whether the agent has logged in, and then received an error or an unusable result.
     var isFailedQuery: Bool {
-        kind == .statementFailed || kind == .malformed || kind == .notAuthorized && sqlState != nil
+        kind == .statementFailed || kind == .malformed || kind == .notAuthorized && sqlState != nil && !isOfLogin
     }
 }
 

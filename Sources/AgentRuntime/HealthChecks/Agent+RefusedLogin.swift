@@ -44,7 +44,7 @@ extension PostgresError {
     func refusedLogin(of user: String) -> String {
         let quote = String(message.firstRange(of: "FATAL").map { message[$0.lowerBound...] } ?? message[...]).prefix(
             300)
-        guard message.contains("password") else { return "PostgreSQL refuses the agent's login: \(quote)" }
+        guard isOfPassword else { return "PostgreSQL refuses the agent's login: \(quote)" }
         return
             "postgresql.authentication.superuser: PostgreSQL refuses the login of \(user); correct the password in this "
             + "member's file and run `matriarch reload` (\(quote))"

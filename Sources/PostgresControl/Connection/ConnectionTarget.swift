@@ -14,7 +14,7 @@ package struct ConnectionTarget: Hashable, Sendable {
     package var isReplication: Bool
     /// Whether the session uses `SessionDefaults`. A session that runs a user's statements does not.
     var overridesSiteDefaults = false
-    /// Whether messages have their SQLSTATE. libpq offers no other way to it if a login fails.
+    /// Whether the message of a failed login keeps the SQLSTATE of each error in it.
     var showsSQLState = false
     /// Whether the session accepts replication commands too. `pg_hba.conf` treats it like any other in its database.
     var isDatabaseReplication = false

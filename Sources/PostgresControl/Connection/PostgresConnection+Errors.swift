@@ -18,19 +18,38 @@ extension PostgresConnection {
         return PostgresError(.connectionLost, "\(place): \(text)")
     }
 
+    /// The server's messages may be in any language, so only their SQLSTATE counts.
     func connectionFailure(_ handle: OpaquePointer) -> PostgresError {
-        let text = lastMessage(handle)
-        let kind: PostgresError.Kind
-        if PQconnectionNeedsPassword(handle) == 1 || PQconnectionUsedPassword(handle) == 1 && text.contains("FATAL") {
-            kind = text.contains("database system is") ? .notAccepting : .notAuthorized
-        } else if text.contains("database system is") || text.contains("recovery") {
-            kind = .notAccepting
-        } else if text.contains("FATAL") {
-            kind = .notAuthorized
-        } else {
-            kind = .unreachable
+        let (plain, states) = Self.separateStates(in: String(cString: PQerrorMessage(handle)))
+        let needsPassword = PQconnectionNeedsPassword(handle) == 1
+        // libpq may try again without encryption, which pg_hba.conf may then refuse for a reason of its own.
+        let state = states.first { $0 == "28P01" } ?? states.last
+        let kind: PostgresError.Kind =
+            switch state {
+            case _ where needsPassword: .notAuthorized
+            case "57P03", "53300": .notAccepting
+            case nil: .unreachable
+            default: .notAuthorized
+            }
+        let text = target.showsSQLState || plain.isEmpty ? lastMessage(handle) : plain
+        var error = PostgresError(kind, "\(place): \(text)", sqlState: state)
+        error.isOfLogin = true
+        error.isOfPassword = needsPassword || state == "28P01"
+        return error
+    }
+
+    /// Splits libpq's verbose message, with lines such as `FATAL:  28P01: text`, into the usual text and the SQLSTATEs.
+    static func separateStates(in message: String) -> (text: String, states: [String]) {
+        var states: [String] = []
+        // libpq's own words are English, because this program sets no locale.
+        let lines = message.split(separator: "\n").filter { !$0.hasPrefix("LOCATION:  ") }.map { line -> String in
+            guard let start = line.firstRange(of: ":  ")?.upperBound else { return String(line) }
+            let state = line[start...].prefix { ("0"..."9").contains($0) || $0.isASCII && $0.isUppercase }
+            guard state.count == 5, line[state.endIndex...].hasPrefix(": ") else { return String(line) }
+            states.append(String(state))
+            return String(line[..<start]) + line[state.endIndex...].dropFirst(2)
         }
-        return PostgresError(kind, "\(place): \(text)")
+        return (lines.joined(separator: " ").trimmed.replacingLineEnds, states)
     }
 
     func statementFailure(_ result: OpaquePointer) -> PostgresError {

@@ -80,7 +80,10 @@ package actor PostgresConnection {
                 if let earlier = failure {
                     // A server that is down answers on no route.
                     let isAnswer = error.kind != .unreachable && error.kind != .timedOut
-                    if isAnswer { failure = PostgresError(error.kind, "\(earlier); \(error)") }
+                    if isAnswer {
+                        failure = error
+                        failure?.message = "\(earlier); \(error.message)"
+                    }
                 } else {
                     failure = error
                 }
@@ -102,8 +105,8 @@ package actor PostgresConnection {
             }
         } catch {
             guard error.kind == .unreachable || error.kind == .notAuthorized else { throw error }
-            // libpq gives no SQLSTATE for a refused connection, and the text may be translated, so the first message
-            // of the protocol must distinguish the three cases.
+            if error.isOfPassword || error.sqlState?.hasPrefix("28") == true { throw error }
+            // Other errors, such as those of TLS, do not tell the server's state. The first message of the protocol does.
             var judged = error
             switch await ReadinessProbe.ask(target.endpoint, user: target.login.user, within: until - SystemClock.now())
             {
@@ -241,7 +244,8 @@ package actor PostgresConnection {
         guard PQstatus(started) != CONNECTION_BAD else { throw connectionFailure(started) }
         // Ignore notices, for example about a collation's version.
         PQsetNoticeProcessor(started, { _, _ in }, nil)
-        if target.showsSQLState { PQsetErrorVerbosity(started, PQERRORS_VERBOSE) }
+        // libpq offers no other way to the SQLSTATE of a failed login.
+        PQsetErrorVerbosity(started, PQERRORS_VERBOSE)
         var wanted = Int16(POLLOUT)
         while true {
             switch wait(PQsocket(started), for: wanted, until: until) {
@@ -253,6 +257,7 @@ package actor PostgresConnection {
             case PGRES_POLLING_READING: wanted = Int16(POLLIN)
             case PGRES_POLLING_WRITING: wanted = Int16(POLLOUT)
             case PGRES_POLLING_OK:
+                PQsetErrorVerbosity(started, PQERRORS_DEFAULT)
                 PQsetnonblocking(started, 1)
                 handle = started
                 return

@@ -24,10 +24,10 @@ extension PostgresMonitor {
             } catch {
                 switch error.kind {
                 case .connectionLost: continue
+                case _ where error.isRefusal: return .refused
                 case .notAccepting:
                     let isStopping = PostmasterFile.read(dataDirectory: dataDirectory)?.status ?? .stopping == .stopping
                     return isStopping ? .shuttingDown(flushed: nil) : .recovering
-                case .notAuthorized: return .refused
                 default: return .noAnswer
                 }
             }
@@ -44,7 +44,7 @@ extension PostgresMonitor {
             return .passed
         } catch {
             return Self.faultOfServer(in: error.message).map(LoginCheck.failed)
-                ?? (error.kind == .notAuthorized ? .refused : .unanswered)
+                ?? (error.isRefusal ? .refused : .unanswered)
         }
     }
 

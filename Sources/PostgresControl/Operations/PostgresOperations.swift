@@ -76,7 +76,7 @@ package struct PostgresOperations: Sendable {
             try await PostgresConnection.with(target, within: time) { _ throws(PostgresError) in }
             return nil
         } catch {
-            return error.kind == .notAuthorized && error.description.contains("password") ? error : nil
+            return error.isOfPassword ? error : nil
         }
     }
 

@@ -55,10 +55,11 @@ package final class PostgresServer: Sendable {
     package var log: String { process.log }
 
     /// Starts it, and waits until it accepts connections.
-    package func start(within seconds: Double = 60) throws {
+    package func start(within seconds: Double = 60, environment: [String: String] = [:]) throws {
         let own = ["listen_addresses=127.0.0.1", "port=\(port)", "unix_socket_directories=\(directory)", "fsync=off"]
         try process.start(
-            ["\(Self.programs)/postgres", "-D", dataDirectory] + (own + settings).flatMap { ["-c", $0] })
+            ["\(Self.programs)/postgres", "-D", dataDirectory] + (own + settings).flatMap { ["-c", $0] },
+            environment: environment)
         try waitUntil("PostgreSQL accepts connections", within: seconds, every: 0.1) {
             guard pid != nil else { throw SystemFailure("it has ended: \(log)") }
             let probe = ["\(Self.programs)/pg_isready", "-q", "-h", "127.0.0.1", "-p", "\(port)"]
