@@ -569,6 +569,24 @@ import Testing
                 + "store's servers, and would stop PostgreSQL after a store outage of 2.8 s instead of 26.7 s",
             remedy: "ttl=4 -s loop_wait=1 -s retry_timeout=1"),
         Row(
+            testDescription: "a shorter ttl that gains nothing",
+            store: {
+                $0.shortest = .init(
+                    asked: .seconds(3), granted: .seconds(4), wishedInterval: .seconds(1), intervalsBehind: 0)
+                $0.takeover = TakeoverFacts(after: .seconds(2), timeout: .seconds(2))
+            }, area: .lease, grade: .fine, says: "lowering ttl would not help: takeover_after"),
+        Row(
+            testDescription: "a shorter ttl that gains a little",
+            store: {
+                $0.shortest = .init(
+                    asked: .seconds(3), granted: .seconds(4), wishedInterval: .seconds(1), intervalsBehind: 0)
+                $0.takeover = TakeoverFacts(after: .seconds(9), timeout: .seconds(9))
+            }, area: .lease, grade: .fine, says: "about 4 s instead of 10 s", remedy: "ttl=4"),
+        Row(
+            testDescription: "a takeover that is slower than the lease",
+            store: { $0.takeover = TakeoverFacts(after: .seconds(40), timeout: .seconds(40)) }, area: .lease,
+            grade: .fine, says: "stops writes for up to 30 s", remedy: "about 3 s"),
+        Row(
             testDescription: "servers that tick too slowly for the sessions that they grant",
             store: {
                 $0.shortest = .init(

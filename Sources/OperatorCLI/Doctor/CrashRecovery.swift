@@ -13,14 +13,17 @@ struct CrashRecovery: Hashable, Sendable {
     /// Rough rates for a local SSD, and data that is mostly cached.
     private static let filesPerSecond = 15_000
     private static let megabytesPerSecond = 150
-    /// To notice the crash, and to elect a leader.
-    static let failover = Duration.seconds(2)
 
     /// A `primary_start_timeout` within which an ordinary crash recovery ends.
     static let recommendedLimit = Duration.seconds(15)
 
     private var syncing: Duration { syncMethod == "syncfs" ? .zero : .seconds(files) / Self.filesPerSecond }
     var estimate: Duration { .seconds(1) + syncing + .seconds(walBytes >> 20) / Self.megabytesPerSecond }
+
+    /// - Parameter startTimeout: nil if no standby would replace the primary.
+    func outage(startTimeout: Duration?) -> Outage {
+        Outage.estimate(.crash(recovery: estimate, startTimeout: startTimeout))
+    }
 
     var text: String {
         let sync = syncMethod == "syncfs" ? "" : "sync \(files) files at about \(Self.filesPerSecond) a second, and "
@@ -34,7 +37,7 @@ struct CrashRecovery: Hashable, Sendable {
             return DoctorFinding(.failover, .fine, text + "; while the cluster is paused, there is no failover")
         }
         let limit = store.primaryStartTimeout
-        let failsOver = limit < estimate
+        let failsOver = outage(startTimeout: limit).end == .failover
         let isSafe = store.isSynchronous && !store.commitsLocally && !hasWeakerCommits
         let standby =
             "; a standby that can be promoted replaces the primary after \(limit.secondsText) (primary_start_timeout)"
@@ -54,7 +57,9 @@ struct CrashRecovery: Hashable, Sendable {
         }
         var changes: [String] = []
         if syncMethod == "fsync", syncing > .seconds(1) { changes.append("-p recovery_init_sync_method=syncfs") }
-        if isSafe, !failsOver, estimate > Self.recommendedLimit + Self.failover { changes.append(recommended) }
+        if isSafe, !failsOver, outage(startTimeout: Self.recommendedLimit).duration < estimate {
+            changes.append(recommended)
+        }
         let remedy = "to shorten the downtime: matriarch edit-config \(changes.joined(separator: " "))"
         return DoctorFinding(
             .failover, .fine, text + (failsOver ? standby : ""), remedy: changes.isEmpty ? nil : remedy)

@@ -69,7 +69,7 @@ extension DoctorRules {
     }
 
     /// Reports the shortest `ttl` that the store allows. Applies only if no member runs Patroni, which has a minimum.
-    static func shortestLease(_ facts: StoreFacts) -> [DoctorFinding] {
+    static func shortestLease(_ facts: StoreFacts, _ host: HostFacts?) -> [DoctorFinding] {
         guard let now = facts.lease, let shortest = facts.shortest else { return [] }
         func stop(_ lease: Duration) -> Duration {
             let origin = Instant(nanoseconds: 0)
@@ -90,6 +90,19 @@ extension DoctorRules {
                     "lowering ttl would not help: with this store, a lease cannot be shorter than \(lease.secondsText)")
             ]
         }
+        let takeover = facts.takeover.including(host)
+        let (before, after) = (takeover.outage(lease: now.granted), takeover.outage(lease: lease))
+        guard after.duration < before.duration else {
+            return [
+                DoctorFinding(
+                    .lease, .fine,
+                    "lowering ttl would not help: takeover_after replaces a lost leader at least as soon as the shortest "
+                        + "lease, of \(lease.secondsText), would expire")
+            ]
+        }
+        // What keeps a takeover from happening may pass, as the lack of a standby does. A short lease has its price for good.
+        let isObstructed = takeover.isOn && !takeover.obstacles.isEmpty
+        let condition = isObstructed ? "as long as takeover_after has no effect, " : ""
         var future = shortest
         future.granted = lease
         let third = max(1, seconds / 3)
@@ -97,13 +110,14 @@ extension DoctorRules {
         return [
             DoctorFinding(
                 .lease, .fine,
-                "the shortest ttl that this store allows is \(seconds): the loss of the leader's host would then stop writes for about "
-                    + "\(lease.secondsText) instead of \(now.granted.secondsText). The leader would renew its lease "
+                "the shortest ttl that this store allows is \(seconds): \(condition)the loss of the leader's host would then stop writes for about "
+                    + "\(after.duration.secondsText) instead of \(before.duration.secondsText). The leader would renew its lease "
                     + "\(renewals(future)) times a minute instead of \(renewals(now)), each time with a majority of the "
                     + "store's servers, and would stop PostgreSQL after a store outage of \(stop(lease).secondsText) instead of "
                     + "\(stop(now.granted).secondsText)",
-                remedy:
-                    "to use it: matriarch edit-config -s ttl=\(seconds) -s loop_wait=\(third) -s retry_timeout=\(third)"
+                remedy: isObstructed
+                    ? nil
+                    : "to use it: matriarch edit-config -s ttl=\(seconds) -s loop_wait=\(third) -s retry_timeout=\(third)"
             )
         ]
     }

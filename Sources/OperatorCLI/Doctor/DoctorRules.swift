@@ -22,7 +22,8 @@ enum DoctorRules {
                 found += host.storeDisks.map(\.finding) + host.omissions.map(omission)
             }
             if let store = facts.store {
-                found += self.store(store) + lease(store) + shortestLease(store) + takeover(store, facts.host)
+                found +=
+                    self.store(store) + lease(store) + shortestLease(store, facts.host) + takeover(store, facts.host)
                 found += majority(store) + failover(store) + stalls(store) + zones(store) + store.cluster
                 found += storeZones(store.zones) + partner(store, version: facts.host?.serverVersion)
                 if store.error == nil, let host = facts.host, let recovery = host.crashRecovery {

@@ -28,10 +28,11 @@ extension WhatIfCommand {
             let key = last.member == leader ? nil : cluster.member(last.member)?.key
             return last.counts(at: SystemClock.wallTime(), key: key) ? last : nil
         }
-        let failsOver = limit < recovery.estimate && forecast.takesWrites && last == nil
+        let outage = recovery.outage(startTimeout: forecast.takesWrites && last == nil ? limit : nil)
+        let failsOver = outage.end == .failover
         let leaders = failsOver ? forecast.leaders : [leader]
         let mayLose = failsOver && (forecast.mayLoseCommits || facts.host?.weakerCommits.isEmpty == false)
-        let seconds = Int64((failsOver ? limit + CrashRecovery.failover : recovery.estimate).seconds.rounded(.up))
+        let seconds = Int64(outage.duration.seconds.rounded(.up))
         var report = PlanReport(risks: failsOver ? live.risks : [], remarks: live.remarks + ["A " + recovery.text])
         report.sentences = [
             failsOver
