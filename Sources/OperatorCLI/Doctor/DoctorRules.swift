@@ -46,7 +46,14 @@ enum DoctorRules {
             complaints += store.configurationComplaints
         }
         let found = complaints.map {
-            DoctorFinding(.configuration, $0.severity == .error ? .error : .warning, $0.description)
+            // The groups of a Citus cluster share one scope, so agents would take them for one cluster.
+            $0.path == "citus"
+                ? DoctorFinding(
+                    .configuration, .error, $0.description,
+                    remedy:
+                        "keep Patroni for a Citus cluster; otherwise remove the section citus and the variables PATRONI_CITUS_*"
+                )
+                : DoctorFinding(.configuration, $0.severity == .error ? .error : .warning, $0.description)
         }
         return found.isEmpty ? [DoctorFinding(.configuration, .fine, "the configuration has no errors")] : found
     }

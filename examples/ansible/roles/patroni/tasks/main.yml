@@ -11,9 +11,10 @@
   failed_when: false
   no_log: true
 
-- name: Note the member's name
+- name: Note the member's name, and whether it belongs to a Citus cluster
   ansible.builtin.set_fact:
     patroni_name: "{{ (patroni_file.content | default('e30=') | b64decode | from_yaml).name | default('') }}"
+    patroni_has_citus: "{{ (patroni_file.content | default('e30=') | b64decode | from_yaml).citus | default(none) is truthy }}"
   no_log: true
 
 - name: Refuse a host without Patroni's configuration file
@@ -21,6 +22,17 @@
     that: patroni_name | string | length > 0
     fail_msg: "{{ matriarch_patroni_file }} does not exist or has no setting 'name'. Set matriarch_patroni_file."
     quiet: true
+
+- name: Refuse a member of a Citus cluster
+  ansible.builtin.assert:
+    that: not patroni_has_citus
+    fail_msg: "{{ matriarch_patroni_file }} has a section 'citus'. Matriarch does not support Citus, so keep Patroni."
+    quiet: true
+
+- name: Refuse a unit with the variables of a Citus cluster
+  ansible.builtin.script: refuse-citus.sh {{ matriarch_patroni_unit | quote }}
+  check_mode: false
+  changed_when: false
 
 - name: Install Matriarch
   ansible.builtin.import_role:
