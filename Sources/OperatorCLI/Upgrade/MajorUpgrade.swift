@@ -40,6 +40,11 @@ struct MajorUpgrade: Sendable {
     var halvesLocks: Bool {
         old.version < ControlledParameters.locksDoubledIn && new.version >= ControlledParameters.locksDoubledIn
     }
+    /// Blocks.
+    var hasUnloggedTables: Bool {
+        var relations = UnloggedRelations()
+        return relations.exist(in: oldData, now: 0)
+    }
     private var layout: PostgresLayout { host.layout }
 
     /// Makes the new cluster. The result is pg_upgrade's script for extensions, if there is any.

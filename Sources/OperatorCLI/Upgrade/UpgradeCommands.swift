@@ -122,6 +122,11 @@ struct UpgradeRunCommand: AsyncParsableCommand {
         try MajorUpgrade.requirePlaces(host, from: old.version, to: new.version)
         let aside = host.data.path + "." + UpgradeHost.label(old.version)
         try await host.requireSpace(options.transfer, isRehearsal: false)
+        // The next step starts a server, after which the old cluster too would begin with a recovery.
+        if !force, upgrade.hasUnloggedTables {
+            terminal.writeLine(UpgradeEffects.unloggedTables)
+            try Prompt.confirm("Give up the rows of the unlogged tables?")
+        }
         let facts = try await upgrade.describe()
         let effects = UpgradeEffects(facts["effects"])
         effects.show(upgrade)

@@ -80,6 +80,10 @@ struct UpgradeEffects: Sendable {
         ]
     }
 
+    /// pg_upgrade copies their rows. But the first start is a recovery, because it has to begin a timeline of its own.
+    static let unloggedTables =
+        "Unlogged tables become empty, as after a failover. To keep the rows of one, run `ALTER TABLE ... SET LOGGED` before the upgrade."
+
     static func halvedLocks(_ value: Int32) -> String {
         "\(ControlledParameters.locks) is \(value), which allows as many locks as \(value / 2) did before PostgreSQL "
             + "\(ControlledParameters.locksDoubledIn)"
@@ -91,6 +95,7 @@ struct UpgradeEffects: Sendable {
 
     func show(_ upgrade: MajorUpgrade) {
         var lines = losses(from: upgrade.old.version)
+        if upgrade.hasUnloggedTables { lines.insert(Self.unloggedTables, at: 0) }
         if upgrade.halvesLocks, let locks = HostLook.ownLocks(upgrade.host.settings) {
             lines.append("In the new version, \(Self.halvedLocks(locks)). To keep them, \(Self.doublingLocks(locks)).")
         }
