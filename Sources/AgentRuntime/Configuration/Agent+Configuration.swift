@@ -186,7 +186,8 @@ extension Agent {
         }
         let (settings, complaints) = ConfigurationLoader.reloading(local, with: newer, storeIsTaken: storeIsTaken)
         for complaint in complaints { logger.warning("\(complaint)") }
-        remarks.set(complaints.map(\.description), of: .file)
+        let ignored = found.filter { $0.isOfIgnoredChange(from: local.tree, to: newer.tree) }
+        remarks.set((complaints + ignored).map(\.description), of: .file)
         local = settings
         await takeAddresses(settings)
         apply(local: settings, dynamic: inForce.effective.dynamic, isMixed: lastMixed)

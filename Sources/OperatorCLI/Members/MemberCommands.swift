@@ -195,6 +195,21 @@ package struct ReloadCommand: AsyncParsableCommand {
                 default: (false, answer.message)
                 }
             }
+            await Self.showNewWarnings(of: chosen, report, access)
+        }
+    }
+
+    /// A reload succeeds although a changed setting is ignored, or needs a restart of the agent.
+    private static func showNewWarnings(
+        of chosen: [ClusterReport.Member], _ report: ClusterReport, _ access: ClusterAccess
+    ) async {
+        let after = await access.api.withStatuses(report)
+        for member in chosen {
+            let known = member.status?.configurationWarnings ?? []
+            for warning in after.member(member.name)?.status?.configurationWarnings ?? [] where !known.contains(warning)
+            {
+                CommandEnvironment.current.complain("warning: \(member.name): \(warning)")
+            }
         }
     }
 }
