@@ -20,6 +20,13 @@ package enum YAMLParser {
         try parse(bytes: Array(text.utf8), source: source)
     }
 
+    /// The same, with the warnings about a text that is valid.
+    package static func parseWithWarnings(
+        text: String, source: String
+    ) throws(ConfigurationComplaints) -> (root: ConfigurationNode, warnings: [ConfigurationComplaint]) {
+        try read(Array(text.utf8), source: source, duplicates: .error)
+    }
+
     /// Parses one document, in an encoding that ``FileText`` knows.
     package static func parse(bytes: [UInt8], source: String) throws(ConfigurationComplaints) -> ConfigurationNode {
         try read(bytes, source: source, duplicates: .error).root

@@ -27,7 +27,9 @@ package enum ConfigurationReading {
 
     static func value(_ text: String, source: String) throws -> JSONValue {
         do {
-            return try YAMLParser.parse(text: text, source: source).json
+            let (root, warnings) = try YAMLParser.parseWithWarnings(text: text, source: source)
+            for warning in warnings { CommandEnvironment.current.complain("warning: \(warning)") }
+            return root.json
         } catch {
             throw CommandFailure(error.description)
         }
