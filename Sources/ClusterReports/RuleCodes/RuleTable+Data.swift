@@ -131,7 +131,7 @@ extension RuleTable {
 
         identity.otherCluster identity.otherClusterInPause identity.releaseInPause
         The system identifier of the data directory differs from the one in the store. The agent does not change the data.
-        Check `scope`, `data_dir` and the store's addresses.
+        Check `scope`, `data_dir` and the store's addresses. If they are right and the member is to join this cluster, move the data directory aside while neither the agent nor PostgreSQL runs. The agent then copies the leader's data.
 
         identity.standbyBeforePrimary
         This server is a standby of a cluster that is not registered in the store yet.

@@ -50,7 +50,8 @@ enum IdentityRules {
         }
         let text =
             "the data directory belongs to another cluster: its system identifier is \(ours), the cluster's is \(theirs); "
-            + "nothing was touched; point data_dir elsewhere, or change scope"
+            + "nothing was touched; to join this cluster, move the directory aside and start the agent again, which then copies "
+            + "the leader's data; to keep using the data, give it another scope"
         return Verdict("identity.otherCluster", .warning, text, facts, .exit(1, text))
     }
 
