@@ -49,3 +49,15 @@ extension JSONValue {
 package func counted(_ count: some BinaryInteger, _ noun: String) -> String {
     "\(count) \(noun)\(count == 1 ? "" : "s")"
 }
+
+extension String {
+    /// The text as one word of a shell. Operators paste the commands that findings contain.
+    package var shellWord: String {
+        let isPlain = !isEmpty && allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-/=".contains($0)) }
+        let quoted = printable.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined()
+        return isPlain ? self : "'\(quoted)'"
+    }
+
+    /// A name as the last argument of a command. Members choose their own names.
+    package var shellArgument: String { (hasPrefix("-") ? "-- " : "") + shellWord }
+}

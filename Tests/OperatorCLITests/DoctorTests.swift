@@ -397,7 +397,7 @@ import Testing
             testDescription: "PostgreSQL has not been restarted since it should listen for others",
             settings: open, host: { $0.listening = ["localhost"] }, area: .replicas, grade: .error,
             says: "until its next restart, PostgreSQL listens on localhost only",
-            remedy: "matriarch restart -c FILE pg1"),
+            remedy: "matriarch restart pg1"),
         Row(
             testDescription: "no role for replication", settings: open, host: { $0.replicationRole = .missing },
             area: .replicas, grade: .error, says: "PostgreSQL has no role replicator",
@@ -654,6 +654,20 @@ import Testing
             found.contains { $0.text.contains("postgresql.pg_hosts: not supported") },
             "\(found)")
         #expect(!found.contains { $0.text.contains("synchronous_mode") }, "there is a cluster already")
+    }
+
+    @Test func `a section citus is an error only for doctor`() throws {
+        let tree = ConfigurationNode(try JSONValue.parse(#"{"citus":{"group":0}}"#), at: Self.mark)
+        let complaints = UnsupportedSetting.findings(in: Self.settings { $0.tree = tree })
+        #expect(complaints.map(\.severity) == [.warning])
+        #expect(DoctorRules.judge(DoctorFacts(complaints: complaints)).map(\.grade) == [.error])
+    }
+
+    @Test func `a narrow terminal does not break a command`() async {
+        let fake = FakeCluster(width: 60, files: ["pg1.yml": ""])
+        fake.facts = DoctorFacts(complaints: [], settings: Self.settings(), host: Self.host(), store: Self.store())
+        #expect(await fake.run("doctor", "pg1.yml") == 0)
+        #expect(fake.output.contains("matriarch edit-config -s takeover_after=2s\n"))
     }
 
     @Test func complaintsOfTheConfigurationAreFindings() {

@@ -210,12 +210,3 @@ extension ClusterReport {
         return found
     }
 }
-
-extension String {
-    /// A name as a shell needs it. Members choose their own names, and operators paste the command.
-    var shellArgument: String {
-        let isPlain = allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) }
-        let quoted = printable.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined()
-        return (hasPrefix("-") ? "-- " : "") + (isPlain ? self : "'\(quoted)'")
-    }
-}

@@ -63,11 +63,13 @@ extension ClusterReport {
             case .agent: "The agent"
             case .guardProcess: "The guard"
             }
+        // A member that is alone cannot switch over.
+        let restart = members.count > 1 ? "run `matriarch restart --switchover --outdated`" : "run `matriarch restart`"
         return ClusterFinding(
             .outdated, .warning,
             "\(subject) is outdated on \(names.joined(last: "and")) (another version is installed)",
             remedy: program.isReplacedByRestart
-                ? "run `matriarch restart --switchover --outdated`"
+                ? restart
                 : "run `matriarch upgrade agent` on \(names.count == 1 ? "that host" : "each of these hosts")")
     }
 

@@ -34,7 +34,7 @@ extension ClusterReport {
             found.append(
                 ClusterFinding(
                     .unfit, of: name, .warning,
-                    "\(name) should not be the leader: \(reasons) (see matriarch explain \(name))",
+                    "\(name) should not be the leader: \(reasons) (see matriarch explain \(name.shellArgument))",
                     brief: "\(name): \(reasons)"))
         }
         guard let status = member.status else { return found }
@@ -187,7 +187,7 @@ extension ClusterReport {
             found.append(
                 ClusterFinding(
                     .replayPaused, of: name, .warning, "WAL replay is paused on \(name)",
-                    remedy: "unless that is intended, run SELECT pg_wal_replay_resume() there"))
+                    remedy: "unless that is intended, run `SELECT pg_wal_replay_resume()` there"))
         }
         // A standby that delays its replay on purpose has the tag `nofailover`.
         let lags = [member.replayed, member.received, member.position].compactMap(\.lag)

@@ -183,7 +183,7 @@ extension RuleTable {
 
         recovery.waits recovery.stopping recovery.leaveOut
         A command such as `restore_command` blocks recovery. If the command does not finish, the agent restarts PostgreSQL without it, and tries it again later. A standby that has no other source of WAL keeps waiting for the command.
-        Repair the archive. If the command still hangs then, run `matriarch restart` for that member.
+        Repair the archive. If the command still hangs then, run `matriarch restart NAME` for that member.
 
         recovery.retry
         A standby gets back a recovery command that had hung, or had made PostgreSQL exit.
@@ -232,7 +232,7 @@ extension RuleTable {
 
         logical.mayBeAhead
         After a failover, the client of a logical slot may have changes that the new primary lacks. It would then skip the changes that replace them.
-        Compare the client's position before it reconnected with the position in the message, and resynchronize the client if it was beyond it. Then run `matriarch flush slot-warning`.
+        Compare the client's position before it reconnected with the position in the message, and resynchronize the client if it was beyond it. Then run `matriarch flush slot-warning --slot NAME`.
 
         logical.ahead
         After a failover, the client of a logical slot has requested a position that the new primary has not reached. The leader disconnects it and drops the slot.

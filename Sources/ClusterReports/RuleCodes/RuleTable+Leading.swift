@@ -6,15 +6,15 @@ extension RuleTable {
 
         adopt.waitForPrimary
         The cluster is not registered in the store. This standby waits for its primary to register it.
-        Start the former primary. If it is permanently lost or has become a standby, run `matriarch failover --candidate` with the standby that has the newest data.
+        Start the former primary. If it is permanently lost or has become a standby, run `matriarch failover --candidate NAME` with the standby that has the newest data.
 
         adopt.behind
         This former primary does not register the cluster, because another member is on a newer timeline.
-        Start the latest primary. If it is permanently lost, run `matriarch failover --candidate` with the member that has the newest data.
+        Start the latest primary. If it is permanently lost, run `matriarch failover --candidate NAME` with the member that has the newest data.
 
         adopt.notInSync
         The store has lost the cluster's keys. This member's PostgreSQL is a primary, but the last `sync` key did not list it, so it may lack acknowledged commits.
-        Run `matriarch failover --candidate` with the member that has the latest data.
+        Run `matriarch failover --candidate NAME` with the member that has the latest data.
 
         adopt.livePrimary
         Another member reports that it is a running primary. This member waits for it to register the cluster.
@@ -55,7 +55,7 @@ extension RuleTable {
 
         failsafe.notListed
         The key `failsafe` does not list this member, so it is ineligible for promotion.
-        Start a listed member. If all of them are down, `matriarch failover --candidate` takes effect after one `ttl` without a leader.
+        Start a listed member. If all of them are down, `matriarch failover --candidate NAME` takes effect after one `ttl` without a leader.
 
         fence.byHand fence.dataInWork
         Fencing: another program has started or promoted PostgreSQL although this member must not run a primary, or while its data is being replaced. The agent stops PostgreSQL.
@@ -176,7 +176,7 @@ extension RuleTable {
 
         primary.stays
         The leader's PostgreSQL has not come back in time, but the leader does not step down, because no other member could be elected. The message gives the reason. The agent goes on with the recovery or the start, and steps down as soon as an election can succeed.
-        Read PostgreSQL's log on this member, or bring back the members that the message names. `matriarch failover --candidate` promotes a standby without an election, which can lose commits.
+        Read PostgreSQL's log on this member, or bring back the members that the message names. `matriarch failover --candidate NAME` promotes a standby without an election, which can lose commits.
 
         primary.crashLoop primary.giveWay primary.hangs
         The leader's PostgreSQL crashes repeatedly, hangs, or does not become the primary in time. The leader steps down so that another member can be promoted.
@@ -249,23 +249,23 @@ extension RuleTable {
 
         race.votes race.notInSync race.incomplete
         This member cannot be promoted, because it cannot prove that it has every acknowledged commit.
-        Start the last leader or the synchronous standbys. To accept a loss of commits, run `matriarch failover --candidate`.
+        Start the last leader or the synchronous standbys. To accept a loss of commits, run `matriarch failover --candidate NAME`.
 
         race.notAwaited
         This member cannot be promoted, because logical replication clients may have received changes that it lacks.
-        Start the last leader or a standby that the message lists. Otherwise run `matriarch failover --candidate`, and resynchronize the clients.
+        Start the last leader or a standby that the message lists. Otherwise run `matriarch failover --candidate NAME`, and resynchronize the clients.
 
         race.lacksCommits primary.lacksCommits
         This member lacks commits that were acknowledged, or WAL that it had confirmed itself. It may have been restored from a backup or a snapshot.
-        Start a member that has the commits. To accept their loss, run `matriarch failover --candidate`.
+        Start a member that has the commits. To accept their loss, run `matriarch failover --candidate NAME`.
 
         race.lag race.timeline
         This member is ineligible for promotion: its replication lag exceeds `maximum_lag_on_failover`, or it is on an older timeline.
-        Start a member with newer data. To accept the loss of data, run `matriarch failover --candidate`.
+        Start a member with newer data. To accept the loss of data, run `matriarch failover --candidate NAME`.
 
         race.needsClone race.twin
         This member must be reinitialized, so it cannot be promoted.
-        Start another member. If an operator has requested the copy, `matriarch reinit --cancel` returns to the old data.
+        Start another member. If an operator has requested the copy, `matriarch reinit --cancel NAME` returns to the old data.
 
         race.noFailover
         This member has the tag `nofailover`, so it cannot be promoted.

@@ -15,7 +15,7 @@ extension RuleTable {
 
         migration.refused migration.notPrepared migration.back migration.abandoned
         The migration to another store was refused or cancelled.
-        Fix the cause that the message reports, and run `matriarch store migrate` again.
+        Fix the cause that the message reports, and repeat the command.
 
         migration.unknown
         The store has not responded to the last step of the migration. The agent reads the store to learn the outcome.

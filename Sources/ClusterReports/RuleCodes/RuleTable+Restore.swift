@@ -6,7 +6,7 @@ extension RuleTable {
 
         restore.abandoned
         The cut-over has failed before its commit point. The cluster keeps its current data.
-        Fix the cause that the message reports and run `matriarch restore` again, or run `matriarch restore cancel`.
+        Fix the cause that the message reports and repeat the command, or run `matriarch restore cancel`.
 
         restore.unknown
         The store has not confirmed whether the cut-over was committed. PostgreSQL stays down until it does, even in failsafe mode.

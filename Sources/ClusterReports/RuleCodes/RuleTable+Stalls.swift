@@ -11,7 +11,7 @@ extension RuleTable {
 
         stall.stays
         The leader has been stalled for longer than `primary_stall_timeout`, but does not step down. The message gives the reason.
-        Repair the leader, or remove the obstacle that the message reports. `matriarch plan failover --candidate` shows what a manual failover would lose.
+        Repair the leader, or remove the obstacle that the message reports. `matriarch plan failover --candidate NAME` shows what a manual failover would lose.
 
         stall.giveWay
         The leader has been stalled for longer than `primary_stall_timeout`. Its PostgreSQL is killed without a checkpoint, and another member is promoted.
@@ -38,7 +38,7 @@ extension RuleTable {
 
         postgres.shuttingDown
         Another program is shutting PostgreSQL down, so it refuses new connections. Unless the cluster is paused, the agent starts it again when the shutdown is complete.
-        A smart shutdown completes only when all clients have disconnected. Use `matriarch restart`, or run `matriarch pause` before you manage PostgreSQL manually.
+        A smart shutdown completes only when all clients have disconnected. Use `matriarch restart NAME`, or run `matriarch pause` before you manage PostgreSQL manually.
 
         postgres.killed
         PostgreSQL was killed, but some of its processes have not exited, usually because they wait for a disk. The agent does not start, rewind or reinitialize this member until they have exited.

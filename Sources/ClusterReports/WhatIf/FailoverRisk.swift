@@ -44,7 +44,8 @@ extension ClusterReport {
             FailoverRisk(
                 "the server on \(leader.name) has synchronous_commit = \(value.rawValue), so \(effect)",
                 remedy: "run `matriarch edit-config -p synchronous_commit=on`, and remove any value that overrides it "
-                    + "from the members' configuration files or with ALTER SYSTEM RESET synchronous_commit")
+                    + "from the members' configuration files or with `ALTER SYSTEM RESET synchronous_commit` and `SELECT pg_reload_conf()`"
+            )
         ]
     }
 

@@ -70,7 +70,7 @@ struct LogicalSlotRisks {
     private func howToCopy(_ slot: Slot) -> String {
         let listing = "list the slot under `slots` in the dynamic configuration"
         if status.maintenance == .unsupported { return listing }
-        let alter = "disable the subscription, run ALTER SUBSCRIPTION ... SET (failover = true), and enable it again"
+        let alter = "disable the subscription, run `ALTER SUBSCRIPTION ... SET (failover = true)`, and enable it again"
         return slot.isPermanent
             ? "disconnect the client briefly, so that the agent can make the slot a failover slot"
             : "on the subscriber, \(alter); or \(listing)"
@@ -139,7 +139,7 @@ struct LogicalSlotRisks {
         case .overridden:
             return (
                 "PostgreSQL's own configuration overrides the agent's value with \(parameter)",
-                "on \(leader.name), run ALTER SYSTEM RESET synchronized_standby_slots or remove the line that sets it, "
+                "on \(leader.name), run `ALTER SYSTEM RESET synchronized_standby_slots` or remove the line that sets it, "
                     + "then run `matriarch reload`"
             )
         case .managed: break

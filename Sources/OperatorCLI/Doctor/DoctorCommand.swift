@@ -71,7 +71,11 @@ package struct DoctorCommand: AsyncParsableCommand {
         let indent = String(repeating: " ", count: head.count)
         let room = max(30, (width ?? 100_000) - head.count)
         var lines = TextTable.wrap(finding.text, to: room, after: head)
-        if let remedy = finding.remedy { lines += TextTable.wrap(remedy, to: room - 3, after: indent + "-> ") }
+        // A shell would run the first line of a broken command by itself.
+        if let remedy = finding.remedy {
+            let hasCommand = ["`", "matriarch ", "chmod ", "ALTER "].contains { remedy.contains($0) }
+            lines += TextTable.wrap(remedy, to: hasCommand ? remedy.count : room - 3, after: indent + "-> ")
+        }
         return lines.joined(separator: "\n") + "\n"
     }
 

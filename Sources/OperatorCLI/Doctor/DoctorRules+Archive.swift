@@ -45,7 +45,8 @@ extension DoctorRules {
             return [
                 DoctorFinding(
                     .archive, .error, "the file system of the WAL archive is not mounted: /etc/fstab has \(point)",
-                    remedy: "move any files that were archived to \(point) elsewhere, run `mount \(point)`, and copy "
+                    remedy:
+                        "move any files that were archived to \(point) elsewhere, run `mount \(point.shellWord)`, and copy "
                         + "them into the archive")
             ]
         }
@@ -80,7 +81,7 @@ extension DoctorRules {
             return found + [
                 DoctorFinding(
                     .archive, .warning, "there is no base backup, so the archived WAL cannot be used for recovery",
-                    remedy: "matriarch backup create, or set backup.schedule in the dynamic configuration")
+                    remedy: "run `matriarch backup create`, or set backup.schedule in the dynamic configuration")
             ]
         }
         return found.isEmpty && content.listsWAL ? [DoctorFinding(.archive, .fine, reach(facts, from: backup))] : found

@@ -25,11 +25,13 @@ extension DoctorRules {
                 let value = parameter.map { $0.value ?? "a value" } ?? "the default"
                 return "\(value) on \(member.name)" + (parameter?.source == .alterSystem ? " (ALTER SYSTEM)" : "")
             }
+            let altered = Set(found.filter { $0?.source == .alterSystem }.map { $0?.value })
+            let setting = "\(name)=\(altered.count == 1 ? altered.first?.flatMap(\.self) ?? "VALUE" : "VALUE")"
             return DoctorFinding(
                 .configuration, isAltered ? .warning : .fine,
                 "the members differ in \(name): \(values.joined(separator: ", "))",
                 remedy: isAltered
-                    ? "set it with `matriarch edit-config -p`, then run `ALTER SYSTEM RESET \(name)` and "
+                    ? "set it with `matriarch edit-config -p \(setting.shellWord)`, then run `ALTER SYSTEM RESET \(name)` and "
                         + "`SELECT pg_reload_conf()` on each of those members" : nil)
         }
     }

@@ -1,4 +1,5 @@
 import AgentConfiguration
+import ClusterReports
 import ConfigurationTree
 import PluginInterfaces
 
@@ -27,7 +28,7 @@ extension DoctorRules {
         {
             complain(
                 "until its next restart, PostgreSQL listens on \(now.isEmpty ? "its socket" : now.joined(separator: ",")) only",
-                "matriarch restart -c FILE \(settings.name)")
+                "matriarch restart \(settings.name.shellArgument)")
         }
         let role = local.authentication.replication.username ?? "replicator"
         let name = AccessRules.quoted(role)
@@ -36,7 +37,7 @@ extension DoctorRules {
         case .missing?:
             complain(
                 "PostgreSQL has no role \(role), which postgresql.authentication.replication specifies",
-                "run in psql on the leader: CREATE ROLE \(name) LOGIN REPLICATION; then: \\password \(name)")
+                "run in psql on the leader: `CREATE ROLE \(name) LOGIN REPLICATION`, then `\\password \(name)`")
         case .unable?:
             complain(
                 "the role \(role) may not replicate", "run in psql on the leader: ALTER ROLE \(name) LOGIN REPLICATION")

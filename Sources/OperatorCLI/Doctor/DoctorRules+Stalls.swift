@@ -14,7 +14,7 @@ extension DoctorRules {
                 DoctorFinding(
                     .stalls, .warning,
                     "a stalled leader was replaced less than 10 minutes ago, so the stall timeout is temporarily \(limit.secondsText)",
-                    remedy: "matriarch explain --rule stall shows the cause"))
+                    remedy: "`matriarch explain --rule stall` shows the cause"))
         }
         return found + shortStalls(facts)
     }
@@ -34,7 +34,7 @@ extension DoctorRules {
             return DoctorFinding(
                 .stalls, facts.members.count > 1 ? .warning : .fine,
                 "\(limit), but a stalled primary would not be replaced now: \(why)",
-                remedy: "matriarch what-if --stall-leader shows each member's decisions")
+                remedy: "`matriarch what-if --stall-leader` shows each member's decisions")
         case .replaced(let mayLoseCommits):
             var text = "\(limit): a standby would replace a primary that is stalled for longer"
             if mayLoseCommits {
@@ -58,7 +58,7 @@ extension DoctorRules {
         }
         let enough = (longest(member).milliseconds * 3 + 999) / 1000
         var remedy =
-            "find the cause, or increase the timeout: matriarch edit-config -s primary_stall_timeout=\(enough)s"
+            "find the cause, or increase the timeout with `matriarch edit-config -s primary_stall_timeout=\(enough)s`"
         if facts.setting == nil, !facts.isSynchronous {
             remedy += " (if it is set explicitly, a failover after a stall may lose commits)"
         }

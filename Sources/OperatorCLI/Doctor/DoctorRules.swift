@@ -158,12 +158,12 @@ enum DoctorRules {
                 return DoctorFinding(
                     .files, .error, "\(what) \(path) is not writable",
                     remedy: modes.contains(place.mode)
-                        ? "check its attributes with lsattr -d" : "chmod \(octal(modes[0])) \(path)")
+                        ? "check its attributes with lsattr -d" : "chmod \(octal(modes[0])) \(path.shellWord)")
             }
             guard modes.contains(place.mode) else {
                 return DoctorFinding(
                     .files, .warning, "\(what) \(path) has mode \(octal(place.mode))",
-                    remedy: "chmod \(octal(modes[0])) \(path)")
+                    remedy: "chmod \(octal(modes[0])) \(path.shellWord)")
             }
             return DoctorFinding(.files, .fine, "\(what) \(path), mode \(octal(place.mode))")
         }
@@ -257,12 +257,12 @@ enum DoctorRules {
                 found.append(
                     DoctorFinding(
                         .secrets, .error, "\(what) \(path) can be \(may) by all users (mode \(octal(place.mode)))",
-                        remedy: "chmod 0600 \(path)"))
+                        remedy: "chmod 0600 \(path.shellWord)"))
             } else if place.mode & 0o020 != 0 {
                 found.append(
                     DoctorFinding(
                         .secrets, .warning, "\(what) \(path) can be changed by its group (mode \(octal(place.mode)))",
-                        remedy: "chmod 0640 \(path), or 0600"))
+                        remedy: "chmod 0640 \(path.shellWord)"))
             }
         }
         if found.isEmpty, !all.isEmpty {
