@@ -54,7 +54,7 @@ run_part() {
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;
     demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
     # What PostgreSQL 15 does not have.
-    version-17) MATRIARCH_LANES=1 bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests|ownFailoverSlot' ;;
+    version-17) MATRIARCH_LANES=1 bash "$ROOT/Tests/run.sh" versions 17 --filter 'WALArchiveTests/incremental|SubscriberTests|ownFailoverSlot|failoverSlots' ;;
     tenant-3.9) (use_zookeeper_39 "$stage/$1" && suite StoreTests.ZooKeeperTenantTests) ;;
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
     lint) bash "$ROOT/Tests/Tools/Lint/lint.sh" ;;

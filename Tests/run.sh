@@ -335,7 +335,7 @@ if [[ -z ${MATRIARCH_PG_BIN_NEW:-} && ($selection == system || $selection == all
 fi
 # Only PostgreSQL 17 and later have failover slots.
 if [[ $("$pg_bin/postgres" --version 2>/dev/null) =~ \)\ 1[0-6] ]]; then
-    left_out="($left_out|SubscriberTests|LogicalSlotTests/ownFailoverSlot)"
+    left_out="($left_out|SubscriberTests|LogicalSlotTests/ownFailoverSlot|AdviceOnMembersTests/failoverSlots)"
 else
     left_out="($left_out|LogicalSlotTests/idleClient)"
 fi
