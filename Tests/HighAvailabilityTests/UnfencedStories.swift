@@ -28,6 +28,37 @@ struct UnfencedStories {
         #expect(cluster.storeCopy.status?.value.unfenced == nil)
     }
 
+    enum Delay: CaseIterable { case nothing, recovery, promotion, stalledGuard }
+
+    /// `patronictl pause --wait` returns when the members' keys report the pause.
+    @Test(arguments: Delay.allCases)
+    func `a primary outlives its agent once its member key reports the pause`(delay: Delay) throws {
+        let (cluster, old, others) = try calmCluster(2, ttl: .seconds(10))
+        let node = cluster[delay == .promotion ? others[0] : old]
+        node.postgres.replayTakes = .seconds(5)
+        switch delay {
+        case .nothing: break
+        case .recovery: cluster.crashPostgres(node)
+        case .promotion: cluster.killHost(cluster[old])
+        case .stalledGuard:
+            cluster.freezeGuard(node)
+            cluster.after(.milliseconds(800)) { [unowned cluster] in cluster.thawGuard(node) }
+        }
+        if delay == .recovery || delay == .promotion {
+            try #require(
+                cluster.run(until: { _ in node.machine?.world.isBecomingPrimary == true }, within: .seconds(30)) != nil)
+        }
+        cluster.store.setConfiguration("pause", true)
+        cluster.signalAll()
+        try #require(
+            cluster.run(until: { $0.store.members[node.name]?.value.isPaused == true }, within: .seconds(20)) != nil,
+            "\(cluster.story())")
+        #expect(node.guardian.posture == .paused)
+        cluster.killAgent(node)
+        cluster.run(for: .seconds(30))
+        #expect(node.postgres.isWritable, "\(cluster.story())")
+    }
+
     @Test(arguments: [true, false])
     func `agents that have all restarted wait for the old primary, and lead once it is gone`(isRecorded: Bool) throws {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(5))

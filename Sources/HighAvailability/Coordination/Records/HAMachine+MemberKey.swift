@@ -94,8 +94,8 @@ extension World {
         member.knowsSite = settings.tags.zone != nil
         member.keepsTimeline = keepsTimeline
         member.keptFromLeadingBy = obstacles.map(\.reason)
-        // Operators stop the agent as soon as it reports the pause.
-        member.isPaused = isPaused && !awaitsUnfencedRecord
+        // `patronictl pause --wait` returns when the keys report the pause, and operators then stop the agents.
+        member.isPaused = isPaused && !awaitsSuspension
         member.guardCoverage = guardCoverage
         member.makesSlots = true
         member.knowsMajority = true

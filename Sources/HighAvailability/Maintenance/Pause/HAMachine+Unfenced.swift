@@ -66,6 +66,14 @@ extension World {
         return isLeaderKeyOurs && record.name != me
     }
 
+    /// Whether the guard could still stop PostgreSQL in a pause, if this agent exited now.
+    var awaitsSuspension: Bool {
+        if guardian.posture == .paused, guardian.isSuspended { return false }
+        // A start or a promotion is enforced to its end.
+        if awaitsUnfencedRecord || isBecomingPrimary || promotion.phase != .none { return true }
+        return isServerUp && server.mayAcknowledge && guardian.isReady
+    }
+
     /// The last leader, if this member remembers that it led in a pause.
     fileprivate var leaderInPause: UnfencedLeader? {
         guard let holder = memory.lastHolder, holder.wasPaused else { return nil }
