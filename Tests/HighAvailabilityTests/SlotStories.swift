@@ -47,7 +47,7 @@ struct SlotStories {
         cluster.run(for: .seconds(590))
         #expect(cluster[leader].postgres.slots[gone] != nil && cluster[other].postgres.slots[gone] != nil)
         #expect(cluster.store.status?.value.retainSlots == ["pg1", "pg2", "pg3"])
-        // The others go by the leader's list, which a quiet member reads each ten minutes.
+        // The others go by the leader's list.
         cluster.run(for: .seconds(700))
         #expect(cluster[leader].postgres.slots.keys.sorted() == [other], "\(cluster.story())")
         #expect(cluster[other].postgres.slots.keys.sorted() == [leader], "\(cluster.story())")
@@ -57,6 +57,24 @@ struct SlotStories {
         try #require(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(60)) != nil, "\(cluster.story())")
         #expect(slots(cluster) == whole)
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
+    @Test func `a quiet standby drops an expired slot soon after the leader, and then reads rarely again`() throws {
+        let (cluster, leader, others) = try calmCluster { settings, _ in settings.slots.memberTTL = .seconds(120) }
+        let (gone, other) = (others[0], others[1])
+        // It does not notify about the key `status`.
+        cluster.migrate(to: .zooKeeper(tick: .seconds(2)))
+        cluster.run(for: .seconds(60))
+        try #require(cluster.ruling == 1, "\(cluster.story())")
+        cluster.deliver(cluster[gone], .stopAsked)
+        cluster.run(for: .seconds(110))
+        try #require(cluster[other].postgres.slots[gone] != nil)
+        cluster.run(for: .seconds(50))
+        #expect(cluster[leader].postgres.slots.keys.sorted() == [other], "\(cluster.story())")
+        #expect(cluster[other].postgres.slots.keys.sorted() == [leader], "\(cluster.story())")
+        cluster[other].counts = [:]
+        cluster.run(for: .seconds(300))
+        #expect(cluster[other].counts["read"] == nil)
     }
 
     @Test func `a member that was away while another left for good drops that member's slot`() throws {

@@ -55,8 +55,8 @@ extension HAMachine {
             return world.degraded.pause(after: seenAt, least: least, most: most).spread(by: share)
         }
         if view.members.contains(where: { !$0.isMatriarch }) { return world.settings.loopWait }
-        // ZooKeeper does not notify about the positions that the leader's slots and its archiving have reached.
-        if world.movesSlots || world.retainsWALForArchive { return world.settings.loopWait }
+        // ZooKeeper does not notify about the key `status`, which has the state of the leader's slots and of its archiving.
+        if world.movesSlots || world.retainsExpiredSlot || world.retainsWALForArchive { return world.settings.loopWait }
         return Self.quietReadInterval
     }
 
@@ -72,6 +72,15 @@ extension World {
     fileprivate var movesSlots: Bool {
         isRunningStandby && term == nil && !settings.tags.isNoFailover
             && !(settings.slots.permanent.isEmpty && leadersSlots.isEmpty)
+    }
+
+    /// Whether this standby keeps the slot of an absent member only because the leader still listed it in the last view.
+    fileprivate var retainsExpiredSlot: Bool {
+        guard isRunningStandby, term == nil, let sample, let listed = view?.status?.retainSlots else { return false }
+        return sample.slots.contains { slot in
+            listed.contains(slot.name)
+                && memberSlots.isAbsent(slot.name, for: settings.slots.memberTTL, at: sample.takenAt)
+        }
     }
 
     /// Whether this standby retains a complete segment until it learns that the leader has archived it.

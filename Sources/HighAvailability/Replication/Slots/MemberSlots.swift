@@ -65,6 +65,11 @@ package struct MemberSlots: Hashable, Sendable {
         return lastSeen.keys == before ? nil : lastSeen.keys.sorted()
     }
 
+    /// Whether the member of this slot has been absent for so long.
+    func isAbsent(_ name: String, for time: Duration, at now: Instant) -> Bool {
+        !present.contains(name) && lastSeen[name].map { now - $0 >= time } == true
+    }
+
     /// Notes the permanent physical slots that the configuration has now.
     mutating func note(permanent names: Set<String>, existing: [ReplicationSlot]) {
         permanent = permanent.filter { name in existing.contains { $0.name == name } }.union(names)
