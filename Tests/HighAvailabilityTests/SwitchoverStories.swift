@@ -236,6 +236,20 @@ struct SwitchoverStories {
         #expect(cluster.run(until: { $0.primary == old }, within: .seconds(10)) != nil, "\(cluster.story())")
     }
 
+    @Test(arguments: [true, false])
+    func `a stopping leader waits for a successor only while another member is left`(isOneLeft: Bool) throws {
+        let (cluster, old, others) = try calmCluster()
+        cluster.deliver(cluster[old], .stopAsked)
+        try #require(cluster.run(until: { $0.said(old, "switchover.handOver") }, within: .seconds(5)) != nil)
+        cluster.deliver(cluster[others[0]], .stopAsked)
+        // A member that does not respond keeps its key, and may still come back.
+        if isOneLeft { cluster.freeze(cluster[others[1]]) } else { cluster.deliver(cluster[others[1]], .stopAsked) }
+        try #require(cluster.run(until: { $0.leader == nil }, within: .seconds(20)) != nil, "\(cluster.story())")
+        let waited = try #require(cluster.run(until: { $0[old].exit != nil }, within: .seconds(20)))
+        #expect(isOneLeft ? waited > .seconds(9) : waited < .seconds(3), "\(waited) \(cluster.story())")
+        #expect(cluster[old].exit?.code == 0 && cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `SIGTERM of a standby's agent stops it without affecting other members`() throws {
         let (cluster, leader, others) = try calmCluster()
         cluster.deliver(cluster[others[0]], .stopAsked)

@@ -84,6 +84,8 @@ enum StoppingRules {
     static func awaitSuccessor(_ world: World) -> Verdict? {
         let limit = world.succession.handedOverAt + successorLimit
         guard world.now < limit, !world.isLeaderKeyOurs, world.otherPrimary == nil else { return nil }
+        // The other agents have exited too.
+        if let view = world.view, view.members.allSatisfy({ $0.name == world.me }) { return nil }
         return .wait("stop.successor", "waiting until another member is the primary before exiting", until: limit)
     }
 
