@@ -68,7 +68,7 @@ extension Trials {
             let factory = subject.plugins.archive, let identifier = subject.view?.systemIdentifier
         else { return }
         let scope = subject.configuration.local.scope
-        let isUsed = subject.primaryValue("archive_command")?.contains("wal push") == true
+        let isUsed = subject.primaryValue("archive_command")?.filter { $0 != "'" }.contains("wal push") == true
         let hasWAL = isUsed && subject.view?.status?.archive?.archived.isEmpty == false
         let directories = ["directory", "backup_directory"].compactMap { section[$0]?.text }.map { root in
             "\(root)/\(scope)/\(identifier)"

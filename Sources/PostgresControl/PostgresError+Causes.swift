@@ -14,8 +14,9 @@ extension PostgresError {
 
     /// The message without the server's address, which differs between the members.
     package var reason: String {
-        var rest = message[...]
-        if rest.hasPrefix("PostgreSQL at "), let end = rest.firstRange(of: ": ") { rest = rest[end.upperBound...] }
+        // The local server is tried under each of its names.
+        var rest = message.split(separator: "; PostgreSQL at ").last ?? ""
+        if message.hasPrefix("PostgreSQL at "), let end = rest.firstRange(of: ": ") { rest = rest[end.upperBound...] }
         // libpq repeats the message for each address, and for each attempt with and without TLS.
         let attempts = rest.split(separator: "connection to server ").map { attempt in
             (attempt.firstRange(of: " failed: ").map { attempt[$0.upperBound...] } ?? attempt).trimmed

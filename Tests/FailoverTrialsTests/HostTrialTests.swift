@@ -65,7 +65,8 @@ struct HostTrialTests {
 
     @Test func aReasonIsTheSameOnEachMember() {
         let attempt = #"connection to server at "10.0.0.1", port 5432 failed: FATAL:  password authentication failed"#
-        let error = PostgresError(.notAuthorized, "PostgreSQL at 10.0.0.1:5432: \(attempt) \(attempt)")
+        let route = "PostgreSQL at 10.0.0.1:5432: \(attempt) \(attempt)"
+        let error = PostgresError(.notAuthorized, "\(route) (SQLSTATE 28P01); \(route)")
         #expect(error.reason == "password authentication failed")
     }
 }

@@ -7,7 +7,7 @@ struct CipherListTests {
     @Test func `exclusions come last, and what is not supported is named`() throws {
         #expect(try CipherList.usable("!aNULL:HIGH, +RSA") == "HIGH:+RSA:-aNULL:PSK-AES128-CBC-SHA")
         let error = #expect(throws: RESTServerError.self) { try CipherList.usable("DEFAULT:@SECLEVEL=2") }
-        #expect("\(error)".contains("'@SECLEVEL=2' is not supported"))
+        #expect(error?.description.contains("'@SECLEVEL=2' is not supported") == true)
     }
 
     @Test func `no list that is let through ends the process`() throws {
