@@ -6,7 +6,7 @@ import Testing
 
 /// A leader that is shown surveys of its WAL, and the outcomes of its work.
 private struct Leader {
-    private(set) var machine: HAMachine
+    var machine: HAMachine
     var data: WALSurvey
 
     static func name(_ timeline: UInt32, _ segment: UInt64) -> String {
@@ -206,6 +206,34 @@ struct ArchiveLedgerTests {
         #expect((5...9).map { leader.isArchived(Leader.name(1, $0)) } == [true, true, true, false, false])
         try leader.expect(.offer([inherited], past: []), .tried(archived: [inherited], failed: nil))
         #expect(leader.survey() == .offer([Leader.name(1, 8)], past: []))
+    }
+
+    @Test(arguments: [true, false])
+    func `what is presumed after a leader without a record does not empty that leader's queue`(canReadBack: Bool) throws
+    {
+        var leader = try Leader(published: nil, canReadBack: canReadBack)
+        leader.survey()
+        var status = ClusterStatus()
+        status.archive = leader.machine.world.publishedArchive
+        let published = try #require(ClusterStatus.read(Array(status.storedValue().serialized().utf8)).status?.archive)
+        var old = WALSurvey(
+            systemIdentifier: "7", history: TimelineAncestry(timeline: Timeline(1)), segmentSize: 16 << 20)
+        old.isPrimary = true
+        old.end = leader.data.end
+        for segment in UInt64(1)...9 { old.files[Leader.name(1, segment)] = segment < 3 ? .done : .ready }
+        #expect(WALCopies.toKeep(old, leader: leader.data.history, published: published) == old.names(.ready))
+    }
+
+    @Test func `a copy of a segment that is only presumed to be archived stays until the command has succeeded`() throws
+    {
+        var leader = try Leader(published: nil, canReadBack: false)
+        leader.survey()
+        var view = try #require(leader.machine.world.view)
+        view.status?.archive = leader.machine.world.publishedArchive
+        leader.machine.world.store.show(view)
+        leader.data.kept = [inherited]
+        try leader.expect(.offer([inherited], past: []), .tried(archived: [inherited], failed: nil))
+        try leader.expect(.discard([inherited]), .done)
     }
 
     private func afterSkip(mode: ArchiveMode = .on, canReadBack: Bool = true) throws -> Leader {

@@ -24,8 +24,26 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(30)))
-    func `a rewind neither drops the old primary's backlog nor gives it the new primary's`() async throws {
+    /// Leaves the store as Patroni does, or a leader that is lost before it has published its progress.
+    private static func removeProgress(_ cluster: TestCluster) throws {
+        let statements = """
+            begin immediate;
+            update meta set revision = revision + 1;
+            update entries set version = version + 1, modified = (select revision from meta),
+                value = cast(json_remove(cast(value as text), '$.x_matriarch.archive') as blob) where key like '%status';
+            commit;
+            """
+        let script = "import sqlite3, sys; sqlite3.connect('store.db', timeout=30).executescript(sys.argv[1])"
+        let result = try CommandResult.run(
+            ["/usr/bin/python3", "-c", script, statements], account: cluster.environment.account,
+            directory: cluster.directory)
+        try check(result.status == 0, result.output)
+    }
+
+    @Test(.timeLimit(.minutes(30)), arguments: [false, true])
+    func `a rewind neither drops the old primary's backlog nor gives it the new primary's`(losesRecord: Bool)
+        async throws
+    {
         try await TestCluster.with(Self.plan(members: 2, archive: "../../../archive"), starts: false) { cluster in
             let (archive, account) = ("\(cluster.directory)/archive", cluster.environment.account)
             try makeDirectory(archive, account: account)
@@ -39,6 +57,7 @@ import Testing
             _ = try cluster.query(old, "create table sent ()")
             try cluster.waitUntilReplayed(from: old, by: new)
             try cluster.killAfterUnsentCommit(old)
+            if losesRecord { try Self.removeProgress(cluster) }
             _ = try cluster.waitForLeader(otherThan: old, within: 120)
             // pg_rewind copies the status files of these segments, and of those that the new primary had received.
             let queued = try (0..<2).map { _ in try cluster.completeSegment(on: new) }

@@ -4,6 +4,8 @@ public struct ArchiveProgress: Hashable, Sendable {
     /// The positions are those of this timeline's history.
     public var timeline: Timeline
     public var archived = RangeSet<LSN>()
+    /// Before this position, ``archived`` is only presumed, because a leader has left no record.
+    package var presumed = LSN.zero
     /// The leader archives the WAL from here on. What is missing before is the task of whoever has it.
     public var position = LSN.zero
     /// The timelines whose history files are archived.
@@ -34,6 +36,7 @@ public struct ArchiveProgress: Hashable, Sendable {
         shared.archived.remove(contentsOf: fork..<LSN(.max))
         shared.kept.remove(contentsOf: fork..<LSN(.max))
         shared.position = min(position, fork)
+        shared.presumed = min(presumed, fork)
         if backup > fork { shared.backup = .zero }
         return shared
     }
@@ -42,6 +45,11 @@ public struct ArchiveProgress: Hashable, Sendable {
     public func has(_ name: String, of data: WALSurvey) -> Bool? {
         Self.number(ofHistory: name).map(histories.contains)
             ?? data.range(of: name).map { archived.contains($0.lowerBound) }
+    }
+
+    /// Whether a segment counts as archived without a proof. The queue of the primary that has written it knows better.
+    package func presumes(_ name: String, of data: WALSurvey) -> Bool {
+        data.range(of: name).map { $0.lowerBound < presumed } == true
     }
 
     public mutating func add(_ name: String, of data: WALSurvey) {
@@ -65,12 +73,14 @@ public struct ArchiveProgress: Hashable, Sendable {
             let ranges = set.ranges.prefix(1) + set.ranges.dropFirst().suffix(Self.mostRanges - 1)
             return .array(ranges.map { [.string("\($0.lowerBound)"), .string("\($0.upperBound)")] })
         }
-        return [
+        var fields: JSONObject = [
             "system": .string(systemIdentifier), "timeline": .integer(Int64(timeline.number)),
             "archived": list(archived), "position": .string(position.description),
             "histories": list(histories), "backup": .string(backup.description), "kept": list(kept),
             "active": .bool(isActive),
         ]
+        if presumed > .zero { fields["presumed"] = .string(presumed.description) }
+        return .object(fields)
     }
 
     init?(json: JSONValue) {
@@ -88,6 +98,7 @@ public struct ArchiveProgress: Hashable, Sendable {
         kept = set("kept", lsn)
         histories = set("histories") { UInt32($0) }
         position = lsn(json["position"]?.string) ?? .zero
+        presumed = lsn(json["presumed"]?.string) ?? .zero
         backup = lsn(json["backup"]?.string) ?? .zero
         isActive = json["active"]?.bool ?? false
     }

@@ -48,6 +48,9 @@ public struct WALSurvey: Hashable, Sendable {
 
     public func segmentStart(_ position: LSN) -> LSN { WALSegment(position, history.timeline, size: segmentSize).start }
 
+    /// Where the first segment of the data's own timeline begins.
+    package var timelineStart: LSN { segmentStart(history.steps.last?.switchpoint ?? .zero) }
+
     /// The positions in a file; nil unless it is a segment that a recovery along ``history`` reads.
     public func range(of name: String) -> Range<LSN>? {
         guard let segment = WALSegment(named: name, size: segmentSize),

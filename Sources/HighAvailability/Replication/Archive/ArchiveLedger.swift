@@ -27,8 +27,8 @@ package import ClusterModel
 /// - A refused placeholder or abandoned segment. No recovery needs this member's version.
 /// - A file that the command refuses while others succeed, and that reads back equal. Its copy is first kept for an hour, if there
 ///   is room.
-/// - What a predecessor without a record of its progress has left: the WAL before the first segment that may still be open, and the
-///   files that it must have finished (``beginProgress(_:)`` and ``noteReached(_:)``).
+/// - What a predecessor without a record of its progress has left: the WAL before the first segment that may still be open
+///   (``beginProgress(_:)``). That is only presumed, so a member that has a copy from that predecessor's queue archives it.
 ///
 /// A proof names its timeline only by number, so it does not tell a twin's segments from the cluster's.
 ///
@@ -69,8 +69,10 @@ package struct ArchiveLedger: Hashable, Sendable {
     package init() {}
 
     func isArchived(_ name: String) -> Bool {
-        settled.contains(name)
-            || [progress, own].contains { word in survey.flatMap { word?.has(name, of: $0) } == true }
+        guard let survey else { return false }
+        if settled.contains(name) || own?.has(name, of: survey) == true { return true }
+        guard let progress, progress.has(name, of: survey) == true else { return false }
+        return !(survey.kept.contains(name) && progress.presumes(name, of: survey))
     }
 
     func isRefused(_ name: String) -> Bool { attempts[name]?.isRefused == true }
@@ -180,6 +182,7 @@ package struct ArchiveLedger: Hashable, Sendable {
         var first = ArchiveProgress(systemIdentifier: data.systemIdentifier, timeline: data.history.timeline)
         first.position = min(open.ranges.first?.lowerBound ?? data.end, data.segmentStart(data.end))
         first.archived = RangeSet(.zero..<first.position)
+        first.presumed = min(first.position, data.timelineStart)
         for name in data.names(.done) where name.hasSuffix(".history") && !data.canReadBack {
             first.add(name, of: data)
         }
@@ -192,7 +195,7 @@ package struct ArchiveLedger: Hashable, Sendable {
         let wasQueued = queued
         queued = Set(data.names(.ready)).subtracting(busy)
         guard data.isPrimary else { return queued = hadArchiver ? queued : [] }
-        let start = data.segmentStart(data.history.steps.last?.switchpoint ?? .zero)
+        let start = data.timelineStart
         let done = data.ranges(of: data.names(.done))
         let end = max(start, data.segmentStart(data.end), done.ranges.last?.upperBound ?? start)
         var proofs = RangeSet(start..<end).union(data.ranges(of: wasQueued))

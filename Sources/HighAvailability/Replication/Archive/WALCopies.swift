@@ -35,13 +35,15 @@ package enum WALCopies {
         var followed = data
         followed.history = leader
         let progress = published?.on(followed)
-        let own = data.isPrimary ? data.segmentStart(data.history.steps.last?.switchpoint ?? .zero) : LSN(.max)
+        let own = data.isPrimary ? data.timelineStart : LSN(.max)
         return (data.names(.ready) + data.names(.done) + data.names(.unmarked)).filter { name in
             guard WALSegment(named: name, size: data.segmentSize) != nil else { return data.files[name] == .ready }
-            guard let range = followed.range(of: name), progress?.archived.contains(range.lowerBound) != true else {
-                return false
+            guard let range = followed.range(of: name) else { return false }
+            let isQueued = data.files[name] == .ready
+            if let progress, progress.archived.contains(range.lowerBound) {
+                return isQueued && data.isPrimary && progress.presumes(name, of: followed)
             }
-            if data.files[name] == .ready { return true }
+            if isQueued { return true }
             return progress != nil && data.range(of: name) != nil && range.upperBound <= min(own, data.end)
         }
     }

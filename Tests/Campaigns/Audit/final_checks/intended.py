@@ -14,7 +14,8 @@ EXCEPTIONS = {
         "status.xlog.*location", "status.xlog.replayed_timestamp", "status.timeline", "status.dcs_last_seen",
         "status.postmaster_start_time", "key status.x_matriarch.roster.at",
         "key status.x_matriarch.logical_clients.timeline", "status.x_matriarch.wal_clients.backend.pid",
-        *(f"key status.x_matriarch.archive.{name}" for name in ("archived", "histories", "position", "timeline")),
+        *(f"key status.x_matriarch.archive.{name}" for name in (
+            "archived", "histories", "position", "presumed", "timeline")),
         *(f"status.x_matriarch.{name}" for name in (
             "position", "timeline", "term", "newest_term", "failsafe_list", "instance"))),
     "A member counts its short stalls, and how often its leader was silent.": (

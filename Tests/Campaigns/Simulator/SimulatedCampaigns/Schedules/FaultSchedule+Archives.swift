@@ -38,6 +38,14 @@ extension FaultSchedule.Stage {
         judgeArchive()
     }
 
+    /// Waits until so many segments are in the leader's queue, and returns them.
+    fileprivate func backlog(of count: Int) -> [String] {
+        wait("segments wait for the archive", within: .seconds(300)) {
+            $0.walSurvey(self.old).names(.ready).count >= count
+        }
+        return cluster.walSurvey(old).names(.ready)
+    }
+
     /// After the remedy for the files that are reported as unconfirmed, the archive is complete and nothing is left.
     fileprivate func judgeArchive() {
         guard let leader = cluster.leader.flatMap(cluster.member) else { return cluster.complain("there is no leader") }
@@ -74,6 +82,29 @@ extension FaultSchedule {
         },
         FaultSchedule(name: "archive: one of two destinations is unreachable", placings: 8) {
             $0.changeLeaders(losesHosts: true, hasMirror: true)
+        },
+        FaultSchedule(name: "archive: a leader with a backlog leaves no record", placings: 2) { stage in
+            let cluster = stage.cluster
+            cluster.beginArchiving(ModelArchive(takes: .milliseconds(50), canReadBack: stage.placing == 1))
+            stage.wait(20_000)
+            let start = stage.old.wal.end
+            // Without a record, the standbys retain nothing.
+            cluster.archivesFrom = .last
+            cluster.walArchive?.isDown = true
+            _ = stage.backlog(of: 6)
+            cluster.hasLostHost = true
+            cluster.killHost(stage.old)
+            stage.wait(500)
+            guard var status = cluster.store.status?.value else { return cluster.complain("there is no status") }
+            status.archive = nil
+            cluster.store.writeByHand(.putStatus(status))
+            stage.waitForService(otherThan: stage.old, within: 40_000)
+            cluster.walArchive?.isDown = false
+            stage.wait(5000)
+            cluster.heal(except: nil)
+            stage.wait(90_000)
+            cluster.archivesFrom = start
+            stage.judgeArchive()
         },
         FaultSchedule(name: "archive: the leader's own segment is torn", placings: 2) { stage in
             let cluster = stage.cluster
