@@ -199,13 +199,57 @@ struct ArchiveLedgerTests {
         #expect(leader.survey() == .offer([inherited], past: []))
     }
 
-    @Test func `after a leader without a record, only the last segment that it has reached is archived again`() throws {
+    @Test func `after a leader without a record, the segments that read back equal go to the archiver too`() throws {
         var leader = try Leader(published: nil)
-        for segment in UInt64(5)...8 { try leader.expect(.readBack(Leader.name(1, segment)), .done) }
+        let equal = (UInt64(5)...8).map { Leader.name(1, $0) }
+        for name in equal { try leader.expect(.readBack(name), .done) }
         try leader.expect(.readBack(inherited), .absent)
-        #expect((5...9).map { leader.isArchived(Leader.name(1, $0)) } == [true, true, true, false, false])
+        #expect(!equal.contains(where: leader.isArchived))
         try leader.expect(.offer([inherited], past: []), .tried(archived: [inherited], failed: nil))
-        #expect(leader.survey() == .offer([Leader.name(1, 8)], past: []))
+        try leader.expect(.offer(equal, past: []), .tried(archived: equal, failed: nil))
+    }
+
+    /// The archive has the segments 5 to 29, and the command has failed for the first and the last.
+    private func withEqualBacklog() throws -> (leader: Leader, earlier: [String], last: String) {
+        var leader = try Leader(published: nil, forkSegment: 30)
+        let names = (UInt64(5)...29).map { Leader.name(1, $0) }
+        for name in names.prefix(8) { try leader.expect(.readBack(name), .done, after: 0) }
+        try leader.expect(.offer(Array(names.prefix(8)), past: []), .tried(archived: [], failed: names[0]), after: 0)
+        for name in names.dropFirst(8) { try leader.expect(.readBack(name), .done, after: 0) }
+        try leader.expect(.offer([names[24]], past: []), .tried(archived: [], failed: names[24]), after: 0)
+        return (leader, names.dropLast(), names[24])
+    }
+
+    @Test func `a command that refuses existing files is tried on only one of many`() throws {
+        var (leader, earlier, last) = try withEqualBacklog()
+        leader.archive(30)
+        try leader.expect(.readBack(last), .done)
+        try leader.expect(.offer([last], past: []), .tried(archived: [], failed: last))
+        try leader.expect(.keep([last]), .done)
+        leader.archive(31)
+        // A checkpoint removes one, which the standbys must not be left to archive.
+        leader.data.files[earlier[0]] = nil
+        try leader.expect(.readBack(earlier[0]), .done, after: 20)
+        try leader.expect(.readBack(last), .done, after: 60)
+        #expect(!earlier.contains(where: leader.isArchived))
+        try leader.expect(.offer([last], past: []), .tried(archived: [], failed: last))
+        #expect(leader.survey() == nil && earlier.allSatisfy(leader.isArchived))
+        #expect(leader.machine.world.archiveLedger.progress?.position == LSN(30 << 24))
+    }
+
+    @Test func `a second destination that returns gets all segments that the first one has`() throws {
+        var (leader, earlier, last) = try withEqualBacklog()
+        var offered: Set<String> = []
+        for _ in 0..<100 {
+            switch leader.survey(after: 20) {
+            case .readBack(let name)?: try leader.expect(.readBack(name), .done)
+            case .offer(let names, _)?:
+                try leader.expect(.offer(names, past: []), .tried(archived: names, failed: nil))
+                offered.formUnion(names)
+            default: break
+            }
+        }
+        #expect(offered == Set(earlier + [last]))
     }
 
     @Test(arguments: [true, false])

@@ -27,6 +27,7 @@ package import ClusterModel
 /// - A refused placeholder or abandoned segment. No recovery needs this member's version.
 /// - A file that the command refuses while others succeed, and that reads back equal. Its copy is first kept for an hour, if there
 ///   is room.
+/// - The earlier segments of an ``equalBacklog``, once the command has kept refusing its last one in that way.
 /// - What a predecessor without a record of its progress has left: the WAL before the first segment that may still be open
 ///   (``beginProgress(_:)``). That is only presumed, so a member that has a copy from that predecessor's queue archives it.
 ///
@@ -57,8 +58,6 @@ package struct ArchiveLedger: Hashable, Sendable {
     private var hadArchiver = false
     /// The segments that somebody has removed from the archiver's queue.
     private var removed = RangeSet<LSN>()
-    /// The files of a predecessor that has left no record of its progress.
-    private var untracked: Set<String> = []
     private var wasStandby = false
 
     struct RunningWork: Hashable, Sendable {
@@ -99,6 +98,20 @@ package struct ArchiveLedger: Hashable, Sendable {
             name.hasSuffix(".history") && name <= own && status != .ready && !isArchived(name)
                 && (progress != nil || status == .unmarked)
         }.keys.sorted()
+    }
+
+    /// Many inherited segments that read back equal, of which one has failed. Only the last one is tried then: a command that
+    /// refuses existing files would fail for each, and the agent would copy them all. A checkpoint may remove earlier ones meanwhile.
+    package var equalBacklog: (earlier: [String], last: String)? {
+        guard leadsSince != nil, let survey else { return nil }
+        let equal = attempts.files.filter { name, tried in
+            tried.finding == .same
+                && survey.range(of: name).map { $0.upperBound <= survey.timelineStart } == true
+        }
+        guard equal.count > ArchiveRules.batch, equal.values.contains(where: { $0.failure != nil }),
+            let last = equal.keys.filter(survey.has).max()
+        else { return nil }
+        return (equal.keys.filter { $0 < last }, last)
     }
 
     // MARK: - Surveys
@@ -148,6 +161,9 @@ package struct ArchiveLedger: Hashable, Sendable {
     /// Stops trying the files that the archive has, or does not need.
     private mutating func giveUpRefusedFiles(_ data: WALSurvey) {
         let lacksRoom = data.kept.count >= WALCopies.most
+        if let (earlier, last) = equalBacklog, attempts[last]?.isRefusedAgain == true {
+            for name in earlier { settle(name) }
+        }
         for (name, tried) in attempts.files where tried.isRefused {
             let isPassed = tried.passedAt != nil
             // The archive has the real history, or another member's end of the segment.
@@ -187,7 +203,6 @@ package struct ArchiveLedger: Hashable, Sendable {
             first.add(name, of: data)
         }
         progress = first
-        untracked = Set(data.names(.done) + data.names(.unmarked))
     }
 
     /// PostgreSQL removes a segment of its own timeline only after its archiver has finished it.
@@ -230,7 +245,6 @@ package struct ArchiveLedger: Hashable, Sendable {
 
     private mutating func forgetFinishedFiles(_ data: WALSurvey) {
         settled = settled.filter(data.has)
-        untracked = untracked.filter { data.has($0) && !isArchived($0) }
         let open = Set(attempts.files.keys.filter { !isArchived($0) && (data.range(of: $0) != nil || data.has($0)) })
         attempts.keep(where: open.contains)
     }
@@ -267,17 +281,6 @@ package struct ArchiveLedger: Hashable, Sendable {
         if !data.has(name), let range = data.range(of: name) {
             if outcome == .done { found.insert(contentsOf: range) }
             if outcome == .absent { attempts.postpone(name, "no member has it", at: now) }
-        }
-        if outcome == .done, untracked.contains(name) { noteReached(name) }
-    }
-
-    /// An archiver takes the files in order. So a predecessor that has reached a segment has finished the earlier ones that the
-    /// archive has, and its history files. Without this, all of `pg_wal` would be archived again.
-    private mutating func noteReached(_ name: String) {
-        guard !name.hasSuffix(".history") else { return settle(name) }
-        for (earlier, tried) in attempts.files
-        where earlier < name && tried.finding == .same && untracked.contains(earlier) {
-            settle(earlier)
         }
     }
 

@@ -9,7 +9,7 @@ package enum ArchiveRules {
     /// How long a new leader waits for its predecessor's last `archive_command`, and so does that member's shutdown.
     package static let commandLimit: Duration = .seconds(90)
     /// How many files the archiver is offered at once.
-    private static let batch = 8
+    static let batch = 8
 
     /// What to do next on a member whose PostgreSQL is running.
     static func next(_ world: World) -> ArchiveWork? {
@@ -139,6 +139,7 @@ package enum ArchiveRules {
                 names.formUnion(world.archiveLedger.histories)
             }
         }
+        names.subtract(world.archiveLedger.equalBacklog?.earlier ?? [])
         // A placeholder could replace the real file.
         if !data.canReadBack { names.subtract(data.placeholders) }
         func order(_ name: String) -> (Int, Instant, String) {

@@ -25,6 +25,8 @@ struct FileAttempts: Hashable, Sendable {
     private var successesAtFailure: Int?
     /// Whether it has failed both before and after the success of another file.
     private(set) var failsAlone = false
+    /// Whether the command has refused it once more since it was passed over.
+    private(set) var isRefusedAgain = false
     /// Whether it has been passed over for long enough, and the command has refused it once more.
     private(set) var isGivenUp = false
 
@@ -60,6 +62,7 @@ struct FileAttempts: Hashable, Sendable {
         isGivenUp = passedAt.map { now - $0 >= Self.keepsPassedFor } == true
         let wasPassed = passedAt
         noteRefusal(successes: successes, at: now)
+        isRefusedAgain = wasPassed != nil
         postpone(why, at: now)
         // Two more attempts make up for a destination that happened to be unreachable both times.
         if passedAt != nil { nextAt = wasPassed.map { $0 + Self.keepsPassedFor } ?? now + .seconds(60) }

@@ -106,6 +106,25 @@ extension FaultSchedule {
             cluster.archivesFrom = start
             stage.judgeArchive()
         },
+        FaultSchedule(name: "archive: only the first destination has a backlog", placings: 1) { stage in
+            let cluster = stage.cluster
+            cluster.beginArchiving(ModelArchive(takes: .milliseconds(50), mirror: []))
+            stage.wait(20_000)
+            cluster.archivesFrom = stage.old.wal.end
+            cluster.walArchive?.isMirrorDown = true
+            // As pgBackRest's asynchronous mode does.
+            for name in stage.backlog(of: 14) { cluster.walArchive?.files[name] = true }
+            cluster.hasLostHost = true
+            cluster.killHost(stage.old)
+            stage.wait("the backlog is read back", within: .seconds(60)) { cluster in
+                cluster.all.contains { $0.machine?.world.archiveLedger.equalBacklog != nil }
+            }
+            stage.wait(20_000)
+            cluster.walArchive?.isMirrorDown = false
+            cluster.heal(except: nil)
+            stage.wait(90_000)
+            stage.judgeArchive()
+        },
         FaultSchedule(name: "archive: the leader's own segment is torn", placings: 2) { stage in
             let cluster = stage.cluster
             cluster.beginArchiving(ModelArchive(takes: .milliseconds(50), canReadBack: stage.placing == 0))
