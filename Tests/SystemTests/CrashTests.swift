@@ -6,8 +6,9 @@ import Testing
 
 /// Faults whose remedy must not cost a copy of the database, or every promotion.
 @Suite(.serialized) struct CrashTests {
-    /// The files are those of a standby whose new primary was lost after it had sent so many bytes.
-    @Test(.timeLimit(.minutes(30)), arguments: [(0, 2), (131_072, 3)])
+    /// The files are those of a standby whose new primary was lost after it had sent so many bytes. A negative number
+    /// counts from the switchpoint.
+    @Test(.timeLimit(.minutes(30)), arguments: [(0, 2), (131_072, 3), (-40, 2)])
     func `a standby that has received only the beginning of a new timeline's segment is promoted`(
         received: Int, timeline: Int
     )
@@ -24,11 +25,12 @@ import Testing
             try cluster.waitUntilReplayed(from: leader, by: standby)
             try cluster.killAll(cluster.members)
             let child = "0000000\(timeline)" + parent.dropFirst(8)
+            let length = received < 0 ? Int(try #require(LSN(text: end)).bytes % (16 << 20)) + received : received
             let script = """
                 cd \(standby.dataDirectory)/pg_wal && for child in $(seq 2 \(timeline)); do
                     printf '%s\\t\(end)\\tno recovery target specified\\n' $(seq $((child - 1))) >0000000$child.history
                 done &&
-                head -c \(received) \(parent) >\(child) && truncate -r \(parent) \(child)
+                head -c \(length) \(parent) >\(child) && truncate -r \(parent) \(child)
                 """
             let made = try CommandResult.run(
                 ["/bin/sh", "-c", script], account: cluster.environment.account, directory: standby.directory)

@@ -49,8 +49,7 @@ extension TimelineAncestry {
     /// A standby streams that segment from its beginning. If the new primary is lost before the switchpoint has arrived, the file has
     /// no WAL of its own, but hides the ancestor's. PostgreSQL then never becomes consistent again, or is promoted without that WAL.
     package static func removeUnreachedSegments(dataDirectory: String) throws(PostgresError) -> [String] {
-        guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory), geometry.walBlockSize > 0
-        else { return [] }
+        guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory) else { return [] }
         let size = UInt64(geometry.walSegmentSize)
         let directory = dataDirectory + "/pg_wal/"
         var removed: [String] = []
@@ -62,17 +61,36 @@ extension TimelineAncestry {
             else { continue }
             // The parent may have no WAL of its own, and so no file.
             let hidesAncestor = steps.filter { $0.switchpoint > segment.start }.contains { step in
-                let lastShared = min(step.switchpoint, fork).bytes(aheadOf: segment.start) - 1
-                let page = lastShared - lastShared % UInt64(geometry.walBlockSize)
                 let ancestor = WALSegment(segment.start, step.timeline, size: size).name
-                // A file that cannot be read proves nothing.
-                return Files.read(directory + name, at: Int64(page), count: 16) != nil
-                    && !DivergedWAL.hasPage(directory + name, at: page, of: segment.start)
-                    && DivergedWAL.hasPage(directory + ancestor, at: page, of: segment.start)
+                let shared = min(step.switchpoint, fork).bytes(aheadOf: segment.start)
+                return isIncompleteCopy(directory + name, of: directory + ancestor, upTo: Int(shared))
             }
             if hidesAncestor, unlink(directory + name) == 0 { removed.append(name) }
         }
         return removed
+    }
+
+    /// Whether a file lacks some of another one's first bytes, and has none of its own there. Blocks.
+    ///
+    /// PostgreSQL recycles no segment for a timeline that it has not reached. So what has not arrived, or was lost in a power
+    /// failure, is zero up to the end of a sector. A file that cannot be read proves nothing.
+    static func isIncompleteCopy(_ path: String, of original: String, upTo end: Int) -> Bool {
+        let (sector, chunk) = (512, 1 << 16)
+        let unwritten = [UInt8](repeating: 0, count: sector)
+        var lacksBytes = false
+        for offset in stride(from: 0, to: end, by: chunk) {
+            guard let copied = Files.read(path, at: Int64(offset), count: chunk),
+                let whole = Files.read(original, at: Int64(offset), count: chunk)
+            else { return false }
+            if copied == whole { continue }
+            for start in stride(from: 0, to: min(chunk, end - offset), by: sector) {
+                let shared = start..<min(start + sector, end - offset)
+                guard let first = shared.first(where: { copied[$0] != whole[$0] }) else { continue }
+                guard copied[first..<start + sector] == unwritten[(first - start)...] else { return false }
+                lacksBytes = true
+            }
+        }
+        return lacksBytes
     }
 
     /// The history of the timeline that some data has reached. It has no ancestors if the file is missing.
