@@ -46,6 +46,7 @@ struct RewindTests {
         let source = ServerEndpoint(host: "10.0.0.2", port: 5433)
         let fifteen = RewindCommand.build(layout, source: source, majorVersion: 15, restoreCommand: "cp %f %p")
         #expect(fifteen.arguments.contains("--restore-target-wal"))
+        #expect(fifteen.environment["WALG_DOWNLOAD_CONCURRENCY"] == "1")
         #expect(fifteen.arguments.contains("--config-file=/d/postgresql.conf"))
         #expect(fifteen.arguments[3].contains("user='r w'") && fifteen.arguments[3].contains("passfile=/s/pgpass"))
         #expect(!"\(fifteen)".contains("secret") && !"\(fifteen)".contains("target_session_attrs"))

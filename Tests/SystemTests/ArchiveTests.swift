@@ -24,7 +24,10 @@ import Testing
                 + "while test -e \(archive)/slow; do sleep 0.1; done && cp %p \(archive)/%f"
             plan.parameters = ["archive_mode": "'on'", "archive_command": "'\(command)'"]
             plan.dynamicLines = ["      parameters: {wal_keep_size: 16MB}"]
-            if readsBack { plan.postgresqlLines = ["  recovery_conf: {restore_command: 'cp \(archive)/%f %p'}"] }
+            // Like WAL-G's daemon, it puts the data directory in front of the path.
+            if readsBack {
+                plan.postgresqlLines = ["  recovery_conf: {restore_command: 'cp \(archive)/%f @DIR@/volume/data/%p'}"]
+            }
             try await TestCluster.with(plan) { cluster in
                 defer { unlink("\(archive)/slow") }
                 let site = Site(cluster: cluster, archive: archive)

@@ -117,7 +117,7 @@ extension JobRunner {
         // Several of these may run at once.
         let copy = path ?? "\(state.path)/history.probe.\(UInt32.random(in: 0 ... .max))"
         await blocking { _ = unlink(copy) }
-        let end = await shell(ArchiveCommandLine.expand(command, path: copy, file: file), within: time) { _ in }
+        let end = await call(command, file: file, path: copy, within: time) { _ in }
         let hasFile = await blocking {
             defer { if path == nil { unlink(copy) } }
             return Files.exists(copy)
@@ -134,25 +134,21 @@ extension JobRunner {
 
     func run(archiving command: String, file: String, path: String, within time: Duration) async -> CommandEnd {
         // A command that outlived the agent would run beside the next one.
-        let line = ArchiveCommandLine.expand(command, path: path, file: file)
-        return await shell(line, within: time, leash: link.executable) { [logger] in
+        await call(command, file: file, path: path, within: time, leash: link.executable) { [logger] in
             logger.info("archive_command: \($0)")
         }
     }
 
-    /// The agent wants one file, and no work in the background. WAL-G would leave the following segments in `state_dir`. pgBackRest
-    /// would take a lock that stalls PostgreSQL's archiver, and would refuse a file that is not in the archiver's queue.
-    private static let oneFileOnly = ["WALG_DOWNLOAD_CONCURRENCY": "1", "PGBACKREST_ARCHIVE_ASYNC": "n"]
-
-    private func shell(
-        _ line: String, within time: Duration, leash: String? = nil, onLine: @escaping @Sendable (String) -> Void
-    ) async
-        -> CommandEnd
-    {
-        await ChildProcess.run(
+    private func call(
+        _ command: String, file: String, path: String, within time: Duration, leash: String? = nil,
+        onLine: @escaping @Sendable (String) -> Void
+    ) async -> CommandEnd {
+        let directory = layout.dataDirectory
+        let line = await blocking { ArchiveCall.line(command, file: file, path: path, dataDirectory: directory) }
+        return await ChildProcess.run(
             PluginCommand(
-                "/bin/sh", ["-c", "cd \(ArchiveCommandLine.quoted(layout.dataDirectory)) || exit 126\n\(line)"],
-                environment: Self.oneFileOnly, deadline: time),
+                "/bin/sh", ["-c", "cd \(ArchiveCommandLine.quoted(directory)) || exit 126\n\(line)"],
+                environment: ArchiveCall.environment, deadline: time),
             environment: inForce.childEnvironment, leash: leash, onLine: { _, line in onLine(line) }, logger: logger)
     }
 }

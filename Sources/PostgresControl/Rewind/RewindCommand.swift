@@ -106,7 +106,7 @@ package enum RewindCommand {
             environment: [
                 "PGPASSFILE": layout.passfile, "LC_ALL": "C",
                 "PGOPTIONS": SessionDefaults.programOptions(majorVersion: majorVersion),
-            ])
+            ].merging(ArchiveCall.environment) { own, _ in own })
     }
 }
 

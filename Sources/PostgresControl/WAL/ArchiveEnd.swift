@@ -34,7 +34,7 @@ package enum ArchiveEnd {
         var archived: Set<WALSegment> = []
         for segment in (nearby + distant).reversed() {
             let path = "\(scratch)/\(segment.name)"
-            let line = ArchiveCommandLine.expand(restoreCommand, path: path, file: segment.name)
+            let line = ArchiveCall.line(restoreCommand, file: segment.name, path: path, dataDirectory: data)
             let script = "cd \(ArchiveCommandLine.quoted(data)) && \(line)"
             if await run(PluginCommand("/bin/sh", ["-c", script], deadline: .seconds(600)), { _ in }).isSuccess,
                 Files.exists(path)
