@@ -64,7 +64,8 @@ struct RecoveryHost: Sendable {
         // A host without data has no directory in which the command could run.
         guard let command = await restoreCommand(), Files.exists(layout.dataDirectory) else { return nil }
         // As in PostgreSQL, a status up to 125 means that the file is not there.
-        let script = "(\(ArchiveCommandLine.expand(command, path: path, file: name))); [ $? -le 125 ]"
+        let line = ArchiveCall.line(command, file: name, path: path, dataDirectory: layout.dataDirectory)
+        let script = "(\(line)); [ $? -le 125 ]"
         try await runProgram("/bin/sh", ["-c", script], in: layout.dataDirectory, limit: .seconds(120))
         return try Files.readText(path)
     }
