@@ -16,6 +16,21 @@ struct RecoveryCommandTests {
         #expect(ServerChildren.Role(title: "postgres: demo: datachecksum launcher ") == .other)
     }
 
+    @Test(arguments: ["", "archiver-db: ", "logger: ", "walsender: ", "checkpointer: ", "startup: ", "a: archiver: "])
+    func `neither the cluster's name nor a user's gives a process its role`(cluster: String) {
+        func role(_ title: String) -> ServerChildren.Role { .init(title: "postgres: \(cluster)\(title)\0\0") }
+        for user in ["app", "archiver", "logger", "checkpointer", "startup", "walsender_2", "a: logger"] {
+            for client in ["10.0.0.1(40000) idle", "::1(40000) COMMIT waiting for 0/3000148", "[local] idle"] {
+                #expect(role("\(user) shop \(client)") == .other)
+                #expect(!RecoveryProgress.isStartup("postgres: \(cluster)\(user) shop \(client)"))
+            }
+        }
+        #expect(role("background writer ") == .other && role("checkpointer performing shutdown checkpoint") == .service)
+        #expect(role("archiver last was 00000002.history") == .archiver && role("logger ") == .logger)
+        #expect(role("io worker 0") == .service)
+        #expect(role("walsender logger 10.0.0.2(40112) sending backup \"daily: archiver\"") == .sender)
+    }
+
     @Test func `the process that recovers is found by its title`() {
         #expect(RecoveryProgress.isStartup("postgres: startup recovering 000000010000000000000003\0"))
         #expect(RecoveryProgress.isStartup("postgres: demo: startup   waiting for 000000010000000000000003"))

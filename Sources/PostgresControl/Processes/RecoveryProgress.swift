@@ -26,7 +26,7 @@ package struct RecoveryProgress: Hashable, Sendable {
             result.work &+= facts.ticks &+ ProcessFacts.sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
             guard let title = try? Files.readText("/proc/\(pid)/cmdline") else { continue }
             if isStartup(title) { startup = pid }
-            if isStartup(title) || title.contains(": checkpointer") {
+            if ProcessTitle(title).isProcess("startup", "checkpointer") {
                 // Only reads from the disk count, because each signal and each reload reads something too.
                 result.replayWork &+= facts.ticks &+ ProcessFacts.sum(["read_bytes", "wchar"], in: "/proc/\(pid)/io")
             }
@@ -43,15 +43,12 @@ package struct RecoveryProgress: Hashable, Sendable {
         return result
     }
 
-    /// Whether a process is the one that recovers: `postgres: demo: startup waiting for 000000010000000000000003`. Sessions
-    /// are titled by their users and databases.
-    static func isStartup(_ title: String) -> Bool {
-        title.split(separator: ":").last?.drop { $0 == " " }.hasPrefix("startup") ?? false
-    }
+    /// Whether a process is the one that recovers: `postgres: demo: startup waiting for 000000010000000000000003`.
+    static func isStartup(_ title: String) -> Bool { ProcessTitle(title).isProcess("startup") }
 
     /// The file in `postgres: demo: startup recovering 000000010000000000000003`.
     static func replayed(_ title: String) -> String? {
-        guard title.contains("startup"), let mark = title.firstRange(of: "recovering ") else { return nil }
+        guard isStartup(title), let mark = title.firstRange(of: "recovering ") else { return nil }
         let file = title[mark.upperBound...].prefix { $0.isHexDigit }
         return file.utf8.count == 24 ? String(file) : nil
     }

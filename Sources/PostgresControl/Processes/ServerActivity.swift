@@ -12,7 +12,7 @@ extension ServerActivity {
             var sleeps: UInt64 { ProcessFacts.sleeps(of: pid) }
             if facts.state == "D", isSession(title) { activity.waitingSessions[pid] = sleeps }
             let isStartup = RecoveryProgress.isStartup(title)
-            guard isStartup || title.contains(": checkpointer") else { continue }
+            guard isStartup || ProcessTitle(title).isProcess("checkpointer") else { continue }
             activity.recovery &+= facts.ticks &+ ProcessFacts.sum(["rchar", "wchar"], in: "/proc/\(pid)/io")
             // It waits for one file after another while it syncs the data directory.
             if isStartup { activity.recovery &+= sleeps }
@@ -20,8 +20,5 @@ extension ServerActivity {
         return activity
     }
 
-    /// Only the title of a connection has its client's address: `postgres: demo: app shop 10.0.0.4(40112) INSERT`.
-    static func isSession(_ title: String) -> Bool {
-        ServerChildren.Role(title: title) == .other && (title.contains(") ") || title.contains(" [local] "))
-    }
+    static func isSession(_ title: String) -> Bool { ProcessTitle(title).isSession }
 }

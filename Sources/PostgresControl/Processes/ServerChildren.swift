@@ -12,24 +12,17 @@ package struct ServerChildren: Sendable {
         case service, archiver
         case other
 
-        /// `postgres: demo: walsender replicator 10.0.0.2(40112) streaming 0/3000148`. The cluster's name is optional, and
-        /// the titles of sessions begin with their users.
         init(title: String) {
-            let parts = title.split(separator: ": ", maxSplits: 2).dropFirst()
-            func has(_ names: String...) -> Bool {
-                parts.contains { part in
-                    names.contains { part.hasPrefix($0) && part.dropFirst($0.count).first?.isLetter != true }
-                }
-            }
-            if has("walsender") {
+            let title = ProcessTitle(title)
+            if title.isSender {
                 self = .sender
-            } else if has("archiver") {
+            } else if title.isProcess("archiver") {
                 self = .archiver
-            } else if has("checkpointer", "stats collector", "io worker") {
+            } else if title.isProcess("checkpointer", "stats collector", "io worker") {
                 self = .service
             } else {
                 // The second title is that of PostgreSQL 19.
-                self = has("logger", "syslogger") ? .logger : .other
+                self = title.isProcess("logger", "syslogger") ? .logger : .other
             }
         }
     }
