@@ -275,6 +275,15 @@ struct WorldTests {
         #expect(outcome.violations.isEmpty, "\(outcome.violations)")
     }
 
+    /// 14 and 66: a guard is replaced while its PostgreSQL is frozen. 61: two changes of the settings within a moment.
+    @Test(arguments: [14, 61, 66] as [UInt64])
+    func `runs with the residual risks keep the promises`(seed: UInt64) {
+        var limits = Scenario.Limits()
+        limits.kinds = FaultKind.allCases
+        let outcome = SimulationRun(.make(seed: seed, limits: limits), mode: .liveness).run()
+        #expect(outcome.violations.isEmpty, "\(outcome.violations)")
+    }
+
     @Test func `a failing scenario is reduced to the faults that make it fail`() throws {
         // Only pg1 may lead, and its host never comes back. So no promise can be kept, and only one of the faults is
         // the reason.

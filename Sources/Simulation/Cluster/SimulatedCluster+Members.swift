@@ -276,8 +276,8 @@ extension SimulatedCluster {
             node.guardian.isUp = true
             self.ask(node, MG_EVENT_AGENT, lasting: .seconds(3600))
             let isAdopting = node.postgres.run != nil
-            if node.postgres.run?.isForeign == true { self.adopt(node) }
-            node.postgres.run?.isAdopted = true
+            // A frozen server has outlived the guard that started it.
+            if isAdopting { self.adopt(node) }
             self.deliverInOrder(
                 node, .server(isAdopting ? .running(pid: 1, isAdopted: true) : .down(node.postgres.data, exit: nil)))
             if !isAdopting { self.deliverInOrder(node, .guardServerGone) }
@@ -296,7 +296,9 @@ extension SimulatedCluster {
         guard node.isServerFrozen else { return }
         node.isServerFrozen = false
         // The guard's SIGQUIT is pending. Other servers are judged as if they ignored it, because their lease has room for that.
-        if node.postgres.run?.isForeign == true, node.guardian.rules.stopping { return crashPostgres(node) }
+        if let run = node.postgres.run, run.isForeign || run.isAdopted, node.guardian.rules.stopping {
+            return crashPostgres(node)
+        }
         if let run = node.postgres.run, !run.isForeign, !node.guardian.isUp, node.machine == nil || node.isExcused {
             // The signal of the dead guard arrives now.
             after(.milliseconds(3)) { [unowned self, unowned node] in

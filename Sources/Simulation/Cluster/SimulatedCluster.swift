@@ -297,6 +297,13 @@ package final class SimulatedCluster {
         after(delay + member.turn, arrival(of: event, at: member))
     }
 
+    /// Delivers the settings that hold on arrival. A real agent never applies an older configuration after a newer one.
+    package func deliverSettings(to member: SimulatedMember, after delay: Duration) {
+        after(delay + member.turn) { [unowned self, unowned member, instance = member.instance] in
+            if member.instance == instance { arrival(of: .settings(member.settings), at: member)() }
+        }
+    }
+
     /// What happens when an event reaches the agent that runs now.
     private func arrival(of event: Event, at member: SimulatedMember) -> () -> Void {
         { [unowned self, unowned member, instance = member.instance] in

@@ -30,7 +30,7 @@ extension SimulatedCluster {
         onLine?("OPERATOR: ttl is \(new.milliseconds) ms")
         for member in all {
             member.settings.ttl = new
-            deliver(member, .settings(member.settings), after: random.duration(upTo: .milliseconds(20)))
+            deliverSettings(to: member, after: random.duration(upTo: .milliseconds(20)))
         }
     }
 
