@@ -59,7 +59,10 @@ run_part() {
     format) swift format lint --strict --recursive Package.swift Sources Plugins Tests examples ;;
     lint) bash "$ROOT/Tests/Tools/Lint/lint.sh" ;;
     manual) bash "$ROOT/examples/packages/manual.sh" "$stage/manual" && python3 -B "$ROOT/Tests/Campaigns/Extras/sbom_test.py" ;;
-    seeds) "$programs/matriarch-simulate" --count 100 && "$programs/matriarch-simulate" --lasting --count 50 ;;
+    seeds)
+        "$programs/matriarch-simulate" --count 100 && "$programs/matriarch-simulate" --lasting --count 50 &&
+            "$programs/matriarch-simulate" --residual --count 20
+        ;;
     planted-fit) bash "$ROOT/Tests/run.sh" planted --check ;;
     plugins-build) bash "$ROOT/examples/custom-plugins/check.sh" --build ;;
     plugins) bash "$ROOT/examples/custom-plugins/check.sh" ;;
