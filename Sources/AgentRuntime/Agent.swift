@@ -242,7 +242,7 @@ package actor Agent {
         logStanding()
         status.configurationRemarks = remarks.all
         status.parameters = inventory.parameters
-        status.failedTrials = trials.failures
+        status.failedTrials = status.sample == nil ? [] : trials.failures
         status.admission = trials.admission
         status.reloads = trials.reloads
         status.reloadFailure = remarks.first(of: .reload)

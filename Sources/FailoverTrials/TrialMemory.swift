@@ -54,6 +54,9 @@ package struct TrialMemory: Sendable {
         return Array(all.filter { seen.insert($0).inserted }.prefix(FailedTrial.most))
     }
 
+    /// The names of the trials that could not be made in the last round.
+    package var undecided: [String] { round.filter { entries[$0]?.outcome == .unknown } }
+
     /// Whether a failure waits for its confirmation.
     package var hasDoubts: Bool { round.contains { entries[$0]?.isConfirmed == false } }
 

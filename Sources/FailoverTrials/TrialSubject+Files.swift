@@ -82,10 +82,11 @@ extension TrialSubject {
         guard let chain = try? NIOSSLCertificate.fromPEMFile(certificate), !chain.isEmpty,
             let secret = try? NIOSSLPrivateKey(file: key, format: .pem)
         else { return nil }
+        var configuration = TLSConfiguration.makeServerConfiguration(
+            certificateChain: [.certificate(chain[0])], privateKey: .privateKey(secret))
+        configuration.trustRoots = .certificates([])
         do {
-            _ = try NIOSSLContext(
-                configuration: .makeServerConfiguration(
-                    certificateChain: [.certificate(chain[0])], privateKey: .privateKey(secret)))
+            _ = try NIOSSLContext(configuration: configuration)
         } catch NIOSSLError.failedToLoadPrivateKey {
             return "ssl_key_file \(key) does not belong to the certificate \(certificate)"
         } catch {

@@ -55,7 +55,9 @@ package struct TrialSubject: Sendable {
 
     /// A parameter of the server once it is the primary; nil if it is empty, or not known.
     func primaryValue(_ name: String) -> String? {
-        (postgresql.parametersPrimary?[name] ?? server?[name]).flatMap { $0.isEmpty ? nil : $0 }
+        let isOfStandby = server?.isInRecovery == true && postgresql.parametersReplica?[name] != nil
+        let value = postgresql.parametersPrimary?[name] ?? (isOfStandby ? postgresql.parameters[name] : server?[name])
+        return value?.isEmpty == true ? nil : value
     }
 
     /// A path in a parameter is relative to the data directory.

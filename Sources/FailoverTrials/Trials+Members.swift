@@ -78,7 +78,7 @@ extension Trials {
             control.certificateFile.flatMap { Files.facts($0) }
         }
         await attempt(
-            "API of \(name)", given: url, control.authentication, certificate,
+            "the credentials for \(name)", given: url, control.authentication, certificate,
             report.json[Member.ownField]?["instance"],
             report.details?.reloads
         ) { [subject] in
@@ -113,7 +113,7 @@ extension Trials {
         let files = await blocking(within: Self.hostPatience) { paths.map { Files.facts($0) } }
         for source in sources {
             let outcome = await attempt(
-                "\(purpose) at \(source.name)", given: login, files, source.endpoint, source.circumstances,
+                "the \(purpose) login on \(source.name)", given: login, files, source.endpoint, source.circumstances,
                 source.hasLeadersRules, subject.server?.roles
             ) { [subject, login] in
                 let server = RemoteServer(endpoint: source.endpoint, layout: subject.layout)

@@ -49,7 +49,7 @@ import Testing
         plan.members = 2
         try await TestCluster.with(plan) { cluster in
             let (leader, standby) = try Self.pair(cluster)
-            try Self.doctor(standby, cluster, shows: "have passed; its connections to 1 other member work")
+            try Self.doctor(standby, cluster, shows: "and files have passed\n")
 
             // Only the leader would notice this rule, after a switchover.
             let hba = standby.dataDirectory + "/pg_hba.conf"

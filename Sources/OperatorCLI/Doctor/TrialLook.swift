@@ -14,8 +14,8 @@ struct TrialFacts: Hashable, Sendable {
     var mismatches: [String] = []
     /// What could not be checked, each with the reason.
     var omissions: [String] = []
-    /// How many other members were asked.
-    var peers = 0
+    /// The trials that could not be made now.
+    var undecided: [String] = []
 }
 
 /// Makes the agent's trials now, whatever the agent has found before.
@@ -46,7 +46,7 @@ enum TrialLook {
             }
         }
         subject.isCommand = true
-        var result = TrialFacts(peers: peers.count)
+        var result = TrialFacts()
         if host.admitsLogin {
             let server = HostLook.operations(settings)
             do throws(PostgresError) {
@@ -60,7 +60,11 @@ enum TrialLook {
                 result.omissions.append("the databases' collations and extensions: \(error)")
             }
         }
-        result.failures = await Trials.run(subject, TrialMemory(confirmsDoubts: false)).memory.failures
+        let memory = await Trials.run(subject, TrialMemory(confirmsDoubts: false)).memory
+        result.failures = memory.failures
+        result.undecided = memory.undecided
+        if !peers.contains(where: { $0.state == .running }) { result.undecided.append("the logins on other members") }
+        if !host.admitsLogin { result.undecided.append("what only the local server knows") }
         await api?.close()
         return result
     }
@@ -78,14 +82,9 @@ extension DoctorRules {
                 .replicas, .warning, "On \(name), \($0)", remedy: ClusterReport.remedy(for: $0, isLeader: isLeader))
         }
         guard facts.failures.isEmpty, facts.omissions.isEmpty else { return found.filter { isNew($0.text) } }
-        let logins =
-            facts.peers == 0
-            ? "no other member responds, so no login was tried"
-            : "its connections to \(counted(facts.peers, "other member")) work"
-        return found + [
-            DoctorFinding(
-                .failover, .fine, "the trials of \(name)'s programs, scripts and files have passed; \(logins)")
-        ]
+        let rest = facts.undecided.isEmpty ? "" : ", except that these cannot be tried now: \(facts.undecided.joined(separator: "; "))"
+        let text = "the trials of \(name)'s logins, programs, scripts and files have passed\(rest)"
+        return found + [DoctorFinding(.failover, .fine, text)]
     }
 
     static func omission(_ text: String) -> DoctorFinding {
