@@ -26,7 +26,7 @@ import Testing
             Self.pg2, #"{"state":"starting"}"#, #"{"state":"running"}"#,
             #"{"state":"running","replication_state":"streaming"}"#)
         #expect(await fake.run("wait", url) == 0)
-        #expect(fake.calls.count { $0.line.hasPrefix(Self.pg2) } == 3)
+        #expect(fake.calls.count { $0.line == Self.pg2 } == 3)
         #expect(fake.changes == [])
     }
 

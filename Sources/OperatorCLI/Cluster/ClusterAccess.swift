@@ -152,8 +152,10 @@ struct ClusterAccess: Sendable {
     }
 
     /// The report with each member's own status.
-    func fullReport(within: Duration = .seconds(2)) async throws -> ClusterReport {
-        try await api.withStatuses(report(), within: within, path: "/patroni?details=true")
+    ///
+    /// - Parameter withDetails: for a command that warns before a promotion.
+    func fullReport(within: Duration = .seconds(2), withDetails: Bool = false) async throws -> ClusterReport {
+        try await api.withStatuses(report(), within: within, path: withDetails ? "/patroni?details=true" : "/patroni")
     }
 
     /// What one member says about itself; nil if it does not respond.

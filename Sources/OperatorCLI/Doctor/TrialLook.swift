@@ -82,7 +82,9 @@ extension DoctorRules {
                 .replicas, .warning, "On \(name), \($0)", remedy: ClusterReport.remedy(for: $0, isLeader: isLeader))
         }
         guard facts.failures.isEmpty, facts.omissions.isEmpty else { return found.filter { isNew($0.text) } }
-        let rest = facts.undecided.isEmpty ? "" : ", except that these cannot be tried now: \(facts.undecided.joined(separator: "; "))"
+        let rest =
+            facts.undecided.isEmpty
+            ? "" : ", except that these cannot be tried now: \(facts.undecided.joined(separator: "; "))"
         let text = "the trials of \(name)'s logins, programs, scripts and files have passed\(rest)"
         return found + [DoctorFinding(.failover, .fine, text)]
     }

@@ -47,7 +47,7 @@ struct FailoverOptions: ParsableArguments {
 
     func run(_ access: ClusterAccess) async throws {
         let environment = CommandEnvironment.current
-        let report = try await access.fullReport()
+        let report = try await access.fullReport(withDetails: true)
         if !force { environment.write(MemberListing.table(report)) }
         let others = try candidates(in: report)
         guard let candidate = try self.candidate ?? (force ? nil : Prompt.candidate(among: others, default: "none"))

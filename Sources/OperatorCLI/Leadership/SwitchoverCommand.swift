@@ -58,7 +58,7 @@ struct SwitchoverOptions: ParsableArguments {
 
     func run(_ access: ClusterAccess) async throws {
         let environment = CommandEnvironment.current
-        let report = try await access.fullReport()
+        let report = try await access.fullReport(withDetails: true)
         if !force { environment.write(MemberListing.table(report)) }
         guard let current = report.leader?.name else { throw Self.noLeader }
         let leader = try force ? (self.leader ?? current) : (self.leader ?? Prompt.text("Leader", default: current))

@@ -18,7 +18,7 @@ struct SwitchoverRestart {
         if options.pending || options.outdated {
             try await environment.sleep(options.outdated ? Self.noticeTime.program : Self.noticeTime.setting)
         }
-        let report = try await access.fullReport()
+        let report = try await access.fullReport(withDetails: true)
         let isForLater = try options.scheduled.flatMap(ScheduleTime.parse) != nil
         var replaces = false
         if let other = report.rollingRestart, other.isActive {

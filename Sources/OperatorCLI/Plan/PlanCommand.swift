@@ -81,7 +81,7 @@ private enum LeadershipPlan {
     ) async throws {
         try await PlanReport.answer {
             try await cluster.withAccess { access in
-                let report = try await access.fullReport()
+                let report = try await access.fullReport(withDetails: true)
                 try print(try request(report), report, try await LivePicture(report, access), format)
             }
         }

@@ -21,7 +21,7 @@ struct PlanRestartCommand: AsyncParsableCommand {
     func run() async throws {
         try await PlanReport.answer {
             try await ClusterAccess.with(planned.connection, words: planned.members) { access in
-                let report = try await access.fullReport()
+                let report = try await access.fullReport(withDetails: true)
                 let at = try planned.scheduled.flatMap { try ScheduleTime.parse($0) }
                 if planned.switchover { return try await printRolling(report, access, at: at) }
                 let chosen = try planned.chosen(report)
