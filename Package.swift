@@ -24,6 +24,7 @@ let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-htt
 let hummingbirdCore = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
+let nioEmbedded = Target.Dependency.product(name: "NIOEmbedded", package: "swift-nio")
 let nioHTTP = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
 let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
 let nioTLS = Target.Dependency.product(name: "NIOTLS", package: "swift-nio")
@@ -159,7 +160,8 @@ let package = Package(
             name: "RESTServer",
             dependencies: [
                 "ClusterModel", "SystemServices", "HighAvailability", "ConfigurationTree", "PluginInterfaces",
-                "NetworkClients", hummingbirdCore, httpTypes, nioCore, nioHTTP, nioPosix, nioSSL, nioTLS, logging,
+                "NetworkClients", hummingbirdCore, httpTypes, nioCore, nioEmbedded, nioHTTP, nioPosix, nioSSL, nioTLS,
+                logging,
                 serviceLifecycle,
             ], resources: ["html", "css", "js"].map { .embedInCode("Page/page.\($0)") }, swiftSettings: strict),
         // What the members report, explained for operators: the page's back end, the rule codes and what-if.

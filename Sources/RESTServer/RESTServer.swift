@@ -49,7 +49,7 @@ package final class RESTServer: Service {
 
     package func run() async throws {
         let settings = state.withLock { $0.settings }
-        contexts.replace(with: try await Self.loadTLS(settings))
+        contexts.replace(with: try await loadTLS(settings))
         await loadAccess(settings)
         if !settings.isAuthenticated {
             logger.warning(
@@ -78,7 +78,7 @@ package final class RESTServer: Service {
     /// Returns the error, if any; nothing has changed then.
     package func apply(_ settings: RESTSettings) async -> String? {
         do {
-            contexts.replace(with: try await Self.loadTLS(settings))
+            contexts.replace(with: try await loadTLS(settings))
         } catch {
             return error.description
         }
@@ -97,7 +97,7 @@ package final class RESTServer: Service {
     /// Returns the error, if any; the old ones then stay in use.
     package func reloadCertificates() async -> String? {
         do {
-            contexts.replace(with: try await Self.loadTLS(state.withLock { $0.settings }))
+            contexts.replace(with: try await loadTLS(state.withLock { $0.settings }))
             return nil
         } catch {
             return error.description
@@ -256,7 +256,13 @@ package final class RESTServer: Service {
         state.withLock { $0.access = access }
     }
 
-    private static func loadTLS(_ settings: RESTSettings) async throws(RESTServerError) -> NIOSSLContext? {
-        try await blocking { () throws(RESTServerError) in try TLSContexts.load(settings) }
+    private func loadTLS(_ settings: RESTSettings) async throws(RESTServerError) -> NIOSSLContext? {
+        try await blocking { [logger] () throws(RESTServerError) in
+            guard let context = try TLSContexts.load(settings) else { return nil }
+            for warning in settings.ciphers.map({ CipherList.warnings($0, in: context) }) ?? [] {
+                logger.warning("\(warning)")
+            }
+            return context
+        }
     }
 }

@@ -1,4 +1,5 @@
 import NIOSSL
+import TestServers
 import Testing
 
 @testable import RESTServer
@@ -6,8 +7,24 @@ import Testing
 struct CipherListTests {
     @Test func `exclusions come last, and what is not supported is named`() throws {
         #expect(try CipherList.usable("!aNULL:HIGH, +RSA") == "HIGH:+RSA:-aNULL:PSK-AES128-CBC-SHA")
-        let error = #expect(throws: RESTServerError.self) { try CipherList.usable("DEFAULT:@SECLEVEL=2") }
-        #expect(error?.description.contains("'@SECLEVEL=2' is not supported") == true)
+        let error = #expect(throws: RESTServerError.self) { try CipherList.usable("DEFAULT:@OTHER") }
+        #expect(error?.description.contains("'@OTHER' is not supported") == true)
+    }
+
+    @Test(
+        arguments: [
+            ("ALL:!aNULL:!eNULL@STRENGTH", nil), ("HIGH:!aNULL!MD5", nil), ("DEFAULT!RC4", nil),
+            ("DEFAULT@SECLEVEL=2", "is ignored"), ("DHE-RSA-AES256-GCM-SHA384", "need TLS 1.3"),
+            ("ALL:!ALL", "need TLS 1.3"),
+        ] as [(String, String?)])
+    func `what is not carried out is reported`(list: String, warning: String?) async throws {
+        let files = try await CertificateDirectory()
+        var configuration = TLSConfiguration.makeServerConfiguration(
+            certificateChain: try NIOSSLCertificate.fromPEMFile(files.path("server.crt")).map { .certificate($0) },
+            privateKey: .privateKey(try NIOSSLPrivateKey(file: files.path("server.key"), format: .pem)))
+        configuration.cipherSuites = try CipherList.usable(list)
+        let warnings = CipherList.warnings(list, in: try NIOSSLContext(configuration: configuration))
+        #expect(warnings.map { $0.hasSuffix(warning ?? "nothing") } == (warning == nil ? [] : [true]), "\(warnings)")
     }
 
     @Test func `no list that is let through ends the process`() throws {
