@@ -6,10 +6,10 @@ enum Prompt {
     /// Asks for confirmation. Any answer but yes ends the command, and nothing is changed.
     static func confirm(_ question: String) throws {
         guard let answer = CommandEnvironment.current.ask(question + " [y/N]: ") else { throw nobody() }
-        guard ["y", "yes"].contains(answer.trimmed.lowercased()) else {
-            throw CommandFailure("nothing was changed")
-        }
+        guard isYes(answer) else { throw CommandFailure("nothing was changed") }
     }
+
+    static func isYes(_ answer: String) -> Bool { ["y", "yes"].contains(answer.trimmed.lowercased()) }
 
     /// Asks for a text; an empty answer means the default.
     static func text(_ question: String, default fallback: String) throws -> String {

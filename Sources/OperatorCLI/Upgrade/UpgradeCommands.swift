@@ -123,16 +123,23 @@ struct UpgradeRunCommand: AsyncParsableCommand {
         let aside = host.data.path + "." + UpgradeHost.label(old.version)
         try await host.requireSpace(options.transfer, isRehearsal: false)
         // The next step starts a server, after which the old cluster too would begin with a recovery.
-        if !force, upgrade.hasUnloggedTables {
+        let question = "Upgrade the cluster '\(host.settings.scope)' from PostgreSQL \(old.version) to \(new.version)"
+        let asksFirst = !force && upgrade.hasUnloggedTables
+        if asksFirst {
             terminal.writeLine(UpgradeEffects.unloggedTables)
-            try Prompt.confirm("Give up the rows of the unlogged tables?")
+            try Prompt.confirm("\(question), and give up those rows now?")
         }
         let facts = try await upgrade.describe()
         let effects = UpgradeEffects(facts["effects"])
         effects.show(upgrade)
-        if !force {
-            try Prompt.confirm(
-                "Upgrade the cluster '\(host.settings.scope)' from PostgreSQL \(old.version) to \(new.version)?")
+        if asksFirst {
+            // A script that gives only one answer has agreed already.
+            let answer = terminal.ask("Continue? [y/N]: ") ?? "y"
+            guard Prompt.isYes(answer) else {
+                throw CommandFailure("the cluster was not upgraded, but its unlogged tables will be empty")
+            }
+        } else if !force {
+            try Prompt.confirm(question + "?")
         }
 
         let start = SystemClock.now()
