@@ -75,6 +75,9 @@ package struct PostgresSettings: Sendable, Equatable {
 
     package init() {}
 
+    /// Whether `pg_hba.conf` changes with the member's role.
+    package var hasRulesByRole: Bool { pgHBAPrimary != nil || pgHBAReplica != nil || pgHBAStandbyLeader != nil }
+
     /// The path or name that starts a program.
     package func executable(_ program: PostgresProgram) -> String {
         let name = binaryNames[program] ?? program.rawValue

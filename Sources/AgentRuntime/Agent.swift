@@ -245,6 +245,7 @@ package actor Agent {
         status.failedTrials = status.sample == nil ? [] : trials.failures
         status.admission = trials.admission
         status.reloads = trials.reloads
+        status.hasRulesByRole = inForce.effective.postgresql.hasRulesByRole
         status.reloadFailure = remarks.first(of: .reload)
         status.certificateEnds = certificateEnds.mapValues(\.end)
         // The others wait for this vote.

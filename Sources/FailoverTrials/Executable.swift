@@ -9,6 +9,8 @@ struct Executable: Hashable, Sendable {
     /// Why it cannot be started; nil if it can.
     private(set) var obstacle: String?
     private(set) var isScript = false
+    /// Whether it is text without `#!`, which only a shell can run.
+    private(set) var isPlainText = false
     /// Changes when the file is replaced.
     private var facts: Files.Facts?
 
@@ -24,7 +26,11 @@ struct Executable: Hashable, Sendable {
             let path = found.hasPrefix("/") ? found : (directory ?? ".") + "/" + found
             self.path = path
             facts = Files.facts(path)
-            guard let line = Self.firstLine(of: path), line.starts(with: "#!".utf8) else { return }
+            guard let line = Self.firstLine(of: path) else { return }
+            guard line.starts(with: "#!".utf8) else {
+                isPlainText = line.allSatisfy { $0 >= 32 && $0 != 127 || $0 == 9 || $0 == 13 }
+                return
+            }
             isScript = true
             obstacle = Self.obstacle(toInterpreter: line.dropFirst(2)).map { "\(path): \($0)" }
         }

@@ -21,7 +21,10 @@ extension TrialSubject {
         if server["archive_mode"] != "off", let name = primaryValue("archive_library") {
             ofPrimary.append((name, "archiving on this member"))
         }
-        return (preloaded + (mayLead ? ofPrimary : [])).filter { !$0.0.isEmpty && server.libraries.lacks($0.0) }.map {
+        let ofStandby = [("libpqwalreceiver", "following a new leader")]
+        return (preloaded + ofStandby + (mayLead ? ofPrimary : [])).filter {
+            !$0.0.isEmpty && server.libraries.lacks($0.0)
+        }.map {
             FailedTrial(
                 "the library \($0) is not installed, so \($1) would fail",
                 remedy: "install on this host what the other members have")
@@ -73,15 +76,21 @@ extension TrialSubject {
         if facts.mode & (facts.owner == 0 ? 0o037 : 0o077) != 0 {
             return "ssl_key_file \(key) has group or world access"
         }
-        guard let text = try? Files.readText(certificate), text.contains(" CERTIFICATE-----") else {
-            return "ssl_cert_file \(certificate) contains no certificate"
+        guard let chain = try? NIOSSLCertificate.fromPEMFile(certificate), !chain.isEmpty else {
+            return "ssl_cert_file \(certificate) contains no complete certificate"
         }
-        // An encrypted key would need the site's command, and this library does not know all kinds of keys that OpenSSL does.
-        guard let pem = try? Files.readText(key), !pem.contains("ENCRYPTED") else { return nil }
-        guard pem.contains("PRIVATE KEY-----") else { return "ssl_key_file \(key) contains no key" }
-        guard let chain = try? NIOSSLCertificate.fromPEMFile(certificate), !chain.isEmpty,
-            let secret = try? NIOSSLPrivateKey(file: key, format: .pem)
-        else { return nil }
+        guard let pem = try? Files.readText(key) else { return nil }
+        guard pem.ranges(of: "PRIVATE KEY-----").count >= 2 else {
+            return "ssl_key_file \(key) contains no complete key"
+        }
+        if pem.contains("ENCRYPTED") {
+            let isExplained =
+                server["ssl_passphrase_command"] != nil
+                || server["shared_preload_libraries"]?.contains("passphrase") == true
+            return isExplained ? nil : "ssl_key_file \(key) is encrypted, and ssl_passphrase_command is not set"
+        }
+        // This library does not know all kinds of keys that OpenSSL does.
+        guard let secret = try? NIOSSLPrivateKey(file: key, format: .pem) else { return nil }
         var configuration = TLSConfiguration.makeServerConfiguration(
             certificateChain: [.certificate(chain[0])], privateKey: .privateKey(secret))
         configuration.trustRoots = .certificates([])
@@ -97,7 +106,38 @@ extension TrialSubject {
 
     // MARK: Directories
 
-    var failedDirectories: [FailedTrial] { failedTargets + closedFiles }
+    var failedDirectories: [FailedTrial] { failedPassfile + failedTargets + closedFiles + closedToRewind }
+
+    /// The agent writes the password file for each new leader.
+    private var failedPassfile: [FailedTrial] {
+        let path = layout.passfile
+        // An agent that could not use the configured file at its start has one of its own.
+        if isCommand, Files.exists(layout.stateDirectory + "/pgpass") { return [] }
+        guard access(path, R_OK) != 0, errno == EACCES else { return [] }
+        return [
+            FailedTrial(
+                "the password file \(path) is not readable, so this member could not follow a new leader",
+                remedy: "give that file to the user that runs the agent")
+        ]
+    }
+
+    /// pg_rewind also walks through the directories for WAL and tablespaces, which are often mount points.
+    private var closedToRewind: [FailedTrial] {
+        guard postgresql.usesPgRewind else { return [] }
+        let root = layout.dataDirectory
+        let tablespaces = ((try? Files.list(root + "/pg_tblspc")) ?? []).prefix(1000).map { "pg_tblspc/\($0)" }
+        let paths = (["pg_wal"] + tablespaces).flatMap { place in
+            // The names of WAL files begin with a digit.
+            ((try? Files.list("\(root)/\(place)")) ?? []).filter { $0.first?.isNumber != true }.map {
+                "\(root)/\(place)/\($0)"
+            }
+        }
+        return paths.filter { access($0, R_OK) != 0 && errno == EACCES }.prefix(3).map {
+            FailedTrial(
+                "\($0) is not readable, so pg_rewind would fail on this member and from it",
+                remedy: "move it away, or let the user that runs PostgreSQL read and write it")
+        }
+    }
 
     /// The directories outside of the data directory to which pg_basebackup is told to write.
     private var failedTargets: [FailedTrial] {

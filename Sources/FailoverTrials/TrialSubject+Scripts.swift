@@ -10,19 +10,33 @@ import PostgresControl
 extension TrialSubject {
     /// Blocks.
     var failedScripts: [FailedTrial] {
-        let direct = directCommands.compactMap { setting, line in
-            (try? ShellWords.split(line))?.first.map { (setting, $0, String?.none) }
+        let direct = directCommands.compactMap { setting, line -> FailedTrial? in
+            guard let program = (try? ShellWords.split(line))?.first else { return nil }
+            // The variable's value may be a secret.
+            if program.prefix(while: { $0 != "/" }).contains("=") {
+                return FailedTrial(
+                    "\(setting) cannot be started: it begins with the assignment of a variable, but no shell runs it",
+                    remedy: "put the program env in front of it")
+            }
+            // Only the agent knows its working directory.
+            if isCommand, program.contains("/"), !program.hasPrefix("/") { return nil }
+            let file = Executable(program)
+            let lacksInterpreter = file.isPlainText ? "\(program): its first line does not begin with #!" : nil
+            return Self.failure(of: setting, file.obstacle ?? lacksInterpreter)
         }
-        let ofShell = shellCommands.flatMap { setting, line in
-            ShellLine.programs(in: line).map { (setting, $0, String?(layout.dataDirectory)) }
-        }
-        return (direct + ofShell).compactMap { setting, program, directory in
-            let isRelative = program.contains("/") && !program.hasPrefix("/")
-            if isRelative, directory == nil, isCommand { return nil }
-            guard let obstacle = Executable(program, in: directory).obstacle else { return nil }
-            return FailedTrial(
-                "\(setting) cannot be started: \(obstacle)",
-                remedy: "install the program on this host and make it executable, or correct the setting")
+        return direct
+            + shellCommands.flatMap { setting, line in
+                ShellLine.programs(in: line).compactMap {
+                    Self.failure(of: setting, Executable($0, in: layout.dataDirectory).obstacle)
+                }
+            }
+    }
+
+    private static func failure(of setting: String, _ obstacle: String?) -> FailedTrial? {
+        obstacle.map {
+            FailedTrial(
+                "\(setting) cannot be started: \($0)",
+                remedy: "install or repair the program on this host and make it executable, or correct the setting")
         }
     }
 
@@ -31,14 +45,15 @@ extension TrialSubject {
         var all: [(String, String?)] = CallbackEvent.Action.allCases.map {
             ("postgresql.callbacks.\($0.rawValue)", postgresql.callbacksNode?[$0.rawValue]?.text)
         }
-        all += [
+        let ofLeader = [
             ("postgresql.pre_promote", postgresql.prePromote.line),
             ("postgresql.pre_switchover", postgresql.preSwitchover.line),
             ("postgresql.hold_clients", postgresql.holdClients.line),
             ("postgresql.release_clients", postgresql.releaseClients.line),
-            ("postgresql.before_stop", postgresql.beforeStop.line),
-            ("the guard", guardProgram.map(ArchiveCommandLine.quoted)),
         ]
+        if mayLead { all += ofLeader }
+        all.append(("postgresql.before_stop", postgresql.beforeStop.line))
+        all.append(("the guard", guardProgram.map(ArchiveCommandLine.quoted)))
         for name in replicaMethods where plugins.replica(name: name) == nil && name != "wal_archive" {
             all.append(("the replica method \(name)", postgresql.methods[name]?["command"]?.text ?? name))
         }

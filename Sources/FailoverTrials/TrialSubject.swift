@@ -22,6 +22,8 @@ package struct TrialSubject: Sendable {
     package var call: Call
     /// Nil if the local server is down, or cannot be asked.
     package var server: ServerSurvey?
+    /// Why the local server refuses the superuser's login; nil if it does not.
+    package var loginRefusal: PostgresError?
     /// The guard's program, unless the caller runs it anyway.
     package var guardProgram: String?
     /// Whether an operator has asked for the trials. Their process has another working directory than the agent, and uses the

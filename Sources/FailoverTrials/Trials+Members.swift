@@ -30,13 +30,12 @@ extension Trials {
             guard report.state == .running, isLeader || !peer.tags.isNoFailover,
                 let endpoint = peer.connURL.flatMap(ServerEndpoint.init(url:))
             else { continue }
-            let postgresql = subject.postgresql
-            let byRole = [postgresql.pgHBAPrimary, postgresql.pgHBAReplica, postgresql.pgHBAStandbyLeader]
+            let hasRulesByRole = report.details?.hasRulesByRole ?? subject.postgresql.hasRulesByRole
             sources.append(
                 Source(
                     name: peer.name, endpoint: endpoint, member: peer,
                     circumstances: [report.serverStart, report.details?.admission],
-                    hasLeadersRules: isLeader || byRole.allSatisfy { $0 == nil }))
+                    hasLeadersRules: isLeader || !hasRulesByRole))
         }
         // The standby leader uses that cluster all the time.
         if !subject.isLeader, subject.mayLead {
@@ -163,38 +162,47 @@ extension Trials {
     private static func outcome(
         of error: PostgresError, _ purpose: Purpose, as role: String, at source: Source, _ subject: TrialSubject
     ) -> TrialOutcome {
-        if error.kind == .notAccepting || error.kind == .cancelled || error.isTemporary { return .unknown }
         let name = source.name
-        let effect =
-            purpose == .replication
-            ? "this member could not stream or be copied from it" : "pg_rewind could not rewind this member from it"
         func failure(_ what: String, _ remedy: String) -> [FailedTrial] {
-            [
-                FailedTrial(
-                    "\(what), so \(effect): \(error.reason.prefix(300))", remedy: remedy, peer: source.member?.name)
-            ]
+            let effect =
+                purpose == .replication
+                ? "this member could not stream or be copied from it" : "pg_rewind could not rewind this member from it"
+            let text = "\(what), so \(effect): \(error.reason.prefix(300))"
+            return [FailedTrial(text, remedy: remedy, peer: source.member?.name)]
         }
+        let refusal = "the \(purpose) login of \(role) on \(name) fails"
+        if error.lacksConnection {
+            return .doubtful(
+                failure(refusal, "raise that limit of connections, or end the sessions that are not needed"))
+        }
+        if error.kind == .notAccepting || error.kind == .cancelled || error.isTemporary { return .unknown }
         guard error.kind == .notAuthorized else {
             // The other login would report the same.
             if purpose == .rewind, error.kind == .unreachable || error.kind == .timedOut { return .unknown }
-            return .doubtful(
-                failure(
-                    "PostgreSQL on \(name) is unreachable",
-                    "check postgresql.listen and postgresql.connect_address there, and the firewall between the hosts"))
-        }
-        let refusal = "the \(purpose) login of \(role) on \(name) fails"
-        // The file's name is the same in every language.
-        guard error.message.contains("pg_hba.conf") else {
-            let hasOwn = purpose == .replication || subject.layout.rewind != nil
             let remedy =
-                "correct postgresql.authentication.\(hasOwn ? purpose.rawValue : "superuser") on this member, the role on the "
-                + "primary, or the certificates; then run `matriarch reload`"
-            return .refused(failure(refusal, remedy), isOfCredentials: true)
+                "check postgresql.listen and postgresql.connect_address there, and the firewall between the hosts"
+            return .doubtful(failure("PostgreSQL on \(name) is unreachable", remedy))
         }
         let database = purpose == .replication ? "replication" : subject.layout.database
+        let setting =
+            "postgresql.authentication.\(purpose == .rewind && subject.layout.rewind == nil ? "superuser" : purpose.rawValue)"
+        // The file's name is the same in every language.
+        let isOfRules = !error.isOfPassword && error.message.contains("pg_hba.conf")
+        if isOfRules, !source.hasLeadersRules { return .refused([], isOfCredentials: false) }
+        let isOfCredentials = error.isOfPassword || !isOfRules && error.sqlState?.hasPrefix("28") == true
         let remedy =
-            "admit the role \(role) from this host to the database \(database) in pg_hba.conf on \(name), or in "
-            + "postgresql.pg_hba if that is set; then run `matriarch reload`"
-        return .refused(source.hasLeadersRules ? failure(refusal, remedy) : [], isOfCredentials: false)
+            if isOfRules {
+                "admit the role \(role) from this host to the database \(database) in pg_hba.conf on \(name), or in "
+                    + "postgresql.pg_hba if that is set"
+            } else if isOfCredentials {
+                "correct \(setting) on this member, or the role on the primary"
+            } else if error.sqlState == "42501" {
+                "on the primary, give the role \(role) the \(purpose == .rewind ? "privilege CONNECT on the database \(database)" : "attribute REPLICATION")"
+            } else if error.sqlState == nil {
+                "check the certificate of PostgreSQL on \(name), and the TLS options in \(setting) on this member"
+            } else {
+                "see PostgreSQL's log on \(name), and remove the cause"
+            }
+        return .refused(failure(refusal, remedy + "; then run `matriarch reload`"), isOfCredentials: isOfCredentials)
     }
 }

@@ -60,7 +60,7 @@ extension Trials {
         }
         // A package may be being replaced.
         if let obstacle = file.obstacle { return .doubtful(failure(obstacle)) }
-        guard let path = file.path, !file.isScript else { return .found([]) }
+        guard let path = file.path, !file.isScript, !file.isPlainText else { return .found([]) }
         let (end, output) = await run(path, ["--version"])
         guard end.isSuccess else { return .doubtful(failure("\(path) \(end.explanation): \(output)")) }
         let version = output.split(separator: " ").dropFirst().lazy.compactMap { Int($0.prefix(while: \.isNumber)) }

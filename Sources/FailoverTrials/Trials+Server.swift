@@ -10,7 +10,22 @@ import SystemServices
 /// The parameters of the local server, and the archive that it would use as the primary.
 extension Trials {
     mutating func tryServer() async {
+        if let error = subject.loginRefusal {
+            let failure = FailedTrial(
+                "PostgreSQL refuses the login of \(subject.layout.superuser.user), so the agent could not manage it after its "
+                    + "next start: \(error.reason.prefix(300))",
+                remedy:
+                    "correct postgresql.authentication.superuser on this member, or the role on the primary; then run "
+                    + "`matriarch reload`")
+            await note("the local login", .found([failure]))
+        }
         guard let server = subject.server else { return }
+        let expiring = server.expiringRoles.filter { _ in subject.isLeader }.map { role in
+            FailedTrial(
+                "the password of the role \(role), and the members then cannot log in with it",
+                remedy: "on the primary, give that role a later VALID UNTIL")
+        }
+        await note("passwords", .found(expiring))
         await note("rewind parameters", .found(subject.postgresql.usesPgRewind ? rewindParameters(server) : []))
         // A backup may be using the last ones, and the members do not all change a parameter at the same moment.
         let passing = roomForCopy(server) + archiving(server)

@@ -51,6 +51,11 @@ struct HostTrialTests {
         }
     }
 
+    @Test func textWithoutAnInterpreterIsToldFromAProgram() throws {
+        try Self.withFile("exit 0\n", mode: 0o700) { #expect(Executable($0 + "/file.so").isPlainText) }
+        #expect(!Executable("sh").isPlainText)
+    }
+
     @Test func aLibraryIsSoughtAsPostgreSQLDoes() throws {
         try Self.withFile("", mode: 0o600) { directory in
             for path in [

@@ -146,4 +146,50 @@ import Testing
             try check(access(script + ".ran", F_OK) != 0, "a trial has run the site's script")
         }
     }
+
+    @Test("Files are still checked while the superuser is refused", .timeLimit(.minutes(30)))
+    func files() async throws {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 2
+        plan.postgresqlLines = ["  callbacks: {on_restart: TOKEN=hidden /bin/true}"]
+        try await TestCluster.with(plan) { cluster in
+            let (leader, standby) = try Self.pair(cluster)
+            func sh(_ line: String) throws {
+                let result = try CommandResult.run(
+                    ["/bin/sh", "-c", line], account: cluster.environment.account, directory: standby.dataDirectory,
+                    within: 60)
+                try check(result.status == 0, result.output)
+            }
+            let issue = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=pg"
+            try sh("umask 077; \(issue) -keyout server.key -out server.crt; \(issue) -keyout other.key -out other.crt")
+            for statement in ["alter system set ssl = on", "select pg_reload_conf()"] {
+                _ = try cluster.query(standby, statement)
+            }
+            try waitUntil("TLS is on", within: 60) { try cluster.query(standby, "show ssl") == "on" }
+            _ = try cluster.query(
+                leader, "do $$ begin execute format('alter role rewinder valid until %L', now() + '2 days'); end $$")
+            try sh("cp server.crt good.crt; head -n 5 good.crt > server.crt")
+            try Self.doctor(standby, cluster, shows: "contains no complete certificate")
+            try sh("cp other.crt server.crt; mkdir -m 0 pg_wal/lost+found")
+            try Self.reload(cluster)
+            let (callback, expiry) = ("begins with the assignment of a variable", "the role rewinder expires on")
+            try Self.waitForList(
+                callback, expiry, "does not belong to the certificate", "lost+found is not readable", in: cluster)
+            try check(!(try Self.listed(cluster)).contains { $0.text.contains("hidden") }, "a secret is shown")
+
+            let session = try Session(cluster.connectionString(leader))
+            let verifier = try session.value("select rolpassword from pg_authid where rolname = 'postgres'")
+            _ = try session.value("alter role postgres password 'another'")
+            try sh("cp good.crt server.crt; rmdir pg_wal/lost+found; chmod 0 \(standby.directory)/pgpass")
+            let refused = "\(standby.name): PostgreSQL refuses the login of postgres"
+            try Self.waitForList(
+                callback, expiry, refused, "\(leader.name): PostgreSQL refuses the login", "pgpass is not readable",
+                in: cluster)
+            try Self.doctor(standby, cluster, shows: refused)
+            try sh("chmod 600 \(standby.directory)/pgpass")
+            _ = try session.value(
+                "alter role postgres password '\(verifier)'; alter role rewinder valid until 'infinity'")
+            try Self.waitForList(callback, in: cluster)
+        }
+    }
 }

@@ -10,6 +10,8 @@ import SystemServices
 /// What the built-in health checks keep between two rounds. Each check records its result here from its own thread, so that it
 /// does not have to wake the machine's thread.
 struct HealthChecks {
+    /// When the server last accepted the login of a check.
+    var loginPassedAt = Instant.distantPast
     var ledger = HealthLedger()
     /// Whether the last report to the machine had a finding.
     var wasFailing = false
@@ -142,7 +144,10 @@ extension Agent {
         case .login:
             Task { [monitor] in
                 let result = await monitor?.checkLogin(within: .seconds(3)) ?? .unanswered
-                self.health.withLock { $0.ledger.loginEnded(result, at: SystemClock.now()) }
+                self.health.withLock {
+                    $0.ledger.loginEnded(result, at: SystemClock.now())
+                    if result == .passed { $0.loginPassedAt = SystemClock.now() }
+                }
             }
         case .activity:
             startBlocking {

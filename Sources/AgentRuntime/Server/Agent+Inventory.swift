@@ -43,8 +43,8 @@ extension Agent {
         guard !inventory.isBeingTaken, now >= inventory.nextTryAt, status.job == nil, status.handover == nil else {
             return
         }
-        let isReloaded = configurationTime != inventory.configurationTime
-        let wantsCatalogs = inventory.wantsCatalogs(sample, at: now)
+        let isReloaded = configurationTime != inventory.configurationTime && !isLoginRefused
+        let wantsCatalogs = inventory.wantsCatalogs(sample, at: now) && !isLoginRefused
         guard isReloaded || wantsCatalogs || now >= inventory.nextListingAt else { return }
         inventory.isBeingTaken = true
         Task {
@@ -56,6 +56,7 @@ extension Agent {
             } catch {
                 // The server may be shutting down, or have no free connection.
                 logger.debug("cannot examine the databases: \(error)")
+                trials.note(error, at: SystemClock.now())
                 inventory.nextTryAt = SystemClock.now() + .seconds(10)
             }
             inventory.isBeingTaken = false

@@ -7,6 +7,7 @@ import Logging
 import PeerClient
 import PluginInterfaces
 import PostgresControl
+import Synchronization
 import SystemServices
 
 /// What the agent's trials have found, and when the next round is due.
@@ -17,6 +18,9 @@ struct TrialRounds {
     private(set) var admission: String?
     /// How often an operator has reloaded the agent.
     private(set) var reloads = 0
+    /// The last survey of the local server, and its last refusal of the superuser's login.
+    var server: ServerSurvey?
+    private(set) var refusal: (error: PostgresError, at: Instant)?
     private var isRunning = false
     private var nextAt = Instant.distantPast
     /// The members and their roles, and the server's configuration, at the last sample.
@@ -27,7 +31,13 @@ struct TrialRounds {
     mutating func noteReload() {
         reloads += 1
         memory = TrialMemory(confirmsDoubts: true)
+        refusal = nil
         nextAt = .distantPast
+    }
+
+    /// Takes an error of the local server.
+    mutating func note(_ error: PostgresError, at now: Instant) {
+        if error.isOfLogin, error.isRefusedLogin { refusal = (error, now) }
     }
 
     /// Whether a round begins now. After a change of the members, it waits until the cluster has settled.
@@ -46,12 +56,10 @@ struct TrialRounds {
         return true
     }
 
-    /// - Parameters:
-    ///   - trials: nil if the round could not be made.
-    ///   - reloads: as of the round's beginning.
-    mutating func end(with trials: Trials?, after reloads: Int, at now: Instant) {
+    /// - Parameter reloads: as of the round's beginning.
+    mutating func end(with trials: Trials, after reloads: Int, at now: Instant) {
         isRunning = false
-        guard let trials, reloads == self.reloads else { return }
+        guard reloads == self.reloads else { return }
         memory = trials.memory
         failures = memory.failures
         admission = trials.admission.map { String($0, radix: 36) }
@@ -78,15 +86,10 @@ extension Agent {
         let (memory, reloads) = (trials.memory, trials.reloads)
         Task { [subject] in
             var subject = subject
-            var made: Trials?
-            do throws(PostgresError) {
-                subject.server = try await PostgresOperations(layout: subject.layout, logger: logger).survey(
-                    within: .seconds(10))
-                made = await Trials.run(subject, memory)
-            } catch {
-                // The health checks report a server that cannot be used.
-                logger.debug("cannot make the trials: \(error)")
-            }
+            await surveyServer()
+            subject.server = trials.server
+            subject.loginRefusal = isLoginRefused && lockout == nil ? trials.refusal?.error : nil
+            let made = await Trials.run(subject, memory)
             let before = trials.failures
             trials.end(with: made, after: reloads, at: SystemClock.now())
             for failure in trials.failures where !before.contains(failure) {
@@ -94,6 +97,23 @@ extension Agent {
             }
             if trials.failures.isEmpty, !before.isEmpty { logger.info("all trials pass again") }
             yield(.wake)
+        }
+    }
+
+    /// Whether the local server has refused the superuser's login, and no health check has succeeded with it since.
+    var isLoginRefused: Bool {
+        trials.refusal.map { refusal in refusal.at > health.withLock { $0.loginPassedAt } } ?? false
+    }
+
+    /// If this fails, the trials go by the last survey.
+    private func surveyServer() async {
+        if isLoginRefused { return }
+        do throws(PostgresError) {
+            trials.server = try await PostgresOperations(layout: inForce.layout, logger: logger).survey(
+                within: .seconds(10))
+        } catch {
+            logger.debug("cannot read the server's settings for the trials: \(error)")
+            trials.note(error, at: SystemClock.now())
         }
     }
 }

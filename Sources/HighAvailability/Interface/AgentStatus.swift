@@ -66,6 +66,7 @@ public struct AgentStatus: Sendable {
     /// See ``MemberDetails/admission`` and ``MemberDetails/reloads``.
     package var admission: String?
     package var reloads = 0
+    package var hasRulesByRole = false
     /// The remark that the last reload of the configuration file has failed; nil if it has not.
     public var reloadFailure: String?
     /// When the agent's certificates expire, by file.

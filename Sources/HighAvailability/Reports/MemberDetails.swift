@@ -26,6 +26,8 @@ package struct MemberDetails: Sendable {
     /// These change when its PostgreSQL or its REST API may accept a login that it has refused. They have no other meaning.
     package let admission: String?
     package let reloads: Int64?
+    /// Whether its `pg_hba.conf` changes with its role; nil in older releases.
+    package let hasRulesByRole: Bool?
 
     init(_ json: JSONValue) {
         self.json = json
@@ -43,6 +45,7 @@ package struct MemberDetails: Sendable {
         failedTrials = FailedTrial.all(in: json["failed_trials"])
         admission = json["admission"]?.string
         reloads = json["reloads"]?.integer
+        hasRulesByRole = json["rules_by_role"]?.bool
         storeSilence = Duration(reported: json["store_silent_ms"])
         storeRefusal = ReportedHealth.line(json["store_refusal"])
         let silent = json["silent_ms"]?.object?.members ?? []
@@ -75,6 +78,7 @@ package struct MemberDetails: Sendable {
             "failed_trials": .array(status.failedTrials.map(\.json)),
             "admission": status.admission.map(JSONValue.string) ?? .null,
             "reloads": .integer(Int64(status.reloads)),
+            "rules_by_role": .bool(status.hasRulesByRole),
             "archive": [
                 "known": .bool(archive.isKnown), "waiting": .integer(Int64(archive.waiting)),
                 "missing": .integer(Int64(status.archive.missing)), "backup_running": .bool(archive.isBackupRunning),

@@ -77,8 +77,9 @@ struct HostFacts: Hashable, Sendable {
     var isAgentRunning = false
     /// Whether a postmaster uses the data directory.
     var isServerRunning = false
-    /// Whether that server has accepted this command's login.
+    /// Whether that server has accepted this command's login, and why it has refused it.
     var admitsLogin = false
+    var loginRefusal: PostgresError?
     /// What could not be checked, each with the reason.
     var omissions: [String] = []
     /// The roles and databases whose commits do not wait for synchronous standbys, each with its setting.

@@ -97,8 +97,10 @@ extension DoctorRules {
             text = "recovery is possible up to the end of the WAL file \(newest)"
         }
         let ends = facts.content.backups.filter(\.isCurrent).compactMap(\.finishedAt)
-        guard ends.count > 1, let oldest = ends.min() else { return text + ". The only backup is \(backup.name)" }
+        guard ends.count > 1, let oldest = ends.min() else {
+            return text + ". The only backup is \(backup.name), whose files were not checked"
+        }
         return text + ". The earliest target is \(words(oldest)), when the oldest of \(ends.count) backups ended. "
-            + "Only the WAL since the newest one was checked for gaps"
+            + "Only the WAL since the newest one was checked for gaps, and the backups' files were not checked"
     }
 }

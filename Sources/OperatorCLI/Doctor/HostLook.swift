@@ -28,11 +28,17 @@ enum HostLook {
             }
         }
         // Each further query would wait for the same timeout, or be another failed login.
-        await check("the local server") { facts in
+        do throws(PostgresError) {
             try await server.logIn(within: .seconds(3))
             facts.admitsLogin = true
+        } catch {
+            if error.isRefusedLogin {
+                facts.loginRefusal = error
+            } else {
+                facts.omissions.append("the local server: \(error)")
+            }
+            return facts
         }
-        guard facts.admitsLogin else { return facts }
         await check("synchronous_commit") { $0.weakerCommits = try await server.weakerCommits(within: .seconds(3)) }
         await check("the configuration files") {
             $0.refusedSettings = try await server.refusedSettings(within: .seconds(3))

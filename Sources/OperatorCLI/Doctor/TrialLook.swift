@@ -46,6 +46,8 @@ enum TrialLook {
             }
         }
         subject.isCommand = true
+        // With peer authentication, root is refused although the agent is not.
+        if host.account != 0 { subject.loginRefusal = host.loginRefusal }
         var result = TrialFacts()
         if host.admitsLogin {
             let server = HostLook.operations(settings)

@@ -94,10 +94,10 @@ extension PostgresOperations {
           ELSE NOT EXISTS (SELECT FROM pg_extension_update_paths(extname) WHERE source = extversion) END
         """
 
-    /// The libraries of the functions that did not come with initdb.
+    /// The libraries of the functions that did not come with initdb, and that of PL/pgSQL.
     private static let libraries = """
-        SELECT DISTINCT probin FROM pg_proc WHERE oid >= 16384 AND prolang = (SELECT oid FROM pg_language WHERE lanname = 'c')
-        LIMIT 1000
+        SELECT DISTINCT probin FROM pg_proc WHERE (oid >= 16384 OR proname = 'plpgsql_call_handler')
+          AND prolang = (SELECT oid FROM pg_language WHERE lanname = 'c') LIMIT 1000
         """
 
     private static let isInUse =

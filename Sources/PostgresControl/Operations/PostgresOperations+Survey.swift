@@ -8,6 +8,8 @@ package struct ServerSurvey: Hashable, Sendable {
     package var libraries: LibraryPath
     /// The output plugins of the logical replication slots.
     package var slotPlugins: [String] = []
+    /// The agent's roles whose passwords expire within two weeks: `rewinder expires on 2030-01-31`.
+    package var expiringRoles: [String] = []
     package var isInRecovery = false
     package var freeSenders = 1
     package var freeSlots = 1
@@ -45,9 +47,13 @@ extension PostgresOperations {
                 connection, "SELECT name, setting FROM pg_settings WHERE name IN (\(names))", until)
             let plugins = try await run(
                 connection, "SELECT DISTINCT plugin FROM pg_replication_slots ORDER BY 1", until)
+            let expiring = try await connection.query(
+                Self.expiringStatement, [layout.superuser, layout.replication, layout.rewindLogin].map(\.user),
+                within: until - SystemClock.now())
             var survey = ServerSurvey(libraries: LibraryPath(own: row["libdir"] ?? "", path: row["path"] ?? ""))
             for row in settings.rows where row.count == 2 { survey.settings[row[0] ?? ""] = row[1] }
             survey.slotPlugins = plugins.rows.joined().compactMap(\.self)
+            survey.expiringRoles = expiring.rows.joined().compactMap(\.self)
             survey.isInRecovery = row["recovery"] == "t"
             survey.freeSenders = row["senders"].flatMap { Int($0) } ?? 1
             survey.freeSlots = row["slots"].flatMap { Int($0) } ?? 1
@@ -56,6 +62,11 @@ extension PostgresOperations {
             return survey
         }
     }
+
+    private static let expiringStatement = """
+        SELECT format('%I expires on %s', rolname, rolvaliduntil::date) FROM pg_authid WHERE rolname IN ($1, $2, $3)
+          AND rolpassword IS NOT NULL AND rolvaliduntil BETWEEN now() AND now() + interval '14 days' ORDER BY 1
+        """
 
     /// A row's `xmin` changes with the row, and reveals nothing about a password.
     private static let surveyStatement = """
