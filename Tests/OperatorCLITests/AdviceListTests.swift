@@ -14,7 +14,7 @@ import Testing
         "OperatorCLI/Doctor", "ClusterReports/Findings", "ClusterReports/WhatIf", "ClusterModel/Keys",
         "AgentRuntime/Configuration", "AgentRuntime/HealthChecks", "AgentRuntime/Server", "HighAvailability/Leadership",
         "HighAvailability/Coordination", "HighAvailability/Replication", "HighAvailability/PostgreSQL",
-        "PostgresControl/Configuration", "PostgresControl/Operations",
+        "PostgresControl/Configuration", "PostgresControl/Operations", "FailoverTrials",
     ]
 
     /// The commands that no test follows, by the reason.
@@ -28,9 +28,6 @@ import Testing
             "matriarch pause", "matriarch switchover", "matriarch swap-sites",
         ],
         "the finding needs a cut-over that fails; InPlaceRestoreTests runs the command": ["matriarch restore cancel"],
-        "it outlines a procedure, which docs/tasks/os-upgrade.md describes": [
-            "REINDEX", "ALTER DATABASE", "ALTER COLLATION",
-        ],
     ]
 
     private static func texts(below folder: String, named prefixes: [String] = [""]) throws -> [String] {

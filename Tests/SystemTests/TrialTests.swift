@@ -66,7 +66,9 @@ import Testing
             try check(planned.contains("pg_hba.conf rejects"), planned)
 
             // The agents notice both repairs without a reload, and so they do a new password.
-            _ = try cluster.query(leader, String(remedies[0].split(separator: "`")[1]))
+            let grant = String(remedies[0].split(separator: "`")[1])
+            try check(grant.hasPrefix("GRANT"), grant)
+            _ = try cluster.query(leader, grant)
             try writePrivate(rules, to: hba, account: cluster.environment.account)
             _ = try cluster.query(standby, "select pg_reload_conf()")
             try Self.waitForList(in: cluster)
@@ -190,6 +192,31 @@ import Testing
             _ = try session.value(
                 "alter role postgres password '\(verifier)'; alter role rewinder valid until 'infinity'")
             try Self.waitForList(callback, in: cluster)
+        }
+    }
+
+    @Test("The commands for another version of a collation end that finding", .timeLimit(.minutes(30)))
+    func collations() async throws {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 1
+        try await TestCluster.with(plan) { cluster in
+            let member = cluster.members[0]
+            // Earlier versions do not record the version of a database's locale.
+            guard try cluster.query(member, "select current_setting('server_version_num')::int >= 150000") == "t" else {
+                return
+            }
+            var advice = Advice(cluster, on: member)
+            try advice.run("CREATE DATABASE shop LOCALE_PROVIDER icu ICU_LOCALE 'en' TEMPLATE template0")
+            advice.server = cluster.connectionString(member) + " dbname=shop"
+            try advice.run(
+                "CREATE COLLATION old (provider = icu, locale = 'de', version = '1'); CREATE TABLE t (a text COLLATE old UNIQUE)"
+            )
+            try advice.follow(
+                "the collation old has version", run: "REINDEX DATABASE", "ALTER COLLATION",
+                blanks: [" NAME": " shop", "COLLNAME": "old"])
+            try advice.run("UPDATE pg_database SET datcollversion = '1' WHERE datname = 'shop'")
+            try advice.follow(
+                "the collation en has version", run: "REINDEX DATABASE", "ALTER DATABASE", blanks: [" NAME": " shop"])
         }
     }
 }

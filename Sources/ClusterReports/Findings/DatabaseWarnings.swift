@@ -15,8 +15,9 @@ extension ClusterReport {
                 ? "install it on every member that lacks it" : "install on that host what the other members have"
         }
         return isLeader
-            ? "text may sort differently than in the indexes: run REINDEX, then ALTER DATABASE ... REFRESH COLLATION "
-                + "VERSION or ALTER COLLATION ... REFRESH VERSION"
+            ? "text may sort differently than in the indexes: in each of those databases, run `REINDEX DATABASE NAME`, "
+                + "then `ALTER DATABASE NAME REFRESH COLLATION VERSION`, or `ALTER COLLATION COLLNAME REFRESH VERSION` if it "
+                + "is not the database's own"
             : "its queries may miss rows, and after a promotion unique indexes may accept duplicates: give it the "
                 + "leader's C library and ICU, or follow docs/tasks/os-upgrade.md"
     }
