@@ -20,7 +20,7 @@ extension Trials {
     private var programs: [Program] {
         var all = [
             Program(program: .postgres, use: "the next start of PostgreSQL"),
-            Program(program: .pgWaldump, use: "`matriarch restore`"),
+            Program(program: .pgWaldump, use: "a restore in place"),
         ]
         if subject.replicaMethods.contains("basebackup") {
             // The replica method checks these two itself, and omits what is invalid.
