@@ -2,6 +2,7 @@ import AgentConfiguration
 package import ArgumentParser
 import ClusterModel
 import ClusterStore
+import Glibc
 import HighAvailability
 import PluginInterfaces
 import PostgresControl
@@ -134,7 +135,7 @@ struct UpgradeRunCommand: AsyncParsableCommand {
         effects.show(upgrade)
         if asksFirst {
             // A script that gives only one answer has agreed already.
-            let answer = terminal.ask("Continue? [y/N]: ") ?? "y"
+            let answer = terminal.ask("Continue? [y/N]: ") ?? (isatty(STDIN_FILENO) == 1 ? "n" : "y")
             guard Prompt.isYes(answer) else {
                 throw CommandFailure("the cluster was not upgraded, but its unlogged tables will be empty")
             }
