@@ -54,6 +54,14 @@ package struct TrialMemory: Sendable {
         return Array(all.filter { seen.insert($0).inserted }.prefix(FailedTrial.most))
     }
 
+    /// Whether a server has rejected the credentials for replication, and nothing has changed since.
+    package var isReplicationRefused: Bool {
+        round.contains { name in
+            guard case .refused(_, isOfCredentials: true)? = entries[name]?.outcome else { return false }
+            return name.hasPrefix("the replication login")
+        }
+    }
+
     /// The names of the trials that could not be made in the last round.
     package var undecided: [String] { round.filter { entries[$0]?.outcome == .unknown } }
 

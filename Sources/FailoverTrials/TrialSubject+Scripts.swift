@@ -2,6 +2,7 @@ import AgentConfiguration
 import ChildProcesses
 import ClusterModel
 import ConfigurationTree
+import Glibc
 import HighAvailability
 import PluginInterfaces
 import PostgresControl
@@ -24,12 +25,25 @@ extension TrialSubject {
             let lacksInterpreter = file.isPlainText ? "\(program): its first line does not begin with #!" : nil
             return Self.failure(of: setting, file.obstacle ?? lacksInterpreter)
         }
-        return direct
+        return direct + failedArchiveDirectories
             + shellCommands.flatMap { setting, line in
                 ShellLine.programs(in: line).compactMap {
                     Self.failure(of: setting, Executable($0, in: layout.dataDirectory).obstacle)
                 }
             }
+    }
+
+    /// The directories of commands like the examples in PostgreSQL's manual.
+    private var failedArchiveDirectories: [FailedTrial] {
+        shellCommands.flatMap { setting, line in
+            let mode = setting == "archive_command" || setting == "wal_archive.push_command" ? W_OK | X_OK : X_OK
+            return ShellLine.directories(in: line).compactMap { directory -> FailedTrial? in
+                guard access(directory, mode) != 0 else { return nil }
+                return FailedTrial(
+                    "\(setting) cannot use the directory \(directory): \(String(cString: strerror(errno)))",
+                    remedy: "mount or create it on this host, for the user that runs PostgreSQL")
+            }
+        }
     }
 
     private static func failure(of setting: String, _ obstacle: String?) -> FailedTrial? {
@@ -103,6 +117,17 @@ enum ShellLine {
             programs.append(program)
         }
         return programs
+    }
+
+    /// The directories in which the line expects the file `%f`, if it only copies or compresses that.
+    static func directories(in line: String) -> [String] {
+        let programs = programs(in: line).map { String($0.split(separator: "/").last ?? "") }
+        guard !programs.isEmpty, Set(programs).isSubset(of: ["cp", "gzip", "gunzip", "zstd", "sync"]) else {
+            return []
+        }
+        let words = (try? ShellWords.split(line)) ?? []
+        let directories = words.filter { $0.hasPrefix("/") && $0.contains("%f") }.map(Files.parent)
+        return Set(directories).filter { !$0.contains { "%*?[".contains($0) } }.sorted()
     }
 
     /// What a shell carries out itself, without an effect on the commands that follow.

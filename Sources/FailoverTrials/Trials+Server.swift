@@ -11,12 +11,14 @@ import SystemServices
 extension Trials {
     mutating func tryServer() async {
         if let error = subject.loginRefusal {
+            let other =
+                error.sqlState == nil && !error.isOfPassword ? "the server's certificate" : "the role on the primary"
             let failure = FailedTrial(
                 "PostgreSQL refuses the login of \(subject.layout.superuser.user), so the agent could not manage it after its "
                     + "next start: \(error.reason.prefix(300))",
                 remedy:
-                    "correct postgresql.authentication.superuser on this member, or the role on the primary; then run "
-                    + "`matriarch reload`")
+                    "correct postgresql.authentication.superuser on this member, or \(other); then run `matriarch reload`"
+            )
             await note("the local login", .found([failure]))
         }
         guard let server = subject.server else { return }

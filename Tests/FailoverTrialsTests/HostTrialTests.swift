@@ -26,6 +26,16 @@ struct HostTrialTests {
         #expect(ShellLine.programs(in: line) == programs)
     }
 
+    @Test(
+        arguments: [
+            ("test ! -f /wal/%f && /bin/cp %p /wal/%f", ["/wal"]), ("gunzip < '/my wal/%f.gz' > %p", ["/my wal"]),
+            ("mkdir -p /wal && cp %p /wal/%f", []), ("ssh host cp %p /wal/%f", []), ("cp /wal/*/%f %p", []),
+            ("cp /old/%f %p || cp /wal/%f %p", []),
+        ] as [(String, [String])])
+    func directoriesOfAShellLine(line: String, directories: [String]) {
+        #expect(ShellLine.directories(in: line) == directories)
+    }
+
     private static func withFile(_ text: String, mode: UInt32, _ body: (String) -> Void) throws {
         let directory = try Files.temporaryDirectory("trial-test")
         defer { try? Files.removeTree(directory) }

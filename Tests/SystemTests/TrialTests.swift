@@ -170,6 +170,9 @@ import Testing
             try waitUntil("TLS is on", within: 60) { try cluster.query(standby, "show ssl") == "on" }
             _ = try cluster.query(
                 leader, "do $$ begin execute format('alter role rewinder valid until %L', now() + '2 days'); end $$")
+            _ = try cluster.query(standby, "alter system set shared_preload_libraries = 'gone'")
+            try Self.doctor(standby, cluster, shows: "the library gone is not installed")
+            _ = try cluster.query(standby, "alter system reset shared_preload_libraries")
             try sh("cp server.crt good.crt; head -n 5 good.crt > server.crt")
             try Self.doctor(standby, cluster, shows: "contains no complete certificate")
             try sh("cp other.crt server.crt; mkdir -m 0 pg_wal/lost+found")

@@ -105,6 +105,11 @@ extension Agent {
         trials.refusal.map { refusal in refusal.at > health.withLock { $0.loginPassedAt } } ?? false
     }
 
+    /// Whether the leader has refused a new password for replication. The trials notice when that may have changed.
+    var awaitsReplicationPassword: Bool {
+        !inForce.layout.replication.older.isEmpty && status.sample != nil && trials.memory.isReplicationRefused
+    }
+
     /// If this fails, the trials go by the last survey.
     private func surveyServer() async {
         if isLoginRefused { return }

@@ -43,8 +43,12 @@ extension PostgresOperations {
                 Self.surveyStatement, [layout.replication.user, layout.rewindLogin.user],
                 within: until - SystemClock.now())
             let names = ServerSurvey.names.map(Quoting.literal).joined(separator: ", ")
-            let settings = try await run(
-                connection, "SELECT name, setting FROM pg_settings WHERE name IN (\(names))", until)
+            // Of the libraries, those count that the next start would load.
+            let statement = """
+                SELECT name, coalesce((SELECT f.setting FROM pg_file_settings f WHERE s.name = 'shared_preload_libraries'
+                  AND lower(f.name) = s.name ORDER BY seqno DESC LIMIT 1), setting) FROM pg_settings s WHERE name IN (\(names))
+                """
+            let settings = try await run(connection, statement, until)
             let plugins = try await run(
                 connection, "SELECT DISTINCT plugin FROM pg_replication_slots ORDER BY 1", until)
             let expiring = try await connection.query(
