@@ -42,6 +42,7 @@ extension JobRunner {
         await files.createRuntimeDirectories()
         await returnLogs()
         await dropLinkedDivergedWAL()
+        await repairMode()
         await removeStaleLockFiles()
         await rememberPlaces()
         var newerHBA: [UInt8]?
@@ -78,6 +79,20 @@ extension JobRunner {
                 StartFailure(
                     "PostgreSQL exited during startup\(errors)",
                     hasLastSettings: !lastStart.isUsed && lastStart.settings(for: catalog?.majorVersion) != nil))
+        }
+    }
+
+    /// A container platform may give the volume's group write access at each mount, which PostgreSQL refuses.
+    func repairMode() async {
+        await blocking { [logger, directory = layout.dataDirectory] in
+            guard let mode = Files.facts(directory)?.mode, mode & 0o027 != 0 else { return }
+            do throws(PostgresError) {
+                try DataDirectory(directory).repairMode()
+                logger.warning(
+                    "changed the mode of \(directory) from \(String(mode, radix: 8)) to 700, as PostgreSQL requires")
+            } catch {
+                logger.warning("\(error)")
+            }
         }
     }
 

@@ -53,6 +53,7 @@ extension JobRunner {
         let foundBefore = link.serversFound
         // The files of a primary have no restore_command, with which pg_rewind gets missing WAL.
         tell(try await files.write(.standby(try standbySettings(source)), synchronousStandbyNames: standbyNames))
+        await repairMode()
         await removeStaleLockFiles()
         // As before a start: a killed server's pid may have been reused, or may not be free yet.
         let stalePID = PostmasterFile.read(dataDirectory: layout.dataDirectory).map { String($0.processID) }
