@@ -24,6 +24,10 @@ extension Agent {
 
     /// Runs the periodic work.
     func keepHouse() async {
+        let transience = await blocking { [state, data = inForce.layout.dataDirectory] in
+            state.transience(beside: data, mounts: (try? Files.readText("/proc/self/mounts")) ?? "")
+        }
+        if let transience { logger.warning("\(transience)") }
         await listKeptData()
         while (try? await Task.sleep(for: .seconds(60), tolerance: .seconds(10))) != nil {
             let log = ServerLog(path: runner.logFile, limit: local.log.fileSize, count: local.log.fileCount)
@@ -36,7 +40,9 @@ extension Agent {
             }
             await runner.rememberPlaces()
             // Without a view the other members are not known.
-            if status.view != nil { await runner.renewPassfile(for: machine.jobInputs.leader) }
+            if status.view != nil, !awaitsReplicationPassword {
+                await runner.renewPassfile(for: machine.jobInputs.leader)
+            }
             await listKeptData()
             if lockout != nil { await checkAccess() }
             await seekStrayTimeline()

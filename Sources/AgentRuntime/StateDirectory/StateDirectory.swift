@@ -21,12 +21,12 @@ package struct StateDirectory: Sendable {
         do throws(PostgresError) {
             try Files.makeParents(of: path)
         } catch {
-            throw AgentError("cannot create the parent directory of state_dir \(path): \(error)")
+            throw AgentError("cannot create the parent directory of state_dir \(path): \(error); \(Self.lastingPlace)")
         }
         if mkdir(path, 0o700) != 0 {
             guard errno == EEXIST else {
-                throw AgentError(
-                    "cannot create state_dir \(path): \(errnoText()); create it for this user with mode 0700")
+                let remedy = (errno == EROFS ? "" : "create it for this user with mode 0700, or ") + Self.lastingPlace
+                throw AgentError("cannot create state_dir \(path): \(errnoText()); \(remedy)")
             }
             try makePrivate()
         }
@@ -41,6 +41,31 @@ package struct StateDirectory: Sendable {
         let text = "\(getpid())\n"
         _ = text.withCString { Glibc.write(descriptor, $0, strlen($0)) }
         return StateLock(descriptor: descriptor)
+    }
+
+    private static let lastingPlace =
+        "set state_dir to a lasting directory outside of data_dir; in a container, mount a second volume for it"
+
+    /// A warning if the data outlasts a container or a boot, and this directory does not. Blocks.
+    ///
+    /// - Parameter mounts: the text of `/proc/self/mounts`.
+    func transience(beside data: String, mounts: String) -> String? {
+        func isTransient(_ directory: String) -> Bool {
+            let place = Files.resolved(directory) + "/"
+            var nearest = (length: 0, type: "")
+            for line in mounts.split(separator: "\n") {
+                let fields = line.split(separator: " ").map(String.init)
+                guard fields.count > 2 else { continue }
+                let point = fields[1] == "/" ? "/" : fields[1].replacing(#"\040"#, with: " ") + "/"
+                // Of two mounts at the same point, the later one is on top.
+                if place.hasPrefix(point), point.count >= nearest.length { nearest = (point.count, fields[2]) }
+            }
+            return ["overlay", "tmpfs"].contains(nearest.type)
+        }
+        guard isTransient(path), !isTransient(data) else { return nil }
+        return
+            "state_dir \(path) will not outlast this container or boot, although data_dir will. Unarchived WAL, saved "
+            + "lost writes and the grants of failsafe mode would be lost with it: \(Self.lastingPlace)"
     }
 
     /// Makes the directory writable only for its owner. Rejects links that others may have put there.
