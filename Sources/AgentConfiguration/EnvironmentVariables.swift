@@ -43,13 +43,13 @@ enum EnvironmentVariables {
             "", [],
             [
                 "NAME", "NAMESPACE", "SCOPE", "SITE", "THREAD_POOL_SIZE", "THREAD_STACK_SIZE", "STATE_DIR",
-                "ACCEPT_UNSUPPORTED",
+                "STOP_TIMEOUT", "ACCEPT_UNSUPPORTED",
             ], lists: ["ACCEPT_UNSUPPORTED"])
         add(
             "LOG_", ["log"],
             [
                 "TYPE", "LEVEL", "TRACEBACK_LEVEL", "FORMAT", "DATEFORMAT", "STATIC_FIELDS", "MAX_QUEUE_SIZE", "DIR",
-                "MODE", "FILE_SIZE", "FILE_NUM", "LOGGERS", "DEDUPLICATE_HEARTBEAT_LOGS",
+                "MODE", "FILE_SIZE", "FILE_NUM", "LOGGERS", "DEDUPLICATE_HEARTBEAT_LOGS", "COPY_POSTGRESQL",
             ], maps: ["STATIC_FIELDS", "LOGGERS"])
         table["LOG_FORMAT"]?.form = .yaml
         alias("LOGLEVEL", ["log", "level"])

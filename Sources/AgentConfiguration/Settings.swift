@@ -21,6 +21,8 @@ package struct Settings: Sendable, Equatable {
     /// Matriarch only: the directory for saved sessions, sockets, grants and markers; by default
     /// `<data_dir>.matriarch`.
     package var stateDirectory: String = ""
+    /// Matriarch only; if nil, it depends on what has started the agent.
+    package var stopTimeout: Duration?
     /// Matriarch only: `diverged_data`.
     package var divergedData = DivergedDataSettings()
     /// Matriarch only: `health_check`.
@@ -157,6 +159,8 @@ package struct LogSettings: Sendable, Equatable {
     package var fileMode: Int?
     package var loggers: [Logger] = []
     package var deduplicatesHeartbeat = false
+    /// Matriarch only; if nil, PostgreSQL's log is copied only in a container.
+    package var copiesServerLog: Bool?
 
     package init() {}
 }

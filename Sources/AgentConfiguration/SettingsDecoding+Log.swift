@@ -24,6 +24,7 @@ extension SettingsDecoding {
                 result.loggers.append(.init(name: pair.key, level: level))
             }
         }
+        result.copiesServerLog = section.bool("copy_postgresql")
         result.deduplicatesHeartbeat = section.flag("deduplicate_heartbeat_logs")
         return result
     }

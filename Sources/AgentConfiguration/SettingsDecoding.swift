@@ -66,6 +66,7 @@ struct SettingsDecoding {
         let directory = settings.postgresql.dataDirectory
         settings.stateDirectory = AbsolutePath.of(
             reader.string("state_dir", default: Self.stateDirectory(beside: directory)))
+        settings.stopTimeout = reader.duration("stop_timeout", in: .seconds(1) ... .seconds(86_400))
         if let section = reader.reader(for: "guard") {
             settings.guardProcess.executable = section.string("executable")
         }

@@ -17,6 +17,10 @@ enum FirstProcess {
 
     static var isThis: Bool { getpid() == 1 }
 
+    /// Tells the agent that this is its parent. Process 1 may just as well be systemd.
+    private static let variable = "_MATRIARCH_FIRST_PROCESS"
+    static var isParent: Bool { getppid() == 1 && getenv(variable) != nil }
+
     /// Runs this program again, with the same arguments. Returns its exit status. Blocks: nothing else runs here.
     static func run() -> Int32 {
         // Their first use takes a lock, which the handler must not do.
@@ -35,6 +39,7 @@ enum FirstProcess {
         }
         var arguments = CommandLine.arguments.map { strdup($0) } + [nil]
         defer { for argument in arguments { free(argument) } }
+        setenv(variable, "1", 1)
         var pid: pid_t = 0
         let code = posix_spawn(&pid, "/proc/self/exe", nil, nil, &arguments, environ)
         guard code == 0 else {

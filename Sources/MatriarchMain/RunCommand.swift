@@ -60,12 +60,15 @@ struct RunCommand: AsyncParsableCommand {
         FaultReport.install(line: sink.lastLine)
         // Only a new cluster uses `bootstrap.dcs`: the agent reports problems in it when it uses it.
         for complaint in complaints where !complaint.isOfNewCluster { logger.warning("\(complaint)") }
+        let copies = settings.log.copiesServerLog ?? FirstProcess.isParent
+        let relay = copies ? ServerLogRelay(of: settings.stateDirectory + "/postgres.log") : nil
         let code = await AgentProcess(
             setup: AgentSetup(
                 settings: settings, registry: registry, configurationPath: file, environment: environment),
             logger: logger, log: sink, serviceManager: serviceManager, inheritedSocket: socket
         ).run()
         if code != 0 { pause() }
+        relay?.close()
         sink.close()
         Glibc.exit(code)
     }

@@ -16,12 +16,13 @@ import Testing
         thread_pool_size: 6
         thread_stack_size: 1MB
         state_dir: /state
+        stop_timeout: 20s
         guard: {executable: /guard}
         diverged_data: {keep: 2, max_size: 1GB}
         health_check: {command: x, method: command, interval: 7, timeout: 7, failures: 7}
         log: {type: json, level: DEBUG, traceback_level: DEBUG, format: '%(message)s', dateformat: '%H', max_queue_size: 700,
               static_fields: {a: b}, dir: /log, file_num: 5, file_size: 1000000, mode: 0600, loggers: {x: DEBUG},
-              deduplicate_heartbeat_logs: true}
+              deduplicate_heartbeat_logs: true, copy_postgresql: true}
         bootstrap: {method: pitr, initdb: [data-checksums], pitr: {command: x}, pg_hba: [local all all trust],
                     post_bootstrap: x, post_init: x, users: {a: b}, dcs: {ttl: 40}}
         postgresql:
@@ -236,7 +237,7 @@ import Testing
                 settings.guardProcess, settings.divergedData, settings.healthCheck,
                 (
                     namespace: settings.namespace, stateDirectory: settings.stateDirectory, name: settings.name,
-                    tags: settings.tags
+                    tags: settings.tags, stopTimeout: settings.stopTimeout
                 ),
             ]
             if let bootstrap = settings.bootstrap { values.append(bootstrap) }

@@ -201,6 +201,24 @@ struct CandidacyStories {
         #expect(!cluster.said(old, "rejoin.rewind"))
     }
 
+    @Test(arguments: Mode.allCases, [10, 300])
+    func `a short stop_timeout ends the wait for replay, but not the confirmation`(mode: Mode, seconds: Int) throws {
+        let (cluster, old, _) = try cluster(mode)
+        cluster[old].settings.stopTimeout = .seconds(seconds)
+        cluster.deliver(cluster[old], .settings(cluster[old].settings))
+        for node in cluster.all where node.name != old {
+            let replay = ModelReplay(from: node.postgres.lsn, since: cluster.now)
+            node.postgres.run?.replay = replay
+        }
+        // Its replay takes 20 s.
+        cluster.clientsWrite(1 << 30)
+        cluster.run(for: .seconds(2))
+        cluster.deliver(cluster[old], .stopAsked)
+        let hasReleased = cluster.run(until: { $0.said(old, "switchover.release") }, within: .seconds(5)) != nil
+        #expect(hasReleased == (seconds == 10), "\(cluster.story())")
+        #expect(!cluster.said(old, "switchover.releaseUnconfirmed") && cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `an agent that exits hands over to another member if the candidate dies`() throws {
         let (cluster, old, _) = try cluster()
         cluster.deliver(cluster[old], .stopAsked)

@@ -28,11 +28,17 @@ import Testing
                 throw SystemFailure("\(dead)")
             }
 
+            // As a platform leaves a volume that it has mounted.
+            try check(chmod(member.dataDirectory, 0o2770) == 0, "chmod")
+            try cluster.requireCommand(["restart", "--force", member.name], on: member)
+            try cluster.waitUntilHealthy(within: 90)
+
             kill(first, SIGTERM)
             try member.agent?.waitForEnd(within: 60)
             try check(member.agent?.exitStatus == 0, "process 1 ended with \(member.agent?.exitStatus ?? -1)")
             let log = readText("\(member.dataDirectory).matriarch/postgres.log") ?? ""
             try check(log.contains("database system is shut down"), "PostgreSQL was killed")
+            try check(member.logText.contains("database system is shut down"), "the output lacks PostgreSQL's log")
             // Its number means another process out here.
             unlink("\(member.dataDirectory).matriarch/guard.lock")
         }

@@ -45,6 +45,12 @@ package struct AgentSetup: Sendable {
         }
     }
 
+    /// By default, the `TimeoutStopSec` of the packaged unit, or the grace period of `docker stop`.
+    var stopTimeout: Duration {
+        let isService = environment["NOTIFY_SOCKET"] != nil || environment["INVOCATION_ID"] != nil
+        return settings.stopTimeout ?? .seconds(isService ? 300 : 10)
+    }
+
     var apiURL: String { "\(settings.restAPI.usesTLS ? "https" : "http")://\(settings.restAPI.connectAddress)/patroni" }
 
     var identity: MemberIdentity {
@@ -109,6 +115,7 @@ struct SettingsInForce: Sendable {
         let dynamic = effective.dynamic
         self.machine = MachineSettings(dynamic, effective.timing)
         self.machine.tags = setup.settings.tags
+        self.machine.stopTimeout = setup.stopTimeout
         self.machine.bootstrapConfiguration = setup.settings.bootstrap?.dynamic
         self.machine.hasPostBootstrap = setup.settings.bootstrap?.postBootstrap != nil
         self.machine.hasPrePromote = effective.postgresql.prePromote.line != nil

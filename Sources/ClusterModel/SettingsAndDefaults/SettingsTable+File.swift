@@ -15,6 +15,10 @@ extension SettingsTable {
             "state_dir", .text, effect: .agentRestart, ours: true,
             "The directory for state that must survive a restart of the agent; by default <data_dir>.matriarch."),
         SettingRow(
+            "stop_timeout", .duration, least: 1, most: 86_400, ours: true,
+            "How long after SIGTERM the agent expects to be killed. It shortens its waits for other members to fit. By default 300s under systemd, else 10s."
+        ),
+        SettingRow(
             "guard.executable", .text, effect: .agentRestart, ours: true,
             "The program matriarch-guard; by default the one beside matriarch, else the one in PATH."),
         SettingRow(
@@ -66,6 +70,10 @@ extension SettingsTable {
             "log.format", .text, default: "%(asctime)s %(levelname)s: %(message)s",
             "The format of a line, in Python's syntax; for json a list of fields. "
                 + "In systemd's journal the default has no time."),
+        SettingRow(
+            "log.copy_postgresql", .flag, effect: .agentRestart, ours: true,
+            "Copy PostgreSQL's log, which can contain SQL, to standard error. By default this is on only if the agent is process 1."
+        ),
         SettingRow("log.dateformat", .text, "The format of the timestamp, as in strftime."),
         SettingRow("log.static_fields", .mapping, "Fields that are added to each JSON object."),
         SettingRow(

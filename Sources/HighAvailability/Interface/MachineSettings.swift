@@ -61,6 +61,8 @@ public struct MachineSettings: Hashable, Sendable {
     public var hasPrePromote: Bool
     /// How long the hooks before a planned change of leader may take; nil if there are none.
     public var hookTimeout: Duration?
+    /// How long after the request to stop the agent expects to be killed.
+    public var stopTimeout = Duration.seconds(300)
     /// Whether pg_rewind is wanted (its preconditions are checked where it runs).
     public var usesRewind: Bool
     /// `watchdog.mode` is `required`.

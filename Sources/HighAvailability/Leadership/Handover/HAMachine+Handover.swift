@@ -97,7 +97,8 @@ extension HAMachine {
         case .first where succeeded && !handover.candidates.isEmpty: return world.succession.prepare(at: world.now)
         case .prepared(let times) where succeeded:
             world.succession.checkpointed(after: world.now - since)
-            if HandoverRules.isAnotherCheckpointUseful(after: times + [world.now - since]) { return checkpointAgain() }
+            let isUseful = HandoverRules.isAnotherCheckpointUseful(after: times + [world.now - since])
+            if isUseful, world.now < world.endOfWaitsBeforeStop { return checkpointAgain() }
         case .first, .prepared, .afterHooks: break
         }
         stopForHandover()

@@ -153,6 +153,8 @@ enum HandoverRules {
     private static func preparing(_ world: World, _ handover: Handover, _ since: Instant, _ facts: [Fact]) -> Verdict {
         var end = min(handover.lastAdvance(since: since) + preparingLimit, world.stopping.preparationEnd)
         if !isOptional(handover, world) { end = min(end, since + replayLimit) }
+        // Logical clients would lose changes, whereas the candidate only needs longer for its promotion.
+        if world.lagOfSlotlessClients == 0 { end = min(end, world.endOfWaitsBeforeStop) }
         let isOver = world.now >= end
         if let name = world.succession.notice?.candidate, world.isServerUp {
             let what = awaited(by: name, world)

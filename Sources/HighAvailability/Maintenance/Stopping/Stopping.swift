@@ -43,3 +43,15 @@ package struct Stopping: Hashable, Sendable {
         isLeaving = true
     }
 }
+
+/// The budget of a stop. It ends only the waits that shorten the downtime, and none that protects data.
+extension World {
+    /// When a stopping agent no longer waits for the other members before it stops PostgreSQL.
+    var endOfWaitsBeforeStop: Instant { afterStopRequest(tenths: 3) }
+    /// When it no longer waits for the next primary.
+    var endOfWaitsAfterStop: Instant { afterStopRequest(tenths: 9) }
+
+    private func afterStopRequest(tenths: Int) -> Instant {
+        stopping.isAsked ? stopping.askedAt + settings.stopTimeout * tenths / 10 : .distantFuture
+    }
+}

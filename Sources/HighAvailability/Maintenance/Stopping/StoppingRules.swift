@@ -82,7 +82,7 @@ enum StoppingRules {
 
     /// In a reboot, a server of the store on this host stops next, and the successor would have to wait for the store's election.
     static func awaitSuccessor(_ world: World) -> Verdict? {
-        let limit = world.succession.handedOverAt + successorLimit
+        let limit = min(world.succession.handedOverAt + successorLimit, world.endOfWaitsAfterStop)
         guard world.now < limit, !world.isLeaderKeyOurs, world.otherPrimary == nil else { return nil }
         // The other agents have exited too.
         if let view = world.view, view.members.allSatisfy({ $0.name == world.me }) { return nil }

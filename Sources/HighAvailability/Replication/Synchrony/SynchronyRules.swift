@@ -31,10 +31,10 @@ enum SynchronyRules {
         let since = world.synchrony.leavingSince ?? world.now
         // In strict mode there may be no other to take its place.
         let limit = world.settings.synchronous.isStrict ? .seconds(2) : world.settings.loopWait * 2
-        guard world.now - since < limit else { return nil }
+        let end = min(since + limit, world.endOfWaitsBeforeStop)
+        guard world.now < end else { return nil }
         return .wait(
-            "sync.leaving", "waiting until the leader no longer waits for this synchronous standby",
-            until: since + limit)
+            "sync.leaving", "waiting until the leader no longer waits for this synchronous standby", until: end)
     }
 }
 
