@@ -94,7 +94,6 @@ enum HostLook {
         layout.database = local.database
         layout.superuser = login(local.authentication.superuser, default: "postgres", local)
         layout.replication = login(local.authentication.replication, default: "replicator", local)
-        layout.rewind = local.authentication.rewind.map { login($0, default: "rewind_user", local) }
         return layout
     }
 

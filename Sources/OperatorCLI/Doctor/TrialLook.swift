@@ -28,6 +28,9 @@ enum TrialLook {
             majorVersion: host.serverVersion)
         var layout = HostLook.layout(settings)
         layout.database = effective.postgresql.database
+        layout.rewind = settings.postgresql.authentication.rewind.map {
+            HostLook.login($0, default: "rewind_user", effective.postgresql)
+        }
         if let passfile = settings.postgresql.pgpass { layout.passfile = passfile }
         // A client that cannot be created has been reported with the members.
         let api = try? RESTClusterAPI(ControlConfiguration(node: settings.tree))
@@ -50,7 +53,8 @@ enum TrialLook {
         if host.account != 0 { subject.loginRefusal = host.loginRefusal }
         var result = TrialFacts()
         if host.admitsLogin {
-            let server = HostLook.operations(settings)
+            var server = HostLook.operations(settings)
+            server.layout.rewind = layout.rewind
             do throws(PostgresError) {
                 subject.server = try await server.survey(within: .seconds(10))
             } catch {
