@@ -54,12 +54,12 @@ package struct TrialMemory: Sendable {
         return Array(all.filter { seen.insert($0).inserted }.prefix(FailedTrial.most))
     }
 
-    /// Whether a server has rejected the credentials for replication, and nothing has changed since.
-    package var isReplicationRefused: Bool {
-        round.contains { name in
-            guard case .refused(_, isOfCredentials: true)? = entries[name]?.outcome else { return false }
-            return name.hasPrefix("the replication login")
+    /// Whether this member's server has rejected the credentials for replication, and nothing has changed since.
+    package func isReplicationRefused(by member: String) -> Bool {
+        guard case .refused(_, isOfCredentials: true)? = entries["the replication login on \(member)"]?.outcome else {
+            return false
         }
+        return true
     }
 
     /// The names of the trials that could not be made in the last round.

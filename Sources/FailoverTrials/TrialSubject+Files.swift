@@ -13,7 +13,9 @@ extension TrialSubject {
     var missingLibraries: [FailedTrial] {
         guard let server else { return [] }
         let preloaded = (server["shared_preload_libraries"] ?? "").split(separator: ",").map { name in
-            (name.filter { $0 != "\"" }.split(separator: " ").joined(separator: " "), "the next start of PostgreSQL")
+            let bare = name.filter { $0 != "\"" }.split(separator: " ").joined(separator: " ")
+            // `ALTER SYSTEM` writes an empty text as an empty name, which PostgreSQL tries to load.
+            return (bare.isEmpty && name.contains("\"") ? "\"\"" : bare, "the next start of PostgreSQL")
         }
         var ofPrimary = (server.slotPlugins + configuration.dynamic.slots.compactMap(\.plugin)).map {
             ($0, "logical replication slots on this member")

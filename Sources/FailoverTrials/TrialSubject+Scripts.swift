@@ -125,7 +125,8 @@ enum ShellLine {
         guard !programs.isEmpty, Set(programs).isSubset(of: ["cp", "gzip", "gunzip", "zstd", "sync"]) else {
             return []
         }
-        let words = (try? ShellWords.split(line)) ?? []
+        let commands = ((try? ShellWords.split(line)) ?? []).split(separator: "&&")
+        let words = commands.filter { !harmless.contains($0.first ?? "") }.joined()
         let directories = words.filter { $0.hasPrefix("/") && $0.contains("%f") }.map(Files.parent)
         return Set(directories).filter { !$0.contains { "%*?[".contains($0) } }.sorted()
     }

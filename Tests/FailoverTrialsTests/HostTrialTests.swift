@@ -28,7 +28,7 @@ struct HostTrialTests {
 
     @Test(
         arguments: [
-            ("test ! -f /wal/%f && /bin/cp %p /wal/%f", ["/wal"]), ("gunzip < '/my wal/%f.gz' > %p", ["/my wal"]),
+            ("test ! -f /old/%f && /bin/cp %p /wal/%f", ["/wal"]), ("gunzip < '/my wal/%f.gz' > %p", ["/my wal"]),
             ("mkdir -p /wal && cp %p /wal/%f", []), ("ssh host cp %p /wal/%f", []), ("cp /wal/*/%f %p", []),
             ("cp /old/%f %p || cp /wal/%f %p", []),
         ] as [(String, [String])])

@@ -107,7 +107,8 @@ extension Agent {
 
     /// Whether the leader has refused a new password for replication. The trials notice when that may have changed.
     var awaitsReplicationPassword: Bool {
-        !inForce.layout.replication.older.isEmpty && status.sample != nil && trials.memory.isReplicationRefused
+        guard !inForce.layout.replication.older.isEmpty, status.sample != nil else { return false }
+        return status.view?.leader.map { trials.memory.isReplicationRefused(by: $0.name) } ?? false
     }
 
     /// If this fails, the trials go by the last survey.
