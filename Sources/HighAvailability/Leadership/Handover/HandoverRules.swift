@@ -153,8 +153,9 @@ enum HandoverRules {
     private static func preparing(_ world: World, _ handover: Handover, _ since: Instant, _ facts: [Fact]) -> Verdict {
         var end = min(handover.lastAdvance(since: since) + preparingLimit, world.stopping.preparationEnd)
         if !isOptional(handover, world) { end = min(end, since + replayLimit) }
-        // Logical clients would lose changes, whereas the candidate only needs longer for its promotion.
-        if world.lagOfSlotlessClients == 0 { end = min(end, world.endOfWaitsBeforeStop) }
+        // Whoever has not received the WAL could lose it, whereas replay only makes the promotion take longer.
+        let isWALUnderWay = world.succession.notice.map { lacksWAL($0.candidate, world) } ?? false
+        if !isWALUnderWay, world.lagOfSlotlessClients == 0 { end = min(end, world.endOfWaitsBeforeStop) }
         let isOver = world.now >= end
         if let name = world.succession.notice?.candidate, world.isServerUp {
             let what = awaited(by: name, world)
@@ -184,9 +185,13 @@ enum HandoverRules {
 
     /// What the candidate still waits for; nil if it is ready.
     private static func awaited(by name: String, _ world: World) -> String? {
-        let lag = world.lag(of: name)
-        let isBehind = lag > max(ReplayRules.tolerableBacklog, world.settings.maximumLagOnFailover)
-        return world.reportOfCandidate?.waitsFor ?? (isBehind ? "\(FreeSpace.size(lag)) of WAL from \(world.me)" : nil)
+        if let what = world.reportOfCandidate?.waitsFor { return what }
+        return lacksWAL(name, world) ? "\(FreeSpace.size(world.lag(of: name))) of WAL from \(world.me)" : nil
+    }
+
+    /// Whether the candidate has more left to receive than it can be expected to during the shutdown.
+    private static func lacksWAL(_ name: String, _ world: World) -> Bool {
+        world.lag(of: name) > max(ReplayRules.tolerableBacklog, world.settings.maximumLagOnFailover)
     }
 
     /// Why the chosen candidate cannot take over after all.

@@ -65,6 +65,30 @@ extension FaultSchedule {
             }
             next.postgres.run?.replay = nil
         },
+        FaultSchedule(name: "blocker: a short stop_timeout ends while WAL is under way", placings: 1) { stage in
+            let cluster = stage.cluster
+            stage.old.settings.stopTimeout = .seconds(10)
+            cluster.deliver(stage.old, .settings(stage.old.settings))
+            for node in stage.others {
+                let replay = ModelReplay(from: node.postgres.lsn, since: cluster.now)
+                node.postgres.run?.replay = replay
+            }
+            cluster.clientsWrite(1 << 30)
+            stage.wait(2000)
+            cluster.deliver(stage.old, .stopAsked)
+            stage.wait(1000)
+            for node in stage.others { node.postgres.isReplicationHeld = true }
+            cluster.clientsWrite(200 << 20)
+            stage.wait(4000)
+            if cluster.said(stage.old.name, "switchover.prepared") {
+                cluster.complain("the primary is stopped while its candidate lacks WAL")
+            }
+            for node in stage.others {
+                node.postgres.isReplicationHeld = false
+                node.postgres.run?.replay = nil
+            }
+            stage.stopAgent(stage.old)
+        },
         FaultSchedule(name: "blocker: a WAL client does not confirm", placings: 4) { stage in
             stage.old.postgres.run?.walClients = [
                 WALClient(
