@@ -68,7 +68,7 @@ package struct TrialMemory: Sendable {
     /// Whether a failure waits for its confirmation.
     package var hasDoubts: Bool { round.contains { entries[$0]?.isConfirmed == false } }
 
-    /// Forgets what the last round did not need, except for refusals: a member that was away has not changed by that.
+    /// Discards what the last round did not need. Refusals stay, so that a member that was unreachable gets no new login.
     mutating func beginRound() {
         entries = entries.filter { round.contains($0.key) || $0.value.nextAt == nil && entries.count < 1000 }
         round = []

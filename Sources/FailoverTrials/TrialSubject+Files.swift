@@ -141,7 +141,7 @@ extension TrialSubject {
         }
     }
 
-    /// The directories outside of the data directory to which pg_basebackup is told to write.
+    /// The directories that `waldir` and `tablespace-mapping` specify for pg_basebackup.
     private var failedTargets: [FailedTrial] {
         guard replicaMethods.contains("basebackup") else { return [] }
         return postgresql.basebackup.compactMap { option in
