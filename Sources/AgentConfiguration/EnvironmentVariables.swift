@@ -43,7 +43,7 @@ enum EnvironmentVariables {
             "", [],
             [
                 "NAME", "NAMESPACE", "SCOPE", "SITE", "THREAD_POOL_SIZE", "THREAD_STACK_SIZE", "STATE_DIR",
-                "STOP_TIMEOUT", "ACCEPT_UNSUPPORTED",
+                "STOP_TIMEOUT", "LIVENESS_FILE", "ACCEPT_UNSUPPORTED",
             ], lists: ["ACCEPT_UNSUPPORTED"])
         add(
             "LOG_", ["log"],

@@ -23,6 +23,8 @@ package struct Settings: Sendable, Equatable {
     package var stateDirectory: String = ""
     /// Matriarch only; if nil, it depends on what has started the agent.
     package var stopTimeout: Duration?
+    /// Matriarch only.
+    package var livenessFile: String?
     /// Matriarch only: `diverged_data`.
     package var divergedData = DivergedDataSettings()
     /// Matriarch only: `health_check`.

@@ -67,6 +67,7 @@ struct SettingsDecoding {
         settings.stateDirectory = AbsolutePath.of(
             reader.string("state_dir", default: Self.stateDirectory(beside: directory)))
         settings.stopTimeout = reader.duration("stop_timeout", in: .seconds(1) ... .seconds(86_400))
+        settings.livenessFile = reader.string("liveness_file").map(AbsolutePath.of)
         if let section = reader.reader(for: "guard") {
             settings.guardProcess.executable = section.string("executable")
         }

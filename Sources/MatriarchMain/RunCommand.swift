@@ -60,7 +60,8 @@ struct RunCommand: AsyncParsableCommand {
         FaultReport.install(line: sink.lastLine)
         // Only a new cluster uses `bootstrap.dcs`: the agent reports problems in it when it uses it.
         for complaint in complaints where !complaint.isOfNewCluster { logger.warning("\(complaint)") }
-        let copies = settings.log.copiesServerLog ?? FirstProcess.isParent
+        // The image sets this variable, as Podman does in every container. Behind an init, nothing else shows the container.
+        let copies = settings.log.copiesServerLog ?? (FirstProcess.isParent || environment["container"] != nil)
         let relay = copies ? ServerLogRelay(of: settings.stateDirectory + "/postgres.log") : nil
         let code = await AgentProcess(
             setup: AgentSetup(
@@ -143,7 +144,7 @@ struct AgentProcess {
         let reporting = Task { [serviceManager] in
             await serviceManager?.follow(agent.statusChanges()) { agent.status }
         }
-        let watching = Task { [serviceManager] in if let tell = serviceManager?.watch() { await agent.showLife(tell) } }
+        let watching = Task { await showLife(of: agent) }
         let renewing = Task { await api.followRenewals() }
         let reading = Task { await agent.followSecrets(others: api.onReload) }
         let (code, _) = await agent.run()
@@ -157,6 +158,16 @@ struct AgentProcess {
         _ = serving
         signals.cancel()
         return failure.withLock { $0 } == nil ? code : 1
+    }
+
+    private func showLife(of agent: Agent) async {
+        let watchdog = serviceManager?.watch()
+        let file = setup.settings.livenessFile.map { LivenessFile(path: $0, logger: logger) }
+        guard watchdog != nil || file != nil else { return }
+        await agent.showLife { limit in
+            watchdog?(limit)
+            file?.extend(by: limit)
+        }
     }
 }
 

@@ -17,6 +17,7 @@ import Testing
         thread_stack_size: 1MB
         state_dir: /state
         stop_timeout: 20s
+        liveness_file: /alive
         guard: {executable: /guard}
         diverged_data: {keep: 2, max_size: 1GB}
         health_check: {command: x, method: command, interval: 7, timeout: 7, failures: 7}
@@ -237,7 +238,7 @@ import Testing
                 settings.guardProcess, settings.divergedData, settings.healthCheck,
                 (
                     namespace: settings.namespace, stateDirectory: settings.stateDirectory, name: settings.name,
-                    tags: settings.tags, stopTimeout: settings.stopTimeout
+                    tags: settings.tags, stopTimeout: settings.stopTimeout, livenessFile: settings.livenessFile
                 ),
             ]
             if let bootstrap = settings.bootstrap { values.append(bootstrap) }

@@ -43,4 +43,30 @@ import Testing
             unlink("\(member.dataDirectory).matriarch/guard.lock")
         }
     }
+
+    @Test(.timeLimit(.minutes(30)))
+    func `behind an init, the output has PostgreSQL's log, and the liveness file shows a hang`() async throws {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 1
+        try await TestCluster.with(plan, starts: false) { cluster in
+            let member = cluster.members[0]
+            let file = "\(member.directory)/alive"
+            func isAlive() -> Bool {
+                var facts = stat()
+                return stat(file, &facts) == 0 && facts.st_mtim.tv_sec > time(nil)
+            }
+            try cluster.start(member, environment: ["container": "oci", "MATRIARCH_LIVENESS_FILE": file])
+            try cluster.waitUntilHealthy(within: 90)
+            try waitUntil("the output has the log", within: 60) { member.logText.contains("ready to accept") }
+            try waitUntil("the agent shows life", within: 60, isAlive)
+
+            let agent = try #require(member.agentPid)
+            do {
+                kill(agent, SIGSTOP)
+                defer { kill(agent, SIGCONT) }
+                try waitUntil("the file shows the hang", within: 60) { !isAlive() }
+            }
+            try waitUntil("the agent shows life again", within: 60, isAlive)
+        }
+    }
 }

@@ -16,8 +16,11 @@ extension SettingsTable {
             "The directory for state that must survive a restart of the agent; by default <data_dir>.matriarch."),
         SettingRow(
             "stop_timeout", .duration, least: 1, most: 86_400, ours: true,
-            "How long after SIGTERM the agent expects to be killed. It shortens its waits for other members to fit. By default 300s under systemd, else 10s."
+            "How long after SIGTERM the agent expects to be killed. It shortens its waits for other members to fit. By default 300s under the packaged unit, 30s under Patroni's unit or one without Type=notify, and 10s without systemd."
         ),
+        SettingRow(
+            "liveness_file", .text, effect: .agentRestart, ours: true,
+            "A file for a container's health check. Its modification time stays in the future unless the agent hangs."),
         SettingRow(
             "guard.executable", .text, effect: .agentRestart, ours: true,
             "The program matriarch-guard; by default the one beside matriarch, else the one in PATH."),
@@ -72,7 +75,7 @@ extension SettingsTable {
                 + "In systemd's journal the default has no time."),
         SettingRow(
             "log.copy_postgresql", .flag, effect: .agentRestart, ours: true,
-            "Copy PostgreSQL's log, which can contain SQL, to standard error. By default this is on only if the agent is process 1."
+            "Copy PostgreSQL's log, which can contain SQL, to standard error. By default this is on only in a container: as process 1, or if the variable container is set."
         ),
         SettingRow("log.dateformat", .text, "The format of the timestamp, as in strftime."),
         SettingRow("log.static_fields", .mapping, "Fields that are added to each JSON object."),
