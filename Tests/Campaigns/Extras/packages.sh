@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
-# Tests a release: its checksums, its SPDX list, its signed repositories with apt and dnf, and the container image.
+# Tests a release: its checksums, its SPDX list, and its signed repositories with apt and dnf.
 # Then systems.sh runs its programs on other systems.
 #
 #   sudo Tests/run.sh extras packages [DIRECTORY]
 #
 # DIRECTORY has the output of examples/packages/build.sh; without it, that script runs first, which takes long. The packages
-# are copied and signed with a temporary key. apt, dnf and buildah work in temporary directories. Needs Debian's mirror and PyPI.
+# are copied and signed with a temporary key. apt and dnf work in temporary directories. Needs Debian's mirror and PyPI.
 #
-# Environment: MATRIARCH_BASE_ROOT the directory of an earlier `debootstrap --variant=minbase bookworm`, for the base image.
 # Status: 0 all passed, 1 something failed, 2 the set-up failed.
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
@@ -120,80 +119,8 @@ check_dnf() {
     passed 'dnf installs from the repository, and refuses a changed package and a wrong key'
 }
 
-# Unlike crun, runc also works on hosts that have both versions of control groups.
-containers() { BUILDAH_RUNTIME=runc buildah --root "$work/images" --runroot "$work/containers" "$@"; }
-
-# No registry is needed, because the base image is made from Debian's packages.
-build_image() {
-    local base=${MATRIARCH_BASE_ROOT:-} mirror
-    if [[ -z $base ]]; then
-        base=$work/base
-        # shellcheck disable=SC2016 # apt expands it.
-        mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | sed -n 1p)
-        succeeds debootstrap --variant=minbase bookworm "$base" "$mirror"
-    fi
-    apt-config dump | sed -n '/^Acquire::.*[Pp]roxy/p' >"$work/proxy"
-    succeeds containers from --name base scratch
-    succeeds containers add base "$base" /
-    succeeds containers add base "$work/proxy" /etc/apt/apt.conf.d/proxy
-    containers run --network host base -- true >"$work/log" 2>&1 ||
-        fail_setup 'the container image is not tested, because buildah cannot run a container on this host' "$(cat "$work/log")"
-    succeeds containers commit --rm base localhost/debian
-    succeeds containers build --pull-never --network host --build-arg BASE=localhost/debian -t matriarch \
-        -f "$ROOT/examples/packages/Containerfile" "$release"
-}
-
-in_container() {
-    containers run --network none -v "$work/volume:/data" -v "$work/matriarch.yml:/etc/matriarch/matriarch.yml:ro" member -- "$@"
-}
-
-# first_process PID: the descendant that is process 1 of a container.
-first_process() {
-    local child
-    if grep -q -P '^NSpid:.*\d\t1$' "/proc/$1/status"; then echo "$1"; return; fi
-    for child in $(pgrep -P "$1"); do first_process "$child"; done
-}
-
-check_image() {
-    local command run end
-    build_image
-    mkdir -m 777 "$work/volume"
-    cat >"$work/matriarch.yml" <<'END'
-scope: image
-name: pg1
-restapi: {listen: '127.0.0.1:8008'}
-embedded: {path: /data/store.db}
-bootstrap: {dcs: {ttl: 30}}
-postgresql:
-  listen: 127.0.0.1:5432
-  data_dir: /data/pg1
-  parameters: {unix_socket_directories: /data}
-  authentication:
-    superuser: {username: postgres, password: secret}
-    replication: {username: replicator, password: secret}
-END
-    succeeds containers from --pull-never --name member matriarch
-    # `buildah run` does not use the image's entry point by itself.
-    read -r -a command < <(containers inspect --type image --format '{{.OCIv1.Config.Entrypoint}} {{.OCIv1.Config.Cmd}}' matriarch | tr -d '[]'; echo)
-    in_container "${command[@]}" >"$work/log" 2>&1 &
-    run=$! end=$((SECONDS + 120))
-    until in_container psql -c 'create table written ()' 'host=/data user=postgres password=secret' >/dev/null 2>&1; do
-        if ((SECONDS > end)) || ! kill -0 "$run"; then fail 'PostgreSQL in the container accepts no writes'; fi
-        sleep 0.5
-    done
-    kill -TERM "$(first_process "$run")"
-    timeout 120 tail --pid "$run" -f /dev/null || fail 'the container does not stop'
-    wait "$run" || fail "the container exited with status $?"
-    in_container pg_controldata /data/pg1 | grep 'state:.*shut down' >/dev/null || fail 'PostgreSQL was not shut down cleanly'
-    passed 'the container image builds, starts a primary that accepts writes, and stops it cleanly'
-}
-
 clean_up() {
-    local job
-    for job in $(jobs -p); do first_process "$job" | xargs -r kill -KILL; done
-    wait
     gpgconf --kill all
-    containers rm --all >/dev/null
     rm -rf --one-file-system "$work"
 }
 
@@ -201,10 +128,9 @@ if [[ ${1:-} == -* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
     exit 0
 fi
-((EUID == 0)) || fail_setup 'this test starts a container' 'Run it as root.'
+((EUID == 0)) || fail_setup 'this test installs packages' 'Run it as root.'
 ensure_installed 'gnupg|command -v gpg' 'gpgv|command -v gpgv' 'dpkg-dev|command -v dpkg-scanpackages' 'rpm|command -v rpmsign' \
-    'createrepo-c|command -v createrepo_c' 'dnf|command -v dnf' 'buildah|command -v buildah' 'runc|command -v runc' \
-    'debootstrap|command -v debootstrap' 'procps|command -v pgrep' 'python3-venv|python3 -c "import venv, ensurepip"'
+    'createrepo-c|command -v createrepo_c' 'dnf|command -v dnf' 'python3-venv|python3 -c "import venv, ensurepip"'
 work=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-release.XXXXXX")
 release=$work/release
 export GNUPGHOME=$work/gnupg
@@ -221,5 +147,4 @@ check_checksums
 check_spdx
 check_apt
 check_dnf
-check_image
 bash "$ROOT/Tests/Campaigns/Extras/systems.sh" "$release"

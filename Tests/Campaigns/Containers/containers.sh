@@ -1,0 +1,92 @@
+#!/usr/bin/env bash
+# Tests the container image and examples/containers with Docker Compose, Podman and runc. README.md describes the tests.
+#
+#   sudo Tests/run.sh extras containers DIRECTORY [--only NAME]... [--rounds N] [--patroni N]
+#
+# DIRECTORY has the .deb of examples/packages/build.sh. Needs Debian's mirror, PyPI, and micromamba for Compose.
+#
+#   --only NAME   images, manual, health or deployments; by default all
+#   --rounds N    the number of deployments (100)
+#   --patroni N   the number of deployments with Patroni, for comparison (0)
+#
+# Environment: MATRIARCH_CONTAINERS the directory for the images and the logs (.build/containers). Delete it to renew the
+# base images.
+# Status: 0 all passed, 1 something failed, 2 the set-up failed.
+set -uo pipefail
+HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+ROOT=$(cd "$HERE/../../.." && pwd)
+# shellcheck source=../../setup.sh
+source "$ROOT/Tests/setup.sh"
+if [[ ${1:---help} == -* ]]; then
+    sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
+    exit 0
+fi
+((EUID == 0)) || fail_setup 'this test starts containers' 'Run it as root.'
+compgen -G "$1/matriarch_*.deb" >/dev/null || fail_setup "$1 has no .deb" 'examples/packages/build.sh DIRECTORY builds one.'
+ensure_installed 'podman|command -v podman' 'buildah|command -v buildah' 'runc|command -v runc' 'tini|command -v tini-static' \
+    'netavark|[[ -x /usr/lib/podman/netavark ]]' 'aardvark-dns|[[ -x /usr/lib/podman/aardvark-dns ]]' \
+    'iptables|command -v iptables' 'iproute2|command -v ip' 'debootstrap|command -v debootstrap' \
+    'postgresql-client|command -v psql' 'python3-venv|python3 -c "import venv, ensurepip"'
+work=$(realpath -m "${MATRIARCH_CONTAINERS:-$ROOT/.build/containers}")
+mkdir -p "$work"
+ensure_account
+ensure_patroni "$work" || fail_setup 'Patroni could not be installed (see above)'
+[[ -x $work/compose/bin/docker-compose ]] ||
+    quiet_heartbeat 'installing Compose' micromamba create -y -p "$work/compose" -c conda-forge docker-compose ||
+    fail_setup 'Compose could not be installed (see above)' 'It comes from conda-forge, with micromamba.'
+
+# The host's own images and containers stay as they are. Unlike crun, runc also works with both versions of control groups.
+export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_CONF=$work/containers.conf BUILDAH_RUNTIME=runc
+printf '%s\n' '[storage]' 'driver = "overlay"' "graphroot = \"$work/images\"" "runroot = \"$work/run\"" >"$CONTAINERS_STORAGE_CONF"
+printf '%s\n' '[containers]' 'log_driver = "k8s-file"' 'default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]' \
+    "init_path = \"$(command -v tini-static)\"" '[network]' 'network_backend = "netavark"' \
+    "network_config_dir = \"/run/networks\"" '[engine]' 'runtime = "runc"' 'cgroup_manager = "cgroupfs"' \
+    'events_logger = "file"' >"$CONTAINERS_CONF"
+
+has_image() { buildah inspect --type image "$1" >/dev/null 2>&1; }
+must() { quiet_heartbeat "$@" || fail_setup "failed: $1 (see above)"; }
+
+# base RELEASE SUITE: no registry is needed, because the bases are made from Debian's packages.
+base() {
+    local mirror root=$work/root-$1 container
+    ! has_image "localhost/debian:$1" || return 0
+    # shellcheck disable=SC2016 # apt expands it.
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | sed -n 1p)
+    rm -rf --one-file-system "$root"
+    must "making a Debian $1" unshare --mount debootstrap --variant=minbase "$2" "$root" "$mirror"
+    apt-config dump | sed -n '/^Acquire::.*[Pp]roxy/p' >"$root/etc/apt/apt.conf.d/proxy"
+    container=$(buildah from scratch)
+    must 'copying it' buildah add "$container" "$root" /
+    must 'making its image' buildah commit --format docker --rm "$container" "localhost/debian:$1"
+    rm -rf --one-file-system "$root"
+}
+
+# build NAME FILE CONTEXT [OPTION...]
+build() { must "building $1" buildah build --format docker --layers --pull-never --network host -t "$1" -f "$2" "${@:4}" "$3"; }
+ours() { build "$1" "$ROOT/examples/packages/Containerfile" "$packages" "${@:2}"; }
+stand_in() { build "$1" "$HERE/images/$2" "${3:-$HERE/images}"; }
+
+packages=$1
+shift
+base 12 bookworm
+base 13 trixie
+ours localhost/matriarch --build-arg BASE=localhost/debian:12
+stand_in docker.io/library/zookeeper:3.9 zookeeper
+stand_in docker.io/library/haproxy:3.0 haproxy
+if [[ " $* " != *' --only '* || " $* " == *' images '* ]]; then
+    for name in official without-pgdg linked; do stand_in "localhost/$name" "$name"; done
+    ours localhost/on-official --build-arg BASE=localhost/official
+    ours localhost/with-17 --build-arg BASE=localhost/without-pgdg --build-arg POSTGRESQL=17
+fi
+if [[ " $* " == *' --patroni'* ]]; then stand_in localhost/patroni patroni "$(echo "$venv"/lib/*/site-packages)"; fi
+
+# The containers can reach only each other, and end with the test. Bash stays process 1, and waits for orphans.
+export PYTHONPATH=$ROOT/Tests/Support/Python PATH=$work/compose/bin:$PATH
+# shellcheck disable=SC2016 # The inner shell expands it.
+unshare --net --pid --fork --kill-child --mount-proc bash -ec '
+    ip link set lo up
+    echo nameserver 127.0.0.1 >"$0/resolv.conf"
+    mount --bind "$0/resolv.conf" /etc/resolv.conf
+    mkdir -p "$0/run"
+    for directory in /run /dev/shm "$0/run"; do mount -t tmpfs tmpfs "$directory"; done
+    "$@" || exit' "$work" "$venv/bin/python3" -uB "$HERE/main.py" "$work" "$@"

@@ -1,0 +1,59 @@
+"""The tests of containers.sh."""
+
+import argparse
+import pathlib
+import re
+import sys
+
+import deployments
+import health
+import images
+from engine import ROOT, engine, require, run
+from project import Project
+from waiting import Failure
+
+TESTS = ("images", "manual", "health", "deployments")
+
+
+def follow_manual(project):
+    """Runs the page's commands for Compose, with only the name of that program changed."""
+    page = (ROOT / "docs/tasks/containers.md").read_text()
+    blocks = [block for block in re.findall(r"^```sh\n(.*?)^```", page, re.M | re.S) if "docker compose" in block]
+    script = "".join(blocks).replace("docker compose", "docker-compose").replace("cd examples/containers\n", "")
+    print(run("bash", "-ec", script, cwd=project.directory, input="", seconds=600))
+    require(len(blocks) >= 3, "the page has too few commands")
+    return f"the manual's {len(blocks)} blocks of commands for Compose"
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("work", type=pathlib.Path)
+    parser.add_argument("--only", action="append", choices=TESTS)
+    parser.add_argument("--rounds", type=int, default=100)
+    parser.add_argument("--patroni", type=int, default=0)
+    options = parser.parse_args()
+    tests = options.only or TESTS
+    logs = options.work / "logs"
+    logs.mkdir(exist_ok=True)
+    with engine(logs):
+        if "images" in tests:
+            images.check(logs)
+        if "manual" in tests:
+            with Project(logs / "manual") as project:
+                print("passed:", follow_manual(project))
+        if "health" in tests:
+            with Project(logs / "health") as project:
+                project.start()
+                print("passed:", health.check(project))
+        for agent, rounds in [("matriarch", options.rounds), ("patroni", options.patroni)]:
+            if "deployments" in tests and rounds > 0:
+                with Project(logs / agent) as project:
+                    project.start(f"localhost/{agent}")
+                    print(f"passed: {agent}:", deployments.deploy(project, rounds, is_judged=agent == "matriarch"))
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except Failure as failure:
+        sys.exit(f"error: {failure}\nThe containers' output is in {sys.argv[1]}/logs.")
