@@ -27,16 +27,15 @@ public enum MatriarchMain {
     }
 
     private static func runCommand(plugins: @Sendable (inout PluginRegistry) -> Void) async {
-        if CommandLine.arguments.dropFirst().first == "run" {
+        let call = ProgramCall(CommandLine.arguments)
+        if call.agentArguments != nil {
             if FirstProcess.isThis { exit(FirstProcess.run()) }
             for number in AgentSignals.handled { AgentSignals.shared.keep(number) }
         }
         var registry = PluginRegistry()
         plugins(&registry)
         Plugins.registry = registry
-        let status = await CommandLineTool.run(
-            RootCommand.self, arguments: Array(CommandLine.arguments.dropFirst()), plugins: registry)
-        exit(status)
+        exit(await CommandLineTool.run(RootCommand.self, call: call, plugins: registry))
     }
 }
 

@@ -20,11 +20,20 @@ package enum CommandLineTool {
     ]
 
     /// Runs a program whose commands know these plugins; see `run(_:arguments:)`.
-    package static func run(
-        _ root: any ParsableCommand.Type, arguments: [String], plugins: PluginRegistry
-    ) async -> Int32 {
+    package static func run(_ root: any ParsableCommand.Type, call: ProgramCall, plugins: PluginRegistry) async -> Int32
+    {
         await CommandEnvironment.$current.withValue(.live(plugins: plugins)) {
-            await run(root, arguments: arguments)
+            do {
+                switch call {
+                case .command(let arguments): return await run(root, arguments: arguments)
+                case .patroni(let arguments): try await PatroniCommand(arguments: arguments, plugins: plugins).run()
+                case .invalid(let failure): throw failure
+                }
+                return 0
+            } catch {
+                CommandEnvironment.current.complain("error: \(error)")
+                return (error as? CommandFailure)?.status ?? 1
+            }
         }
     }
 

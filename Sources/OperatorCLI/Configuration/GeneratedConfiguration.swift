@@ -1,6 +1,7 @@
 import AgentConfiguration
 import ClusterModel
 import ClusterReports
+import ConfigurationTree
 import PostgresControl
 
 /// The configuration for a server that runs without an agent, and what is left to do by hand. Pure.
@@ -8,7 +9,7 @@ struct GeneratedConfiguration: Sendable {
     struct Setting: Hashable, Sendable {
         var name: String
         var value: String
-        /// Whether somebody has set it in a file.
+        /// Whether somebody has set it in a file or on the command line.
         var isSet = true
     }
 
@@ -39,7 +40,15 @@ struct GeneratedConfiguration: Sendable {
     var rules: [String]?
     var scope: String?
     var name: String?
-    var store = "zookeeper"
+    /// The store's section; nil to leave it to the operator or to `variables`.
+    var store: String? = "zookeeper"
+    /// Whether this is for a new cluster, and describes no server.
+    var isSample = false
+    /// The superuser's password and connection options, if the operator has given them.
+    var password: Password?
+    var loginOptions: [ServerSetting] = []
+    /// The settings in environment variables, which take precedence here as they do in the agent.
+    var variables: ConfigurationNode?
 
     /// These follow from other keys of the document.
     private static let derived = [
@@ -68,11 +77,15 @@ struct GeneratedConfiguration: Sendable {
     /// Each in a sentence, in its order.
     var steps: [String] {
         var steps = ["Replace every \(Self.blank)."]
+        if store == nil, variables.map({ ConfigurationLoader.namesStore($0, knownStores: []) }) != true {
+            steps.append("Add the section of your store: zookeeper, etcd3 or consul.")
+        }
         let silent = Set([superuser, replicator]).filter { role($0)?.password == "" }.sorted()
         for name in silent {
             steps.append("Give \(name) a password, which the other members need. In psql: \\password \(name)")
         }
         steps.append("Run: matriarch doctor FILE")
+        if isSample { return steps + ["Start the agent, which creates the cluster."] }
         var reasons: [String] = []
         if let localListening {
             reasons.append("listens on \(localListening.isEmpty ? "its socket" : localListening) only")
@@ -90,6 +103,24 @@ struct GeneratedConfiguration: Sendable {
     }
 
     // MARK: The file
+
+    var text: String {
+        let steps = steps.enumerated().map { "# \($0.offset + 1). \($0.element)\n" }.joined()
+        let own = JSONValue.object(document)
+        let merged = variables.map { ConfigurationNode(own, at: $0.mark).merging($0).json }
+        return """
+            # For \(isSample ? "a new cluster" : "the server in \(dataDirectory)"). What is left to do:
+            \(steps)# The file will have passwords: it must belong to PostgreSQL's user, with mode 0600.
+
+            """ + YAMLText.write(merged ?? own)
+    }
+
+    private func login(_ name: String) -> JSONValue {
+        let secret = name == superuser ? password?.reveal() : nil
+        var login: JSONObject = ["username": .string(name), "password": .string(secret ?? Self.blank)]
+        for option in loginOptions where name == superuser { login[option.name] = .string(option.value) }
+        return .object(login)
+    }
 
     var document: JSONObject {
         let own = settings.filter {
@@ -113,10 +144,7 @@ struct GeneratedConfiguration: Sendable {
         }
         if let programs { postgresql["bin_dir"] = .string(programs) }
         if hasSocket { postgresql["use_unix_socket"] = true }
-        postgresql["authentication"] = [
-            "superuser": ["username": .string(superuser), "password": .string(Self.blank)],
-            "replication": ["username": .string(replicator), "password": .string(Self.blank)],
-        ]
+        postgresql["authentication"] = ["superuser": login(superuser), "replication": login(replicator)]
         if let command = value("restore_command") {
             postgresql["recovery_conf"] = ["restore_command": .string(command)]
         }
@@ -129,13 +157,17 @@ struct GeneratedConfiguration: Sendable {
         }
         var dynamic: JSONObject = ["use_pg_rewind": true]
         if !shared.isEmpty { dynamic["parameters"] = object(shared) }
-        return [
+        var document: JSONObject = [
             "scope": .string(scope ?? value("cluster_name")?.replacing("/", with: "-") ?? "main"),
             "name": .string(member),
             "restapi": ["listen": "0.0.0.0:8008", "connect_address": .string("\(host):8008")],
-            store: store == "consul" ? ["host": "127.0.0.1:8500"] : ["hosts": [.string(Self.blank)]],
-            "bootstrap": ["dcs": ["postgresql": .object(dynamic)]], "postgresql": .object(postgresql),
         ]
+        if let store {
+            document[store] = store == "consul" ? ["host": "127.0.0.1:8500"] : ["hosts": [.string(Self.blank)]]
+        }
+        document["bootstrap"] = ["dcs": ["postgresql": .object(dynamic)]]
+        document["postgresql"] = .object(postgresql)
+        return document
     }
 
     /// `md5` works with both kinds of stored passwords, `scram-sha-256` only with its own.

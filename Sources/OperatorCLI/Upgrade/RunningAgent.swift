@@ -7,8 +7,10 @@ import SystemServices
 /// An agent's process on this host, as `/proc` describes it.
 package struct RunningAgent: Sendable {
     let pid: Int32
-    /// The command line, beginning with the program and `run`.
+    /// The command line, beginning with the program.
     package let arguments: [String]
+    /// The same as arguments of `run`.
+    private let runArguments: [String]
     /// The environment with which the process was started.
     package let environment: [String: String]
     let workingDirectory: String
@@ -19,24 +21,18 @@ package struct RunningAgent: Sendable {
 
     /// Nil if the process is not an agent, or belongs to another user. Blocks.
     package init?(pid: Int32) {
-        func words(_ name: String) -> [String] {
-            (SystemFiles.read("/proc/\(pid)/\(name)", limit: 16 << 20) ?? []).split(separator: 0).map {
-                String(decoding: $0, as: UTF8.self)
-            }
-        }
-        let arguments = words("cmdline")
-        guard arguments.dropFirst().first == "run", let directory = SystemFiles.linkTarget("/proc/\(pid)/cwd"),
+        let arguments = Self.words("cmdline", of: pid)
+        guard let runArguments = ProgramCall(arguments).agentArguments,
+            let directory = SystemFiles.linkTarget("/proc/\(pid)/cwd"),
             let executable = SystemFiles.linkTarget("/proc/\(pid)/exe")
         else { return nil }
-        let pairs = words("environ").compactMap { entry in
-            entry.firstIndex(of: "=").map { (String(entry[..<$0]), String(entry[$0...].dropFirst())) }
-        }
-        let environment = Dictionary(pairs) { first, _ in first }
+        let environment = Self.environment(of: pid)
         let name = arguments[0]
         let places =
             name.contains("/") ? [name] : (environment["PATH"] ?? "").split(separator: ":").map { "\($0)/\(name)" }
         self.pid = pid
         self.arguments = arguments
+        self.runArguments = runArguments
         self.environment = environment
         workingDirectory = directory
         program =
@@ -56,6 +52,27 @@ package struct RunningAgent: Sendable {
         self.init(pid: pid)
     }
 
+    /// The entries of a file in a process's directory in `/proc`. Blocks.
+    static func words(_ name: String, of pid: Int32, limit: Int = 16 << 20) -> [String] {
+        (SystemFiles.read("/proc/\(pid)/\(name)", limit: limit) ?? []).split(separator: 0).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+    }
+
+    /// The environment with which a process was started. Blocks.
+    static func environment(of pid: Int32) -> [String: String] {
+        let pairs = words("environ", of: pid).compactMap { entry in
+            entry.firstIndex(of: "=").map { (String(entry[..<$0]), String(entry[$0...].dropFirst())) }
+        }
+        return Dictionary(pairs) { first, _ in first }
+    }
+
+    /// The systemd service to which a process belongs. Blocks.
+    package static func unit(of pid: Int32) -> String? {
+        let groups = String(decoding: SystemFiles.read("/proc/\(pid)/cgroup") ?? [], as: UTF8.self)
+        return groups.split { $0 == "\n" || $0 == "/" }.last { $0.hasSuffix(".service") }.map(String.init)
+    }
+
     /// The process ID in a lock file. Blocks.
     static func pid(in path: String) -> Int32? {
         SystemFiles.read(path, limit: 16).flatMap { Int32(String(decoding: $0, as: UTF8.self).trimmed) }
@@ -67,7 +84,7 @@ package struct RunningAgent: Sendable {
         // Child processes do not normally get the agent's settings.
         let settings = environment.filter { $0.key.hasPrefix("PATRONI_") || $0.key.hasPrefix("MATRIARCH_") }
         let command = PluginCommand(
-            program, ["upgrade", "check-agent"] + arguments.dropFirst(2), environment: settings, deadline: .seconds(25))
+            program, ["upgrade", "check-agent"] + runArguments, environment: settings, deadline: .seconds(25))
         let (end, output) = await ChildProcess.runCollecting(
             command, workingDirectory: workingDirectory, environment: environment, limit: 4096)
         if end.isSuccess { return nil }

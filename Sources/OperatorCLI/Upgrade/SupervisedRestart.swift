@@ -2,7 +2,6 @@ import ClusterModel
 import ClusterReports
 import Glibc
 import HighAvailability
-import SystemServices
 
 /// Replaces an agent of release 0.2.0 or older, which cannot replace itself.
 ///
@@ -21,8 +20,7 @@ struct SupervisedRestart {
         let remedy =
             "If another supervisor restarts a killed agent at once and leaves its other processes running, add --supervised. "
             + "Otherwise run `matriarch pause --wait`, restart the agent, and run `matriarch resume`"
-        let groups = String(decoding: SystemFiles.read("/proc/\(agent.pid)/cgroup") ?? [], as: UTF8.self)
-        let unit = groups.split { $0 == "\n" || $0 == "/" }.last { $0.hasSuffix(".service") }.map(String.init)
+        let unit = RunningAgent.unit(of: agent.pid)
         var properties: [String: String] = [:]
         if let unit {
             let names = "--property=MainPID,Restart,RestartUSec,KillMode"

@@ -91,7 +91,7 @@ package struct ConnectionTarget: Hashable, Sendable {
     }
 
     /// The options of a connection string; empty if it is invalid.
-    static func values(in text: String) -> [String: String] {
+    package static func values(in text: String) -> [String: String] {
         guard !text.isEmpty, let options = PQconninfoParse(text, nil) else { return [:] }
         defer { PQconninfoFree(options) }
         var values: [String: String] = [:]
