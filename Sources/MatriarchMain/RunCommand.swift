@@ -63,10 +63,13 @@ struct RunCommand: AsyncParsableCommand {
         // The image sets this variable, as Podman does in every container. Behind an init, nothing else shows the container.
         let copies = settings.log.copiesServerLog ?? (FirstProcess.isParent || environment["container"] != nil)
         let relay = copies ? ServerLogRelay(of: settings.stateDirectory + "/postgres.log") : nil
+        var setup = AgentSetup(
+            settings: settings, registry: registry, configurationPath: file, environment: environment)
+        setup.hasPatronisName =
+            ProgramCall.isNamedPatroni(CommandLine.arguments)
+            || RunningAgent.unit(of: getpid())?.hasPrefix("patroni") == true
         let code = await AgentProcess(
-            setup: AgentSetup(
-                settings: settings, registry: registry, configurationPath: file, environment: environment),
-            logger: logger, log: sink, serviceManager: serviceManager, inheritedSocket: socket
+            setup: setup, logger: logger, log: sink, serviceManager: serviceManager, inheritedSocket: socket
         ).run()
         if code != 0 { pause() }
         relay?.close()

@@ -15,6 +15,8 @@ package struct AgentSetup: Sendable {
     package var configurationPath: String?
     /// The environment at the start.
     package var environment: [String: String]
+    /// Whether the program or its systemd unit is named `patroni`.
+    package var hasPatronisName = false
     /// The configured `pgpass` is not writable: use the state directory.
     var usesOwnPassfile = false
 
@@ -45,10 +47,14 @@ package struct AgentSetup: Sendable {
         }
     }
 
-    /// By default, the `TimeoutStopSec` of the packaged unit, or the grace period of `docker stop`.
+    /// By default, the `TimeoutStopSec` of the packaged unit, the `TimeoutSec` of Patroni's, or the grace period of `docker stop`.
+    ///
+    /// A unit without `Type=notify` is not the packaged one, and was probably written for Patroni. A budget that is too short
+    /// costs seconds, whereas one that is too long lets systemd kill the agent.
     var stopTimeout: Duration {
-        let isService = environment["NOTIFY_SOCKET"] != nil || environment["INVOCATION_ID"] != nil
-        return settings.stopTimeout ?? .seconds(isService ? 300 : 10)
+        if let configured = settings.stopTimeout { return configured }
+        if environment["NOTIFY_SOCKET"] != nil { return .seconds(hasPatronisName ? 30 : 300) }
+        return .seconds(environment["INVOCATION_ID"] != nil ? 30 : 10)
     }
 
     var apiURL: String { "\(settings.restAPI.usesTLS ? "https" : "http")://\(settings.restAPI.connectAddress)/patroni" }
