@@ -108,8 +108,9 @@ package actor Agent {
     /// Closes the sessions that are no longer needed, one after another.
     var closing: Task<Void, Never>?
 
+    /// - Parameter objection: why the agent must not start. It is asked once `state_dir` is locked, before anything else is used.
     /// - Throws: the reason why the agent cannot start.
-    package init(setup: AgentSetup, logger: Logger) throws {
+    package init(setup: AgentSetup, logger: Logger, objection: () -> String? = { nil }) throws {
         var setup = setup
         if let trouble = setup.choosePassfile() { logger.warning("\(trouble)") }
         self.setup = setup
@@ -127,7 +128,7 @@ package actor Agent {
         let events = self.events
         let yield: @Sendable (Event) -> Void = { events.post($0) }
         self.yield = yield
-        self.lock = try state.open()
+        self.lock = try state.open(unless: objection)
         try Self.takeRecords(state, setup, logger)
         self.callbacks = CallbackQueue(
             stateDirectory: state.path, dataDirectory: setup.settings.postgresql.dataDirectory, logger: logger)

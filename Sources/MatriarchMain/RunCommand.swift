@@ -93,7 +93,10 @@ struct AgentProcess {
         )
         let agent: Agent
         do {
-            agent = try Agent(setup: setup, logger: logger)
+            agent = try Agent(setup: setup, logger: logger) {
+                // After an upgrade in place, this process already manages the data.
+                inheritedSocket == nil ? RivalAgent.objection(toUsing: setup.settings.postgresql.dataDirectory) : nil
+            }
         } catch {
             logger.critical("\(error)")
             return 1

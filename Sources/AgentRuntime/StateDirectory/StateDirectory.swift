@@ -16,8 +16,9 @@ package struct StateDirectory: Sendable {
     }
 
     /// Creates the directory and locks it until the process ends.
+    /// - Parameter objection: asked while the lock is held. If it returns a reason, the lock is released.
     /// - Throws: the reason why it cannot be used.
-    package func open() throws(AgentError) -> StateLock {
+    package func open(unless objection: () -> String? = { nil }) throws(AgentError) -> StateLock {
         do throws(PostgresError) {
             try Files.makeParents(of: path)
         } catch {
@@ -36,6 +37,10 @@ package struct StateDirectory: Sendable {
             close(descriptor)
             throw AgentError(
                 "another agent is using state_dir \(path): stop it first, or give this member its own data_dir")
+        }
+        if let why = objection() {
+            close(descriptor)
+            throw AgentError(why)
         }
         ftruncate(descriptor, 0)
         let text = "\(getpid())\n"
