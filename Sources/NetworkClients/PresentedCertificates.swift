@@ -24,7 +24,7 @@ package enum PresentedCertificates {
         guard let context, limit > .zero, !Task.isCancelled else { return [] }
         let name = name ?? host
         let time = TimeAmount.nanoseconds(limit.nanosecondsClamped)
-        let loop = loops.next()
+        let loop = NameLoops.loop(for: host) ?? loops.next()
         // The first result counts.
         let seen = loop.makePromise(of: [NIOSSLCertificate].self)
         let alarm = loop.scheduleTask(in: time) { seen.succeed([]) }

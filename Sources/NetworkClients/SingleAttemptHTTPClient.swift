@@ -19,12 +19,17 @@ public final class SingleAttemptHTTPClient: Sendable {
         public var body: [UInt8]
     }
 
+    /// The client for numeric addresses.
     private let http: HTTPClient
+    /// Those for host names, by their ``NameLoops``; nil after the shutdown.
+    private let named = Mutex<[ObjectIdentifier: HTTPClient]?>([:])
+    private let configuration: HTTPClient.Configuration
     private let tls: TLSConfiguration
     /// The servers without TLS that have answered, and not failed since.
     private let plainServers = Mutex<Set<Substring>>([])
 
-    /// Creates a client whose connections run on `loops`, and are closed when they were unused for `idleTimeout`.
+    /// Creates a client whose connections are closed when they were unused for `idleTimeout`. Those to numeric addresses run
+    /// on `loops`.
     public init(tls: TLSConfiguration, connectTimeout: Duration, idleTimeout: Duration, on loops: any EventLoopGroup) {
         var configuration = HTTPClient.Configuration(
             tlsConfiguration: tls, redirectConfiguration: .disallow,
@@ -33,12 +38,29 @@ public final class SingleAttemptHTTPClient: Sendable {
         configuration.connectionPool.retryConnectionEstablishment = false
         configuration.connectionPool.idleTimeout = .nanoseconds(idleTimeout.nanosecondsClamped)
         self.http = HTTPClient(eventLoopGroupProvider: .shared(loops), configuration: configuration)
+        self.configuration = configuration
         self.tls = tls
     }
 
     /// Closes the connections if `shutdown` was not called. (In debug builds the library would crash.)
     deinit {
-        http.shutdown { _ in }
+        for client in takeClients() { client.shutdown { _ in } }
+    }
+
+    private func client(for url: String) -> HTTPClient {
+        guard let host = ServiceURL(url)?.address.host, let loop = NameLoops.loop(for: host) else { return http }
+        return named.withLock { named in
+            guard named != nil else { return http }
+            let client =
+                named?[ObjectIdentifier(loop)]
+                ?? HTTPClient(eventLoopGroupProvider: .shared(loop), configuration: configuration)
+            named?[ObjectIdentifier(loop)] = client
+            return client
+        }
+    }
+
+    private func takeClients() -> [HTTPClient] {
+        [http] + (named.withLock { $0.take() } ?? [:]).values
     }
 
     /// Whether another client has the same certificates and key.
@@ -51,8 +73,9 @@ public final class SingleAttemptHTTPClient: Sendable {
 
     /// Sends a request and reads the answer, whose body may have `maximumBytes`; nil if the time limit expires.
     public func send(_ request: HTTPClientRequest, maximumBytes: Int, within limit: Duration) async throws -> Answer? {
+        let http = client(for: request.url)
         // The library's own time limit ends with the headers, and its clock stops while the host is suspended.
-        let answer = try await cancelling(after: limit) { [http] () -> Result<Answer, any Error> in
+        let answer = try await cancelling(after: limit) { () -> Result<Answer, any Error> in
             do {
                 let response = try await http.execute(request, timeout: .nanoseconds(limit.nanosecondsClamped))
                 let body = Array(buffer: try await response.body.collect(upTo: maximumBytes))
@@ -67,7 +90,7 @@ public final class SingleAttemptHTTPClient: Sendable {
 
     /// Sends a request whose answer is a stream. There is no time limit: the caller must cancel it.
     public func openStream(_ request: HTTPClientRequest) async throws -> HTTPClientResponse {
-        let response = try await http.execute(request, deadline: .distantFuture)
+        let response = try await client(for: request.url).execute(request, deadline: .distantFuture)
         noteAnswer(from: request.url)
         return response
     }
@@ -112,7 +135,10 @@ public final class SingleAttemptHTTPClient: Sendable {
 
     /// Closes all connections; running and later requests fail.
     public func shutdown() async {
-        // The only possible error is that it was already shut down.
-        try? await http.shutdown()
+        // Side by side, because each waits for its attempts to connect.
+        await withDiscardingTaskGroup { group in
+            // The only possible error is that it was already shut down.
+            for client in takeClients() { group.addTask { try? await client.shutdown() } }
+        }
     }
 }

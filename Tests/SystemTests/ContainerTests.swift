@@ -69,4 +69,29 @@ import Testing
             try waitUntil("the agent shows life again", within: 60, isAlive)
         }
     }
+
+    @Test(.timeLimit(.minutes(30)))
+    func `a member's name whose lookup hangs does not keep the leader from reaching the others`() async throws {
+        try await TestCluster.with(ClusterPlan(.zooKeeper), starts: false) { cluster in
+            let (leader, standby, gone) = (cluster.members[0], cluster.members[1], cluster.members[2])
+            // The resolver opens this file before it asks a name server, and nothing ever writes to it.
+            let pipe = "\(leader.directory)/aliases"
+            try check(mkfifo(pipe, 0o644) == 0, "mkfifo")
+            try cluster.start(leader, environment: ["HOSTALIASES": pipe])
+            try waitUntil("it accepts writes", within: 90) { try cluster.isWritable(leader) }
+            for (member, host) in [(gone, "gone"), (standby, "localhost")] {
+                let address = "\(host):\(member.restPort)"
+                try cluster.start(
+                    member, environment: ["HOSTALIASES": pipe, "MATRIARCH_RESTAPI_CONNECT_ADDRESS": address])
+                try waitUntil("\(member.name) streams", within: 90) {
+                    try cluster.query(member, "select status from pg_stat_wal_receiver") == "streaming"
+                }
+            }
+
+            try cluster.stop(leader)
+            try check(
+                leader.logText.contains("\(standby.name) has received all WAL"), "\(standby.name) was not reached")
+            try waitUntil("the standby is promoted", within: 60) { try cluster.isWritable(standby) }
+        }
+    }
 }
