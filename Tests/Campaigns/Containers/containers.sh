@@ -85,7 +85,9 @@ export PYTHONPATH=$ROOT/Tests/Support/Python PATH=$work/compose/bin:$PATH
 # shellcheck disable=SC2016 # The inner shell expands it.
 unshare --net --pid --fork --kill-child --mount-proc bash -ec '
     ip link set lo up
-    echo nameserver 127.0.0.1 >"$0/resolv.conf"
+    # The name server of engine.py. Podman would replace a loopback address by public ones.
+    ip address add 10.89.0.53/32 dev lo
+    echo nameserver 10.89.0.53 >"$0/resolv.conf"
     mount --bind "$0/resolv.conf" /etc/resolv.conf
     mkdir -p "$0/run"
     for directory in /run /dev/shm "$0/run"; do mount -t tmpfs tmpfs "$directory"; done

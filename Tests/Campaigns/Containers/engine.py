@@ -35,7 +35,7 @@ def require(condition, complaint):
 def deny_other_names():
     """The containers' name server forwards what it does not know, such as the name of a stopped member."""
     with socket.socket(type=socket.SOCK_DGRAM) as server:
-        server.bind(("127.0.0.1", 53))
+        server.bind(("10.89.0.53", 53))
         while True:
             question, client = server.recvfrom(512)
             server.sendto(question[:2] + b"\x81\x83" + question[4:], client)
