@@ -31,7 +31,8 @@ SWIFT_CAMPAIGNS = ("Tests/*Tests/*.swift", "Tests/Campaigns/FaultCampaign/*", "T
 CORE_MODULES = ("CLeaseGuard", "CVersion", "ClusterModel", "HighAvailability", "Simulation")
 CODE = Inputs(has_version=False).without(
     "*.md", "docs/*", ".github/*", "Tests/Tools/Evidence/*", "Tests/Tools/Lint/*", *COLLECTION, SIMULATOR, MUTATIONS)
-LOCAL = CODE.without("Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*", "examples/packages/*", ".mkdocs.yml")
+LOCAL = CODE.without("Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*", "Tests/Campaigns/Containers/*",
+                     "examples/packages/*", "examples/containers/*", ".mkdocs.yml")
 LOCAL_CAMPAIGN = LOCAL.without(*SWIFT_CAMPAIGNS)
 FAULTS = LOCAL.without("Tests/*Tests/*.swift", "Tests/Campaigns/Fuzzing/*")
 # `core` of Package.swift without its tests. evidence_test.py compares the two.
@@ -108,6 +109,8 @@ STEPS = [
     Step("site", "The manual in a browser", "Tests/run.sh extras site", MANUAL),
     on_hosts("packages", "The packages, with a failover and a backup on Debian 13 and on RHEL 9's glibc",
              "packages \"$PACKAGES\"", MANUAL.including(*COLLECTION), measures_time=False),
+    on_hosts("containers", "The image, the Compose file, and 100 deployments under load", 'containers "$PACKAGES"',
+             HOSTS.including(code_of=pages("containers"))),
     Step("package-life", "Installation, upgrade and removal of the .deb in a new Debian 12",
          'examples/packages/check.sh "$MATRIARCH_PACKAGE"', HOSTS, needs_packages=True),
     on_hosts("hosts", "The first cluster on hosts with systemd", "hosts --manual"),
