@@ -168,7 +168,9 @@ struct AgentProcess {
 
     private func showLife(of agent: Agent) async {
         let watchdog = serviceManager?.watch()
-        let file = setup.settings.livenessFile.map { LivenessFile(path: $0, logger: logger) }
+        // PATRONI_CONFIGURATION turns the other variables off, but the image's health check still reads this file.
+        let path = setup.settings.livenessFile ?? setup.environment["MATRIARCH_LIVENESS_FILE"]
+        let file = (path == "" ? nil : path).map { LivenessFile(path: $0, logger: logger) }
         guard watchdog != nil || file != nil else { return }
         await agent.showLife { limit in
             watchdog?(limit)
