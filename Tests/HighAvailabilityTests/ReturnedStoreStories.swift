@@ -171,7 +171,10 @@ struct ReturnedStoreStories {
         for name in others { cluster.startHost(cluster[name]) }
         cluster.run(for: .seconds(60))
         #expect(cluster.primary == nil, "\(cluster.story())")
-        for name in others { #expect(cluster.said(name, "adopt.waitForPrimary"), "\(cluster.story())") }
+        for name in others {
+            let advice = cluster.decisions(name, "adopt.waitForPrimary").last?.text
+            #expect(advice?.contains("matriarch failover") == true, "\(cluster.story())")
+        }
         cluster.ask(others[1], .failover(candidate: others[1]))
         #expect(cluster.run(until: { $0.primary == others[1] }, within: .seconds(30)) != nil, "\(cluster.story())")
         #expect(cluster.store.configuration?.value["ttl"]?.integer == 4)

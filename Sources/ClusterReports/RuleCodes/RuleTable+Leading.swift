@@ -6,7 +6,11 @@ extension RuleTable {
 
         adopt.waitForPrimary
         The cluster is not registered in the store. This standby waits for its primary to register it.
-        Start the former primary. If it is permanently lost or has become a standby, run `matriarch failover --candidate NAME` with the standby that has the newest data.
+        Start the primary's agent. If it is running, check that it uses the same store, `namespace` and `scope`, and not etcd's v2 API. Only if no primary is running and none will return, run `matriarch failover --candidate NAME` with the standby that has the newest data.
+
+        adopt.streaming
+        The cluster is not registered in the store, but this standby is streaming from another server. It waits for the primary to register the cluster.
+        Start the primary's agent. If it is running, check that it uses the same store, `namespace` and `scope`, and not etcd's v2 API.
 
         adopt.behind
         This former primary does not register the cluster, because another member is on a newer timeline.

@@ -46,11 +46,7 @@ enum RegistrationRules {
                         "registering this existing cluster and taking the leader key as requested", facts), world)
             }
             if let data = world.dataDirectory, let verdict = ElectionRules.whileDown(world, data) { return verdict }
-            return Verdict(
-                "adopt.waitForPrimary", .warning,
-                "the cluster is not registered in the store: waiting for its primary. If the primary is permanently lost "
-                    + "or has become a standby, run `matriarch failover --candidate` with the standby that has the latest data",
-                facts)
+            return waitForPrimary(world, facts)
         }
         if let ahead, !world.isOrderedToLead {
             return Verdict(
@@ -77,6 +73,28 @@ enum RegistrationRules {
                 Verdict(
                     "adopt.register", .action, "registering this existing cluster and taking the leader key", facts),
                 world)
+    }
+
+    /// A failover beside a primary that uses other keys would make a second primary. It is suggested only if the store has lost
+    /// a cluster that this member has known there, and no server sends it WAL.
+    private static func waitForPrimary(_ world: World, _ facts: [Fact]) -> Verdict {
+        let elsewhere =
+            "Start the primary's agent. If it is running, it uses another store, namespace or scope, or etcd's v2 API"
+        if world.sample?.receiver?.status == "streaming" {
+            let upstream = world.sample?.upstreamAddress.map { "\($0)" } ?? "another server"
+            return Verdict(
+                "adopt.streaming", .warning,
+                "the cluster is not registered in the store, but this standby is streaming from \(upstream). \(elsewhere)",
+                facts)
+        }
+        let advice =
+            world.memory.newestFence == .none && !world.memory.hasSeenCluster
+            ? elsewhere
+            : "If the primary is permanently lost or has become a standby, run `matriarch failover --candidate` with the "
+                + "standby that has the latest data"
+        return Verdict(
+            "adopt.waitForPrimary", .warning,
+            "the cluster is not registered in the store: waiting for its primary. \(advice)", facts)
     }
 
     /// Only the last leader knows that it has not changed `sync` since this member read it. If it is back, it gets as long to
