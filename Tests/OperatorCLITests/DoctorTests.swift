@@ -127,6 +127,38 @@ import Testing
         return store
     }
 
+    @Test func `a standby whose cluster is not in the store is reported`() {
+        func judge(
+            streams: Bool = true, isStandby: Bool = true, _ change: (inout StoreFacts) -> Void = { _ in }
+        ) -> [DoctorFinding] {
+            let host = Self.host { ($0.isStandby, $0.streamsFrom) = (isStandby, streams ? "10.0.0.2:5432" : nil) }
+            let store = Self.store {
+                $0.view = ClusterView(revision: StoreRevision(number: 1), requestedAt: .distantPast)
+                change(&$0)
+            }
+            return DoctorRules.judge(DoctorFacts(complaints: [], settings: Self.settings(), host: host, store: store))
+                .filter { $0.area == .cluster }
+        }
+        let found = judge()
+        #expect(found.map(\.grade) == [.error])
+        #expect(found.first?.text.contains("streams from 10.0.0.2:5432") == true)
+        #expect(found.first?.remedy?.hasPrefix("start the primary's agent first") == true)
+        #expect(found.first?.remedy?.contains("From etcd's v2 API") == true)
+        let inConsul = judge { $0.section = "consul" }
+        #expect(inConsul.first?.remedy?.contains("etcd") == false)
+        #expect(judge(streams: false).map(\.grade) == [.warning])
+
+        #expect(judge(streams: false, isStandby: false).isEmpty)
+        let registered = judge { $0.view?.initialize = .identifier("7", EntryVersion(created: 1, number: 0)) }
+        #expect(registered.isEmpty)
+        #expect(judge { ($0.view, $0.error) = (nil, "connection refused") }.isEmpty)
+        var remote = StandbyClusterSettings()
+        remote.host = "10.0.0.2"
+        var dynamic = DynamicSettings()
+        dynamic.standbyCluster = remote
+        #expect(judge { $0.dynamic = dynamic }.isEmpty)
+    }
+
     @Test func whereAllIsWellNothingIsComplainedOf() {
         let found = DoctorRules.judge(
             DoctorFacts(complaints: [], settings: Self.settings(), host: Self.host(), store: Self.store()))

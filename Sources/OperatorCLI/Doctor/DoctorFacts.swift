@@ -77,6 +77,9 @@ struct HostFacts: Hashable, Sendable {
     var isAgentRunning = false
     /// Whether a postmaster uses the data directory.
     var isServerRunning = false
+    /// Whether the data is a standby's, and the address of the server from which it is streaming.
+    var isStandby = false
+    var streamsFrom: String?
     /// Whether that server has accepted this command's login, and why it has refused it.
     var admitsLogin = false
     var loginRefusal: PostgresError?

@@ -1,3 +1,5 @@
+import AgentConfiguration
+import ClusterModel
 import ClusterReports
 import HighAvailability
 import PluginInterfaces
@@ -11,6 +13,25 @@ extension DoctorRules {
         .notFollowing: .replicas, .mismatch: .replicas, .trial: .failover,
         .pastSilences: .lease,
     ]
+
+    /// A standby has a primary, so its cluster exists. A standby cluster is the exception: one of its standbys registers it.
+    static func unregistered(_ host: HostFacts, _ store: StoreFacts) -> [DoctorFinding] {
+        guard host.isStandby, let view = store.view, view.initialize == .absent, view.leader == nil,
+            store.dynamic?.isStandbyCluster != true
+        else { return [] }
+        let state = host.streamsFrom.map { "this server is a standby that streams from \($0)" }
+        let oldAPI =
+            store.section == "etcd3"
+            ? ". If it uses the section etcd, see \"From etcd's v2 API\" in docs/tasks/etcd.md" : ""
+        return [
+            DoctorFinding(
+                .cluster, state == nil ? .warning : .error,
+                "\(state ?? "this member has the data of a standby"), but its cluster is not registered in \(store.section)",
+                remedy:
+                    "start the primary's agent first. If Patroni or Matriarch is running there, use the same store, namespace "
+                    + "and scope\(oldAPI)")
+        ]
+    }
 
     /// What `list` reports too. A member that is down is only a warning, because `doctor` may run before its agent starts.
     static func cluster(_ report: ClusterReport) -> [DoctorFinding] {

@@ -26,6 +26,7 @@ enum DoctorRules {
                     self.store(store) + lease(store) + shortestLease(store, facts.host) + takeover(store, facts.host)
                 found += majority(store) + failover(store) + stalls(store) + zones(store) + store.cluster
                 found += storeZones(store.zones) + partner(store, version: facts.host?.serverVersion)
+                if let host = facts.host { found += unregistered(host, store) }
                 if store.error == nil, let host = facts.host, let recovery = host.crashRecovery {
                     found.append(recovery.finding(store, hasWeakerCommits: !host.weakerCommits.isEmpty))
                 }

@@ -48,7 +48,7 @@ enum HostLook {
         return facts
     }
 
-    /// The running server's listen addresses and version, the state of the replication role, and the cost of a crash.
+    /// The running server's listen addresses and version, its upstream, the state of the replication role, and the cost of a crash.
     private static func askServer(_ settings: Settings, _ facts: inout HostFacts) async throws(PostgresError) {
         let layout = layout(settings)
         let running = layout.listening(as: PostmasterFile.read(dataDirectory: layout.dataDirectory))
@@ -57,6 +57,8 @@ enum HostLook {
             """
             SELECT current_setting('listen_addresses') AS listening, current_setting('server_version_num') AS version,
               (SELECT rolcanlogin AND (rolreplication OR rolsuper) FROM pg_roles WHERE rolname = $1) AS role,
+              (SELECT format('%s:%s', sender_host, sender_port) FROM pg_stat_wal_receiver
+                WHERE status = 'streaming') AS upstream,
               current_setting('recovery_init_sync_method', true) AS sync_method,
               CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END
                 - (SELECT redo_lsn FROM pg_control_checkpoint()) AS wal
@@ -64,6 +66,7 @@ enum HostLook {
         await connection.close()
         facts.listening = (answer["listening"] ?? "").split(separator: ",").map(\.trimmed)
         facts.replicationRole = answer["role"].map { $0 == "t" ? .able : .unable } ?? .missing
+        facts.streamsFrom = answer["upstream"]
         facts.runningVersion = answer["version"].flatMap { Int($0) }
         facts.crashRecovery = CrashRecovery(
             files: await blocking { DataDirectory(layout.dataDirectory).resolved.countFiles() },
@@ -142,7 +145,8 @@ enum HostLook {
             settings.postgresql.removesDataDirectoryIfCopyDoesNotFit
             || dynamic(settings)?["remove_data_directory_if_copy_does_not_fit"]?.bool == true
         facts.freeForWAL = DiskSpace.free(data + "/pg_wal")
-        if access(data + "/standby.signal", F_OK) != 0,
+        facts.isStandby = access(data + "/standby.signal", F_OK) == 0
+        if !facts.isStandby,
             let queue = (try? UnarchivedWAL.queue(dataDirectory: data)) ?? nil
         {
             facts.waitingWAL = queue.count
