@@ -153,8 +153,9 @@ struct SettingsDecoding {
     private func unsupported(_ name: String) -> String {
         if name == "etcd", knownStores.contains("etcd3") {
             return
-                "etcd's v2 API is not supported; current versions of etcd have removed it. Rename the section to etcd3 to use "
-                + "v3 with the same servers. If other members still use v2, migrate them first, because v3 does not see v2's keys"
+                "etcd's v2 API is not supported; current versions of etcd have removed it. For a new cluster, rename the section to "
+                + "etcd3. Move a running cluster as a whole, because v3 does not see v2's keys: see \"From etcd's v2 API\" in "
+                + "docs/tasks/etcd.md"
         }
         let stores = knownStores.joined(separator: ", ")
         guard let trait = Self.traits[name] else { return "this store is not supported; use one of: \(stores)" }

@@ -151,7 +151,8 @@ extension SettingsTests {
             text: text, source: "c.yml", environment: [:], knownStores: ["zookeeper", "etcd3"])
         #expect(known.complaints.count == 1)
         let message = known.complaints.first?.description ?? ""
-        #expect(message.hasPrefix("c.yml:5:1: etcd: ") && message.contains("Rename the section to etcd3"), "\(message)")
+        #expect(message.hasPrefix("c.yml:5:1: etcd: ") && message.contains("rename the section to etcd3"), "\(message)")
+        #expect(message.contains("\"From etcd's v2 API\" in docs/tasks/etcd.md"), "\(message)")
         // Without a plugin for it there is nothing to point to.
         let unknown = ConfigurationLoader.load(
             text: text, source: "c.yml", environment: [:], knownStores: ["zookeeper"])
