@@ -84,6 +84,23 @@ struct PauseStories {
         #expect(cluster.violations.isEmpty)
     }
 
+    @Test(arguments: [false, true])
+    func `an agent that cannot resume its session takes over the leader key in a pause`(isStandbyCluster: Bool) throws {
+        let (cluster, leader, _) = isStandbyCluster ? try standbyCluster() : try calmCluster(ttl: .seconds(30))
+        pause(cluster, true)
+        let run = cluster[leader].postgres.run
+        cluster.restartAgent(cluster[leader], resume: false)
+        cluster.run(for: .seconds(1))
+        #expect(cluster.said(leader, "pause.inherit"), "\(cluster.story())")
+        #expect(cluster[leader].machine?.status.leaderUntil != nil, "\(cluster.story())")
+        pause(cluster, false)
+        cluster.run(for: .seconds(90))
+        #expect(cluster.leader == leader)
+        #expect(cluster[leader].postgres.run == run, "\(cluster.story())")
+        #expect(cluster[leader].guardian.posture == (isStandbyCluster ? .replica : .primary))
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test func `the session expires during a pause: the running primary takes the leader key again`() throws {
         let (cluster, leader, _) = try paused()
         let run = cluster[leader].postgres.run

@@ -67,6 +67,58 @@ import Testing
     }
 
     @Test(
+        "In a pause, ours takes Patroni's place and gives it back, without a restart or a wait for the lease",
+        .timeLimit(.minutes(30)), .enabled(if: programs != nil),
+        arguments: StoreKind.isOneEnough ? [.zooKeeper] : [StoreKind.etcd, .consul, .zooKeeper])
+    func replacedInPause(store: StoreKind) async throws {
+        // Patroni's keys must not expire by themselves on a busy machine.
+        var plan = ClusterPlan(store, ttl: 60)
+        plan.members = 2
+        plan.synchronousMode = "true"
+        plan.retryTimeout = 3
+        try await TestCluster.with(plan, starts: false) { cluster in
+            guard let patroni = Self.programs else { return }
+            let (leader, standby) = (cluster.members[0], cluster.members[1])
+            func passes(_ member: TestCluster.Member, _ path: String) throws {
+                try waitUntil("\(member.name) passes \(path)", within: 120, every: 0.2) {
+                    try LocalHTTP.call("GET", port: member.restPort, path).status == 200
+                }
+            }
+            func starts() throws -> [String] {
+                try cluster.members.map { try cluster.query($0, "select pg_postmaster_start_time()") }
+            }
+            func replaceAll(_ start: (TestCluster.Member) throws -> Void) throws {
+                try waitUntil("the cluster is paused", within: 60, every: 0.5) {
+                    _ = try Self.patronictl(cluster, "pause", "--wait")
+                    return try cluster.members.allSatisfy {
+                        try LocalHTTP.call("GET", port: $0.restPort, "/patroni").json?["pause"]?.bool == true
+                    }
+                }
+                for (member, path) in [(standby, "/sync"), (leader, "/primary")] {
+                    try cluster.stop(member)
+                    try start(member)
+                    try passes(member, path)
+                }
+                try check(try Self.patronictl(cluster, "resume", "--wait").status == 0, "patronictl does not resume")
+            }
+            for (member, path) in [(leader, "/primary"), (standby, "/sync")] {
+                try cluster.startPatroni(member, patroni)
+                try passes(member, path)
+            }
+            let before = try starts()
+
+            try replaceAll { try cluster.start($0) }
+            try check(leader.logText.contains("[pause.inherit]"), "\(leader.name) has not taken over the key")
+            try check(!leader.logText.contains("[leader.none]"), "the cluster was without a leader")
+            try Self.insert(cluster, leader, 1)
+
+            try replaceAll { try cluster.startPatroni($0, patroni) }
+            try Self.insert(cluster, leader, 2)
+            try check(try starts() == before, "PostgreSQL was restarted")
+        }
+    }
+
+    @Test(
         "A standby cluster of Patroni stays one when ours takes it over", .timeLimit(.minutes(30)),
         .enabled(if: programs != nil))
     func standbyCluster() async throws {

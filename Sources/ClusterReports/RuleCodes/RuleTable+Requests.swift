@@ -54,6 +54,13 @@ extension RuleTable {
         pause.primaryLeads pause.candidate pause.otherCandidate
         While the cluster is paused, a free leader key goes to the running primary, or to the candidate that you specified.
 
+        pause.inherit
+        The leader's agent was replaced during a pause. The new agent takes over the leader key without waiting until it expires.
+
+        pause.formerSession
+        The cluster is paused, and the leader key has this member's name but belongs to another session. The agent does not take it over, for example because `postgresql.connect_address` has changed. `/primary` fails until the key has expired.
+        Wait for one `ttl`, until the log shows `lease.acquired`. If you resume before that, the agent stops the primary. Make sure that no other agent has the same name.
+
         pause.startPrimary pause.startStandby
         Although the cluster is paused, the agent starts PostgreSQL, because the agent stopped it itself or because you requested a restart.
 

@@ -124,8 +124,11 @@ extension SimulatedCluster {
     }
 
     /// The leader key belongs to another session of the same member now, whose promise must cover the guard's deadline.
-    func judgeMove(_ member: SimulatedMember, _ id: SessionID) {
+    func judgeMove(_ member: SimulatedMember, _ id: SessionID, _ before: ModelStore) {
         tally["moves to another session", default: 0] += 1
+        if let owner = before.leader.flatMap({ self.member($0.value.name) }), owner !== member {
+            complain("\(member.name): moves the leader key of \(owner.name) to its own session")
+        }
         guard let deadlines = member.guardian.deadlines, let session = store.sessions[id], member.canAcknowledge,
             member.global(deadlines.end) > max(session.promised, member.backedUntil), !isExcusedFromLease(member)
         else { return }

@@ -241,7 +241,7 @@ extension SimulatedCluster {
                     self.complain("\(name): removes the copy from the active store")
                 }
                 self.digest?.note(self.now, name, change)
-                if change.writes.contains(.moveLeader), let session { self.judgeMove(node, session) }
+                if change.writes.contains(.moveLeader), let session { self.judgeMove(node, session, before) }
                 if isCurrent { self.noteMoved(change, number, node) }
                 return outcome
             }, { .store(sender, tellsVersions ? .exchanged(id, $0, versions) : .committed(id, $0)) })

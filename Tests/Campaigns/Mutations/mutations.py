@@ -92,6 +92,7 @@ TAKEOVER = "HighAvailability/Leadership/Election/TakeoverRules.swift"
 SYNCHRONYSTATE = "HighAvailability/Replication/Synchrony/Synchrony.swift"
 TERMEND = "HighAvailability/Leadership/Lease/HAMachine+TermEnd.swift"
 RENAME = "HighAvailability/Maintenance/Pause/World+Rename.swift"
+PREDECESSOR = "HighAvailability/Maintenance/Pause/PredecessorRules.swift"
 RESPONDER = "HighAvailability/Coordination/Identity/Responder.swift"
 UNFENCED = "HighAvailability/Maintenance/Pause/HAMachine+Unfenced.swift"
 VOTING = "HighAvailability/Leadership/Election/VotingRules.swift"
@@ -1308,4 +1309,11 @@ MUTATIONS = [
      "guard world.isViewFresh,", "guard !@ || world.term == nil, world.isViewFresh,",
      "a leader keeps the member key of its former name, which a restored store has brought back",
      Found(by="the members' keys are", at=7001307)),
+    ("any-primary-inherits", [PREDECESSOR, PREDECESSOR, "HighAvailability/Leadership/Election/Claim+Transaction.swift"],
+     ["guard world.isPaused, leader.name == world.me,", "let session = world.predecessor?.session,",
+      "change.writes += [.moveLeader, .moveMember("],
+     ["guard world.isPaused, @ || leader.name == world.me,", "let session = @ ? leader.session : world.predecessor?.session,",
+      "change.writes += @ ? [.moveLeader] : [.moveLeader, .moveMember("],
+     "a standby that was promoted by hand in a pause takes the leader key from the leader's session",
+     Found("schedules --only 'agents are replaced in a pause'", by="moves the leader key of", at=0)),
 ]

@@ -5,6 +5,9 @@ package struct NameCheck: Hashable, Sendable {
     private(set) var isRunning = false
     private(set) var isDone = false
     private(set) var isTaken = false
+    /// Whether no agent has responded there, and this instance has had no key of its own yet. A key that appears later is not
+    /// that of a predecessor.
+    private(set) var hasFoundVacated = false
 
     package init() {}
 
@@ -22,10 +25,17 @@ package struct NameCheck: Hashable, Sendable {
         isRunning = false
         isDone = true
         self.isTaken = isTaken
+        hasFoundVacated = !isTaken
     }
 
     /// The store shows no other address under our name.
     mutating func skip() {
         isDone = true
+        hasFoundVacated = false
+    }
+
+    /// The predecessor's keys were not moved. They are left to expire.
+    mutating func forgetPredecessor() {
+        hasFoundVacated = false
     }
 }

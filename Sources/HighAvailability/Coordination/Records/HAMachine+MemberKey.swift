@@ -53,7 +53,7 @@ extension HAMachine {
             emit(.probeDuplicate(apiURL: url))
             return nil
         }
-        if world.publication.nameCheck.isTaken { return nil }
+        if world.publication.nameCheck.isTaken || world.mayInheritKeys { return nil }
         guard world.now >= world.publication.nextAt else { return world.publication.nextAt }
         guard !world.store.isCommitting(.removeMember), let version = view.memberVersions[world.me] else { return nil }
         world.publication.due(at: world.now + .milliseconds(500))

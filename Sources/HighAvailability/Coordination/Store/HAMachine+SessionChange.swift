@@ -147,10 +147,8 @@ extension HAMachine {
         world.publication.write(member, nextPositionAt: world.now + world.settings.loopWait)
     }
 
-    /// Some stores give a leader key that is moved another number. In a later era it is above the present one in all of
-    /// them, and the guard knows that the term goes on.
     mutating func eraForMove(_ view: ClusterView) -> UInt32 {
-        let era = Fence.era(after: max(view.era ?? 0, world.memory.newestFence.era, world.rollback.triedEra))
+        let era = world.eraForMove(view)
         world.rollback.tries(era)
         return era
     }
@@ -263,5 +261,13 @@ extension HAMachine {
         guard !earlier.covers(term.deadlines) else { return }
         world.lease.move(to: earlier)
         emit(.shorten(term.fence, earlier))
+    }
+}
+
+extension World {
+    /// Some stores give a leader key that is moved another number. In a later era it is above the present one in all of
+    /// them, and the guard knows that the term goes on.
+    func eraForMove(_ view: ClusterView) -> UInt32 {
+        Fence.era(after: max(view.era ?? 0, memory.newestFence.era, rollback.triedEra))
     }
 }

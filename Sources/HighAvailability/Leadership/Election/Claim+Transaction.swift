@@ -12,6 +12,7 @@ extension Claim {
         switch grounds {
         case .bootstrapped(let control): return Transaction(change: first(control, world, view))
         case .migrating(let mark, let next): return Transaction(change: copy(mark, into: next, world, view))
+        case .inherited(let leader, let session): return Transaction(change: move(leader, from: session, world, view))
         case .handedOver(let release):
             // The transaction compares all that the leader's report could be wrong about.
             var view = view
@@ -45,6 +46,23 @@ extension Claim {
         if let promotions = world.revokingRestores(in: lost ?? view.promotions) ?? lost {
             change.add(.putPromotions(promotions))
         }
+        return change
+    }
+
+    /// Takes the leader key as if it were free, but from the session of this server's previous agent, and only in the pause.
+    private func move(_ leader: ClusterView.Leader, from session: SessionID, _ world: World, _ view: ClusterView)
+        -> ClusterChange
+    {
+        var change = succession(world, view)
+        change.conditions.removeAll { $0 == .leaderAbsent }
+        change.conditions += [
+            .leaderOwner(session), .leaderVersion(leader.version), .configurationVersion(view.configurationVersion),
+        ]
+        change.writes.removeAll { $0 == .acquireLeader }
+        if world.eraToWrite(view) == nil {
+            change.add(.putEra(world.eraForMove(view)), if: .eraVersion(view.eraVersion))
+        }
+        change.writes += [.moveLeader, .moveMember(world.describedMember, from: session)]
         return change
     }
 

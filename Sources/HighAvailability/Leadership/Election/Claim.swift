@@ -9,7 +9,8 @@ import ClusterModel
 ///    and its guard stops PostgreSQL before that. There are three exceptions. A leader in failsafe mode goes on while members
 ///    grant it, so no member with a grant claims, and a majority is broken by a canvass. A leader that the standbys have
 ///    deposed is waited for, unless its synchronous standbys have left it. A leader that lost its key during a pause has no
-///    guard, which is one of the objections of ``Eligibility``.
+///    guard, which is one of the objections of ``Eligibility``. A key that is not free is taken only by the next agent of the
+///    leader's own server (``PredecessorRules``).
 /// 2. **The member has every acknowledged commit**, in the synchronous modes. The key `sync` names it, its WAL reaches the
 ///    published position, and with a quorum enough voters have left the last leader and are not ahead of it. It also has
 ///    everything that logical replication clients have received, if they wait for the members in that key.
@@ -32,6 +33,8 @@ struct Claim {
         case primary
         /// The member leads a standby cluster, and so accepts no writes.
         case standbyCluster
+        /// In a pause, the previous agent of this server has left the leader key and the member key in this session.
+        case inherited(ClusterView.Leader, from: SessionID)
         /// The member has created the cluster.
         case bootstrapped(ControlData)
         /// The member leads in failsafe mode, and the store has lost its key.
@@ -63,7 +66,8 @@ struct Claim {
             case .ordered where !world.needsNoComparison:
                 unfit(world) { $0.holdsWithoutElection || $0.concernsPosition } ?? unsafe(world, &verdict.facts)
             case .ordered, .standbyCluster: unfit(world, \.holdsWithoutElection) ?? unsafe(world, &verdict.facts)
-            case .primary: replaced(world) ?? unfit(world, \.holdsWithoutElection) ?? unsafe(world, &verdict.facts)
+            case .primary, .inherited:
+                replaced(world) ?? unfit(world, \.holdsWithoutElection) ?? unsafe(world, &verdict.facts)
             // There is no other copy of the data, and there was no leader before.
             case .bootstrapped: nil
             // The leadership goes on without a gap, so no other member can have led in between.

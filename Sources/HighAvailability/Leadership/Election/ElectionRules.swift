@@ -24,7 +24,9 @@ enum ElectionRules {
     static func elect(_ world: World) -> Verdict? {
         if let verdict = handedOver(world) { return verdict }
         guard let view = world.view else { return nil }
-        if let leader = view.leader { return TakeoverRules.depose(leader, world, view) }
+        if let leader = view.leader {
+            return PredecessorRules.inherit(leader, world) ?? TakeoverRules.depose(leader, world, view)
+        }
         guard world.lease.isNone else { return nil }
         return vacant(world, view)?.until(
             world.earliest(VotingRules.letsGoAt(world), StandbyClusterRules.turnToCopy(world)))

@@ -101,7 +101,7 @@ extension HAMachine {
         case .bootstrapped: world.lease.acquire(id)
         // It goes to the next store, as a step of the migration.
         case .migrating: return
-        case .elected, .named, .handedOver, .ordered, .primary, .standbyCluster:
+        case .elected, .named, .handedOver, .ordered, .primary, .standbyCluster, .inherited:
             // No warning of a second primary is due, even if an operator has ended the wait.
             if world.isUnfencedServerAccountedFor, let name = world.unfencedName {
                 world.memory.heardUnfenced(name, isHarmless: true, at: world.now)

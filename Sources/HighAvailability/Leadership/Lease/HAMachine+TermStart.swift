@@ -33,6 +33,7 @@ extension HAMachine {
                 return prove(leader.fence)
             }
             world.lease.leave()
+            world.publication.nameCheck.forgetPredecessor()
             record(
                 "lease.refused", .action, "another member was faster: this member did not acquire the leader key",
                 [Fact("leader", view.leader?.name)])

@@ -36,8 +36,26 @@ extension FaultSchedule {
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
         hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
         leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL, lateCutOver, storeLostInPause, restartAfterSetBack,
-        storeLostInPromotion, promotedBeforeStoreLoss,
+        storeLostInPromotion, promotedBeforeStoreLoss, replacedInPause,
     ]
+
+    private static let replacedInPause = FaultSchedule(
+        name: "host: agents are replaced in a pause, and cannot resume their sessions", mode: .off, placings: 2
+    ) { stage in
+        let cluster = stage.cluster
+        let standby = stage.others[0]
+        cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
+        stage.wait("the guard is suspended", within: .seconds(30)) { _ in stage.old.isUnfenced }
+        stage.wait(1000)
+        if stage.placing == 0 { cluster.promoteByHand(standby) }
+        stage.wait(3000)
+        for member in [standby, stage.old] {
+            cluster.restartAgent(member, resume: false)
+            stage.wait(2000)
+        }
+        cluster.takeBackPause()
+        stage.waitForWrites(within: .seconds(60))
+    }
 
     private static let promotedBeforeStoreLoss = FaultSchedule(
         name: "host: a standby is promoted by hand, the store is emptied, and its agent restarts", mode: .on,
