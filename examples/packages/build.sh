@@ -173,6 +173,14 @@ if command -v dpkg-deb >/dev/null; then
     install -m 755 "$HERE/postinst" "$HERE/prerm" "$deb/DEBIAN/"
     echo /etc/needrestart/conf.d/matriarch.conf >"$deb/DEBIAN/conffiles"
     touch "$work/debian/control"
+    # The other libraries tell dpkg which version added each symbol. For libzstd, it would require the build host's version.
+    newer=$(objdump -T "$usr"/bin/* | awk '/\*UND\*/ && $NF ~ /^(ZSTD|ZDICT)_/ {print $NF}' |
+        grep -v -x -E 'ZSTD_((create|free)[CD]Ctx|CCtx_setParameter|compressStream2|decompressStream|isError|getErrorName)' || true)
+    if [[ -n $newer ]]; then
+        echo "error: libzstd 1.4.0 may lack ${newer//$'\n'/, }: check that, and change the list or the version in build.sh" >&2
+        exit 1
+    fi
+    echo 'libzstd 1 libzstd1 (>= 1.4.0)' >"$work/debian/shlibs.local"
     libraries=$(cd "$work" && dpkg-shlibdeps -O deb/usr/bin/matriarch deb/usr/bin/matriarch-guard)
     cat >"$deb/DEBIAN/control" <<END
 Package: matriarch
