@@ -96,7 +96,7 @@ changed=$(git -C "$ROOT" log -1 --format=%cs 2>/dev/null || date +%F)
 usr=$work/usr
 doc=$usr/share/doc/matriarch
 mkdir -p "$usr"/{bin,lib/systemd/system,share/man/man1,share/bash-completion/completions,share/fish/vendor_completions.d} \
-    "$usr/share/zsh/site-functions" "$doc/examples"
+    "$usr"/share/{matriarch,zsh/site-functions} "$doc/examples"
 for program in matriarch matriarch-guard; do
     install -m 755 "$programs/$program" "$usr/bin/"
     strip "$usr/bin/$program"
@@ -124,6 +124,8 @@ gzip -9n "$usr"/share/man/man?/*
 "$matriarch" --generate-completion-script zsh >"$usr/share/zsh/site-functions/_matriarch"
 "$matriarch" --generate-completion-script fish >"$usr/share/fish/vendor_completions.d/matriarch.fish"
 install -m 644 "$ROOT/examples/matriarch.service" "$usr/lib/systemd/system/"
+# Not in $doc, which minimal systems do not install.
+install -m 644 "$ROOT/examples/patroni-unit.conf" "$usr/share/matriarch/"
 cp -r "$ROOT"/examples/{zookeeper.yml,zookeeper-kerberos.yml,etcd.yml,consul.yml} "$doc/examples/"
 cp -rL "$ROOT"/examples/{ansible,backups,callbacks,clients,monitoring,replication} "$doc/examples/"
 find "$doc/examples" -name __pycache__ -prune -exec rm -r {} +
@@ -161,7 +163,8 @@ name=matriarch-$version
 tar -C "$work" --owner=0 --group=0 --transform "s,^usr,$name," -czf "$target/$name-linux-$(uname -m).tar.gz" usr
 
 # The others install into /usr.
-sed -i s,/usr/local/bin/,/usr/bin/, "$usr/lib/systemd/system/matriarch.service"
+sed -i s,/usr/local/bin/,/usr/bin/, "$usr/lib/systemd/system/matriarch.service" "$usr/share/matriarch/patroni-unit.conf"
+install -m 755 "$HERE/units.sh" "$usr/share/matriarch/"
 mkdir -p "$work/etc/matriarch"
 
 if command -v dpkg-deb >/dev/null; then

@@ -28,16 +28,17 @@ add_user() { useradd --system --gid postgres --home-dir /var/lib/pgsql --shell /
 getent passwd postgres >/dev/null || add_user --uid 26 || add_user
 
 %post
-if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
+/usr/share/matriarch/units.sh installed
 
 %preun
 # Not before an upgrade: agent and PostgreSQL run on.
-if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now matriarch; fi
+if [ "$1" = 0 ]; then /usr/share/matriarch/units.sh removing; fi
 
 %files
 %defattr(-,root,root)
 /usr/bin/*
 /usr/lib/systemd/system/matriarch.service
+/usr/share/matriarch
 /usr/share/man/man1/*
 /usr/share/man/man5/*
 /usr/share/bash-completion/completions/matriarch
