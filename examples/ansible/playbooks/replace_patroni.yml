@@ -11,7 +11,10 @@
     - matriarch.postgresql.patroni
 
 - name: Replace Patroni on one member after another, the leader last
-  hosts: "{{ groups.patroni_standbys | default([]) + groups.patroni_leader | default([]) or '!all' }}"
+  # In the order of the inventory. That of patroni_standbys is a matter of chance.
+  hosts: >-
+    {{ groups.matriarch_members | default([]) | select('in', groups.patroni_standbys | default([])) | list
+       + groups.patroni_leader | default([]) or '!all' }}
   become: true
   gather_facts: false
   any_errors_fatal: true

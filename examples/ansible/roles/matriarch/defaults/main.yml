@@ -45,5 +45,6 @@ matriarch_zookeeper_plain_port: true
 matriarch_haproxy_check_interval: 500ms
 matriarch_timeout: 600
 
-matriarch_patroni_file: /etc/patroni/config.yml
+matriarch_patroni_file: /etc/patroni/{{ 'patroni' if ansible_facts.os_family | default('') == 'RedHat' else 'config' }}.yml
 matriarch_patroni_unit: patroni
+matriarch_patroni_keep_unit: false

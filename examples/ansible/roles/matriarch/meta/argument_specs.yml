@@ -11,7 +11,7 @@ argument_specs:
         description: The IPv4 address at which the other hosts reach this host.
       matriarch_repository:
         type: str
-        description: The URL of the directory that contains the apt repository as apt/.
+        description: The URL of the directory that contains the repositories apt/ and rpm/.
       matriarch_repository_key:
         type: path
         description: The file on the control node with the repository's public key.
@@ -20,7 +20,7 @@ argument_specs:
         description: The version to install from the repository. By default, an installed package is kept.
       matriarch_package_file:
         type: str
-        description: A .deb file on the control node, in place of a repository.
+        description: A .deb file on the control node, or a .rpm file for Red Hat's family, in place of a repository.
       matriarch_postgresql_version:
         type: int
         description: The major version of PostgreSQL, by default that of the host's Debian. It cannot be changed later.
@@ -142,3 +142,6 @@ argument_specs:
       matriarch_patroni_unit:
         type: str
         description: Patroni's systemd unit.
+      matriarch_patroni_keep_unit:
+        type: bool
+        description: Whether Matriarch runs in Patroni's unit instead of its own.

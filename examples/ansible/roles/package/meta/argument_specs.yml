@@ -1,6 +1,6 @@
 ---
 argument_specs:
   main:
-    short_description: Installs Matriarch from a signed apt repository or from a file.
+    short_description: Installs Matriarch from a signed repository or from a file.
     description: Its variables are those of the role matriarch.postgresql.matriarch.
     options: {}

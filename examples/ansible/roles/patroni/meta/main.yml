@@ -7,5 +7,9 @@ galaxy_info:
   platforms:
     - name: Debian
       versions: [bookworm, trixie]
+    - name: Ubuntu
+      versions: [jammy, noble]
+    - name: EL
+      versions: ["9"]
 dependencies:
   - role: matriarch.postgresql.matriarch

@@ -1,8 +1,33 @@
 ---
-- name: Check the systems
+- name: Gather the facts that the role needs
+  ansible.builtin.setup:
+    gather_subset: ["!all", "!min", distribution, pkg_mgr, service_mgr]
+
+# The program needs glibc 2.34.
+- name: Refuse an unsupported system
+  ansible.builtin.assert:
+    that: >-
+      system == 'Debian' and release in ['12', '13']
+      or system == 'Ubuntu' and release | int >= 22
+      or ansible_facts.os_family == 'RedHat' and release in ['9', '10']
+    fail_msg: >-
+      This host has {{ system }} {{ ansible_facts.distribution_version }}. The playbook needs Debian 12 or 13, Ubuntu 22.04 or later,
+      or release 9 or 10 of Red Hat's family. No host has been changed.
+    quiet: true
+  vars:
+    system: "{{ ansible_facts.distribution }}"
+    release: "{{ ansible_facts.distribution_major_version }}"
+
+- name: Check the inventory
   ansible.builtin.import_role:
     name: matriarch.postgresql.matriarch
-    tasks_from: supported
+    tasks_from: inventory
+
+- name: Refuse a package for another system
+  ansible.builtin.assert:
+    that: not matriarch_package_file.endswith('.deb' if ansible_facts.os_family == 'RedHat' else '.rpm')
+    fail_msg: "{{ ansible_facts.distribution }} cannot install {{ matriarch_package_file }}. Change matriarch_package_file."
+    quiet: true
 
 - name: Read Patroni's configuration file
   ansible.builtin.slurp:
@@ -37,6 +62,9 @@
 - name: Install Matriarch
   ansible.builtin.import_role:
     name: matriarch.postgresql.package
+  # On Ubuntu, apt would restart each service that uses an outdated library, and thus Patroni on all members at once.
+  environment:
+    NEEDRESTART_SUSPEND: "1"
 
 - name: Find out whether Matriarch is installed
   ansible.builtin.stat:
@@ -49,7 +77,7 @@
   when: not patroni_program.stat.exists
 
 - name: Compare the units of Patroni and Matriarch
-  ansible.builtin.script: compare-units.sh {{ matriarch_patroni_unit | quote }}
+  ansible.builtin.script: compare-units.sh {{ matriarch_patroni_unit | quote }} {{ patroni_agent_unit | quote }}
   check_mode: false
   changed_when: false
 
