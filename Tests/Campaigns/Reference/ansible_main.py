@@ -7,12 +7,14 @@ import time
 
 import ansible_changes as changes
 import ansible_operator as operator
+import ansible_patroni as patroni
 import ansible_pools as pools
 import ansible_proxies as proxies
 import ansible_sessions as sessions
 import ansible_site as site
 import ansible_starts as starts
 import ansible_stores as stores
+import ansible_systems as systems
 import ansible_timings as timings
 import hosts
 import options
@@ -55,7 +57,10 @@ STEPS = [
     Step("remove", changes.remove_member),
     Step("lost", changes.forget_lost_member),
     Step("replace", changes.replace_store_host),
-    Step("patroni", starts.replace_patroni),
+    Step("patroni", patroni.replace),
+    Step("patroni-unit", patroni.keep_unit),
+    Step("patroni-ubuntu", systems.replace_on_ubuntu),
+    Step("patroni-redhat", systems.replace_on_red_hat),
     Step("released", starts.upgrade_collection),
     Step("postgresql", starts.create_with_newer_postgresql),
     Step("etcd", starts.create_with_etcd),

@@ -1,6 +1,5 @@
 """The steps of the Ansible test that begin with hosts without Matriarch. Each returns what it has shown."""
 
-import os
 import re
 import subprocess
 import time
@@ -9,13 +8,10 @@ import ansible_cluster as cluster
 import ansible_site as site
 import ansible_timings as timings
 import manual
-import yaml
 from ansible_site import Run, require
 from hosts import APPLICATION, MEMBERS, ROOT, SHARE, on_each, wait
-from patroni_cluster import UNIT
 
 RELEASE = "0bad75f9"
-PATRONI_FILE = "/etc/patroni/config.yml"
 STORE_FILES = "/var/lib/zookeeper/version-2 /etc/zookeeper/conf/zoo.cfg /var/lib/etcd/* /etc/default/etcd /etc/etcd"
 
 
@@ -100,7 +96,9 @@ def erase(keep_store=False):
         for unit in {units}; do systemctl stop $unit; done
         ip address flush to {site.VIRTUAL_ADDRESS}/32
         ipcrm --all
-        dpkg --purge matriarch
+        dpkg --purge matriarch patroni needrestart
+        systemctl unmask matriarch
+        rm -rf /etc/systemd/system/patroni.service* /usr/local/sbin/patroni /usr/local/bin/patroni*
         systemctl reset-failed
         systemctl daemon-reload
         rm -rf /etc/ansible/facts.d /etc/matriarch /etc/patroni /var/lib/postgresql/* /run/postgresql/.s.PGSQL.* {store}
@@ -109,63 +107,6 @@ def erase(keep_store=False):
         : >/etc/haproxy/haproxy.cfg"""))
     site.as_admin("rm -rf credentials")
     site.set_variables("{}")
-
-
-def start_patroni(host):
-    file = manual.member_file(host)
-    del file["wal_archive"], file["zookeeper"]
-    file["name"] = f"node{host.number}"
-    file["etcd3"] = {"hosts": [f"{APPLICATION.address}:2379"]}
-    file["bootstrap"]["dcs"]["loop_wait"] = 2
-    file["postgresql"]["basebackup"] = {"checkpoint": "fast"}
-    host.run("""mkdir -p /etc/postgresql-common/createcluster.d
-        echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.d/none.conf
-        apt-get -y install postgresql""", seconds=900)
-    file["postgresql"]["bin_dir"] = host.run("echo /usr/lib/postgresql/*/bin").strip()
-    host.write(PATRONI_FILE, yaml.safe_dump(file), "postgres", "600")
-    unit = re.sub(r"/etc/\S+\.yml", PATRONI_FILE, UNIT)
-    if os.environ.get("MATRIARCH_SUITE") == "trixie":
-        # Patroni's environment is made for this machine's Python, so the compiled modules must be the host's.
-        modules = host.run("echo /opt/patroni/lib/*/site-packages").strip()
-        unit = unit.replace("[Service]", f"[Service]\nEnvironment=PYTHONPATH=/usr/lib/python3/dist-packages:{modules}")
-    host.write("/etc/systemd/system/patroni.service", unit)
-    host.run("systemctl daemon-reload\nsystemctl enable --now patroni")
-
-
-def require_return_to_patroni(command):
-    """Matriarch cannot start on the first standby, whichever that is."""
-    override = "/etc/systemd/system/matriarch.service.d/broken.conf"
-    on_each(MEMBERS, lambda host: host.write(override, "[Service]\nExecStartPre=/bin/false\nRestart=no\n"))
-    Run(command=command, refusal="runs Patroni again")
-    on_each(MEMBERS, lambda host: host.run(f"rm {override}\nsystemctl daemon-reload"))
-    on_each(MEMBERS, lambda host: host.run("systemctl is-active patroni\nsystemctl is-enabled patroni"))
-
-
-def replace_patroni():
-    erase()
-    APPLICATION.run("apt-get install etcd-server", seconds=600)
-    url = f"http://{APPLICATION.address}:2379"
-    APPLICATION.write("/etc/default/etcd", f"ETCD_LISTEN_CLIENT_URLS={url}\nETCD_ADVERTISE_CLIENT_URLS={url}\n")
-    APPLICATION.run("systemctl restart etcd")
-    on_each(MEMBERS, start_patroni)
-    streaming = "select count(*) from pg_stat_replication where sync_state = 'quorum'"
-    wait("Patroni's standbys stream", lambda: cluster.psql(cluster.leader(), streaming) == "2", 240, every=2)
-    cluster.create_table()
-    site.write_inventory(re.sub(r"(?s)\[matriarch_zookeeper].*(?=\[all:vars])", "", site.RELEASED_INVENTORY))
-    command = manual.block("ansible.md", "Replacing Patroni", "sh").strip()
-    target = f"host={','.join(host.address for host in MEMBERS)} {cluster.LOGIN} target_session_attrs=read-write"
-    with cluster.writing(switchovers=1, target=target) as client:
-        Run("--check", command)
-        require_return_to_patroni(command)
-        Run("--diff", command)
-    agents = cluster.leader().as_postgres(f"matriarch version -c {PATRONI_FILE}")
-    require(len(re.findall(r"node\d: Matriarch", agents)) == 3, f"the agents are: {agents}")
-    for host in MEMBERS:
-        states = host.output("systemctl is-enabled patroni matriarch; systemctl is-active patroni").split()
-        require(states[:2] == ["disabled", "enabled"] and states[2] != "active", f"the units of {host.name}: {states}")
-    Run(command=command).require_no_change()
-    return (f"a member whose agent failed returned to Patroni; then Matriarch replaced all three; {client.summary}; "
-            "a second run has changed=0")
 
 
 def upgrade_collection():

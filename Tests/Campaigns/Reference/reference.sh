@@ -34,7 +34,7 @@ PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-ps
 # The hosts for Ansible have only what it needs to log in, and the writer's driver. They install the rest themselves.
 EMPTY_HOST=(openssh-server python3 python3-apt python3-psycopg2)
 MIRROR=(postgresql zookeeper haproxy keepalived pgbouncer etcd-server etcd-client ansible openssh-client openssl "${LIBRARIES[@]}"
-    nftables default-jdk-headless libhikaricp-java libpostgresql-jdbc-java)
+    nftables default-jdk-headless libhikaricp-java libpostgresql-jdbc-java patroni needrestart dnf rpm)
 
 if [[ " $* " == *' '@(-h|--help)' '* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
@@ -61,8 +61,8 @@ trixie)
 *) fail_setup "no such suite: $MATRIARCH_SUITE" 'MATRIARCH_SUITE is bookworm or trixie.' ;;
 esac
 
-# A package with only the programs of MATRIARCH_BIN, the unit, the Ansible collection, and the libraries that a debug
-# build takes from Swift.
+# A package with only the programs of MATRIARCH_BIN, the unit, the scripts, the Ansible collection, and the libraries that
+# a debug build takes from Swift.
 wrap_programs() (
     set -e
     umask 022
@@ -72,6 +72,10 @@ wrap_programs() (
     mkdir -p "$tree"/{DEBIAN,etc/matriarch,usr/lib/systemd/system,usr/share/doc/matriarch/examples}
     cp -rL "$ROOT/examples/ansible" "$tree/usr/share/doc/matriarch/examples/"
     sed s,/usr/local/bin/,/usr/bin/, "$ROOT/examples/matriarch.service" >"$tree/usr/lib/systemd/system/matriarch.service"
+    install -D -t "$tree/usr/share/matriarch" "$ROOT/examples/packages/units.sh"
+    sed s,/usr/local/bin/,/usr/bin/, "$ROOT/examples/patroni-unit.conf" >"$tree/usr/share/matriarch/patroni-unit.conf"
+    install -t "$tree/DEBIAN" "$ROOT"/examples/packages/{postinst,prerm}
+    install -D -m 644 "$ROOT/examples/packages/needrestart.conf" "$tree/etc/needrestart/conf.d/matriarch.conf"
     ldd "$MATRIARCH_BIN/matriarch" | sed -n 's,.* => \(/.*/swift/[^ ]*\) .*,\1,p' | xargs -r cp -L -t "$tree/usr/lib"
     printf '%s\n' 'Package: matriarch' 'Version: 0' "Architecture: $(dpkg --print-architecture)" 'Maintainer: none' \
         "Depends: $(IFS=, && echo "${LIBRARIES[*]}")" 'Description: programs under test' >"$tree/DEBIAN/control"
@@ -179,7 +183,8 @@ if ! has --ansible; then
 fi
 if ! has --manual && ! has --restore && ! has --upgrade-agent && ! has --patch-day && ! has --soak && ! has --planned &&
     ! has --diagnose && ! has --benchmark && ! has --stalls && ! has --costs && ! has --script; then
-    ensure_installed 'dpkg-dev|command -v dpkg-scanpackages' 'gpg|command -v gpg' 'gpg-agent|command -v gpg-agent'
+    ensure_installed 'dpkg-dev|command -v dpkg-scanpackages' 'gpg|command -v gpg' 'gpg-agent|command -v gpg-agent' \
+        'rpm|command -v rpmbuild' 'createrepo-c|command -v createrepo_c'
     use "$ansible_hosts"
     if [[ $(cat "$place/packages.txt" 2>/dev/null) != "${EMPTY_HOST[*]}; ${MIRROR[*]}" ]]; then
         rm -rf --one-file-system "${place:?}/root"
