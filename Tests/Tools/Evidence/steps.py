@@ -45,7 +45,7 @@ HOSTS = CODE.without(*SWIFT_CAMPAIGNS, "Tests/Campaigns/Sites/*").including(
     code_of=pages("first-cluster", "zookeeper", "load-balancers", "restore", "minor-upgrade", "upgrades"))
 SOAK = HOSTS.including(*pages("failures"))
 RECIPES = HOSTS.including(*pages("members", "passwords", "security", "restart"))
-ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages("ansible", "replace-host"))._replace(has_version=True)
+ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages("ansible", "patroni", "replace-host"))._replace(has_version=True)
 MANUAL = HOSTS.including("docs/*", "CHANGELOG.md")._replace(has_version=True)
 
 
