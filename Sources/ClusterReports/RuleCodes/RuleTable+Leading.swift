@@ -232,6 +232,9 @@ extension RuleTable {
         race.begin race.asking race.measuring race.startFirst
         The cluster has no leader, so an election has started. The members compare their WAL positions.
 
+        race.standBy race.formerSession
+        This member was the leader, and its agent cannot resume its session with the store, for example after a reboot. Until the leader key expires, PostgreSQL runs as a standby, so that its last commits count in the election.
+
         race.checkResume race.resume
         This member was the primary, and was shut down cleanly. If it has unlogged tables or work from single-user mode, and the WAL archive has nothing later, it takes the leader key and starts as the primary, on the same timeline.
 

@@ -165,6 +165,9 @@ extension SimulatedCluster {
         case .probeDuplicate(let url): probeDuplicate(node, url)
         case .exit(let code, let text):
             node.exit = (code, text)
+            if let left = node.abandoned, left.at == now, node.postgres.run == nil {
+                node.sessions[left.place] = left.session
+            }
             killAgent(node)
             if code != 0 || isHealed { restartLater(node) }
         // Without its agent, the guard stops a server in the end, unless the cluster is paused. Here the exit stops it.

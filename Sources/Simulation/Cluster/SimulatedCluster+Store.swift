@@ -32,6 +32,7 @@ extension SimulatedCluster {
             }
             if stores[number].end(session) { signalAll(number) }
         }
+        if abandon, let session = node.sessions[place] { node.abandoned = (place, session, now) }
         node.sessions[place] = nil
     }
 

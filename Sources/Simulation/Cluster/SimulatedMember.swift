@@ -91,6 +91,8 @@ package final class SimulatedMember {
     /// The latest term from which it has told a candidate that it turns away.
     package var turnedAwayFrom = Fence.none
     package var stateDisk = ModelStateDisk()
+    /// The session that the agent has last left to expire. If it does so as it exits, the next one can resume it.
+    var abandoned: (place: Int, session: SessionID, at: Instant)?
     /// Whether `state_dir` has its current session, so that the next instance of the agent can resume it.
     var isSessionSaved = true
     /// When its data was last replaced with an older state.

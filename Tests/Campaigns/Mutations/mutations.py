@@ -1316,4 +1316,8 @@ MUTATIONS = [
       "change.writes += @ ? [.moveLeader] : [.moveLeader, .moveMember("],
      "a standby that was promoted by hand in a pause takes the leader key from the leader's session",
      Found("schedules --only 'agents are replaced in a pause'", by="moves the leader key of", at=0)),
+    ("returned-leader-stays-down", "HighAvailability/Leadership/Election/ReturnedLeaderRules.swift",
+     "guard leader.name == world.me,", "guard !@, leader.name == world.me,",
+     "after a reboot, the leader's PostgreSQL stays down until its key has expired, and misses the election",
+     Found("schedules --only 'everything restarts'", by="although it was back before", at=1)),
 ]

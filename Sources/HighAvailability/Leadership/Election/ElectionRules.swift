@@ -25,7 +25,8 @@ enum ElectionRules {
         if let verdict = handedOver(world) { return verdict }
         guard let view = world.view else { return nil }
         if let leader = view.leader {
-            return PredecessorRules.inherit(leader, world) ?? TakeoverRules.depose(leader, world, view)
+            return PredecessorRules.inherit(leader, world) ?? ReturnedLeaderRules.standBy(leader, world)
+                ?? TakeoverRules.depose(leader, world, view)
         }
         guard world.lease.isNone else { return nil }
         return vacant(world, view)?.until(

@@ -59,7 +59,8 @@ extension HAMachine {
             send(.closeSession(abandon: true))
             leave(0, "exited during a pause; PostgreSQL keeps running")
         case .leave:
-            send(.closeSession(abandon: false))
+            // The next agent can resume a session that still has the leader key, unless a request to end it is on its way.
+            send(.closeSession(abandon: world.isLeaderKeyOurs && StoppingRules.hasWaitedInVain(world)))
             leave(0, "stopped")
         default: break
         }

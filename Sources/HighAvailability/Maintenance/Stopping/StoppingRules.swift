@@ -136,6 +136,11 @@ enum StoppingRules {
         return Verdict("stop.stuck", .warning, text, [], .exit(1, text))
     }
 
+    /// Whether the store has had its time to respond.
+    static func hasWaitedInVain(_ world: World) -> Bool {
+        world.stopping.settlingSince.map { world.now >= $0 + settlingLimit } ?? false
+    }
+
     private static func settle(_ world: World, _ what: String) -> Verdict {
         let limit = (world.stopping.settlingSince ?? world.now) + settlingLimit
         if world.now < limit { return .wait("stop.settle", "\(what) before exiting", until: limit) }

@@ -36,8 +36,32 @@ extension FaultSchedule {
         restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
         hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
         leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL, lateCutOver, storeLostInPause, restartAfterSetBack,
-        storeLostInPromotion, promotedBeforeStoreLoss, replacedInPause,
+        storeLostInPromotion, promotedBeforeStoreLoss, replacedInPause, everythingRestarts,
     ]
+
+    private static let everythingRestarts = FaultSchedule(
+        name: "host: everything restarts, and the leader stops last", mode: .off, placings: 3
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.stopStore()
+        for member in stage.others { cluster.killHost(member) }
+        stage.wait(1000)
+        if stage.placing == 2 { cluster.killHost(stage.old) } else { stage.stopAgent(stage.old) }
+        // The guard ends with an agent that has stopped PostgreSQL.
+        cluster.killGuard(stage.old)
+        cluster.startStore(electsLeader: true)
+        for member in stage.others { cluster.startHost(member) }
+        if stage.placing == 2 {
+            cluster.startHost(stage.old)
+        } else {
+            cluster.start(stage.old, resume: stage.placing == 0)
+        }
+        stage.waitForWrites(within: .seconds(60))
+        if cluster.said(stage.old.name, "rejoin.rewind") {
+            cluster.complain(
+                "the last commits of \(stage.old.name) are lost, although it was back before its key expired")
+        }
+    }
 
     private static let replacedInPause = FaultSchedule(
         name: "host: agents are replaced in a pause, and cannot resume their sessions", mode: .off, placings: 2
