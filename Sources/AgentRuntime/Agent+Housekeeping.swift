@@ -24,20 +24,15 @@ extension Agent {
 
     /// Runs the periodic work.
     func keepHouse() async {
+        let isInContainer = setup.environment["container"] != nil
         let transience = await blocking { [state, data = inForce.layout.dataDirectory] in
-            state.transience(beside: data, mounts: (try? Files.readText("/proc/self/mounts")) ?? "")
+            let mounts = (try? Files.readText("/proc/self/mounts")) ?? ""
+            return state.transience(beside: data, mounts: mounts, isInContainer: isInContainer)
         }
         if let transience { logger.warning("\(transience)") }
+        async let _ = rotateServerLog()
         await listKeptData()
         while (try? await Task.sleep(for: .seconds(60), tolerance: .seconds(10))) != nil {
-            let log = ServerLog(path: runner.logFile, limit: local.log.fileSize, count: local.log.fileCount)
-            await blocking { [logger] in
-                do throws(AgentError) {
-                    try log.keepSmall()
-                } catch {
-                    logger.warning("\(error)")
-                }
-            }
             await runner.rememberPlaces()
             // Without a view the other members are not known.
             if status.view != nil, !awaitsReplicationPassword {
@@ -46,6 +41,25 @@ extension Agent {
             await listKeptData()
             if lockout != nil { await checkAccess() }
             await seekStrayTimeline()
+        }
+    }
+
+    /// Every few seconds, because a flood of messages can fill one within a minute.
+    private func rotateServerLog() async {
+        while await nextRound(every: .seconds(4), isNeeded: false) {
+            let log = ServerLog(path: runner.logFile, limit: local.log.fileSize, count: local.log.fileCount)
+            let failure = await blocking { () -> String? in
+                do throws(AgentError) {
+                    try log.keepSmall()
+                    return nil
+                } catch {
+                    return "\(error)"
+                }
+            }
+            guard let failure else { continue }
+            logger.warning("\(failure)")
+            // Each attempt takes what space is left for a moment.
+            try? await Task.sleep(for: .seconds(60))
         }
     }
 

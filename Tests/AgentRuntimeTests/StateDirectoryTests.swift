@@ -134,6 +134,11 @@ struct StateDirectoryTests {
             let texts = names.map { try? String(contentsOfFile: "\(place)/\($0)", encoding: .utf8) }
             #expect(texts == ["fine", "third", "second"])
             #expect(mode("\(place)/postgres.log.1") == 0o600)
+
+            fputs(" and a flood, its end", file)
+            fflush(file)
+            try log.keepSmall()
+            #expect(try String(contentsOfFile: "\(place)/postgres.log.1", encoding: .utf8) == " its end")
         }
     }
 

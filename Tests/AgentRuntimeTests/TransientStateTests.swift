@@ -15,7 +15,15 @@ struct TransientStateTests {
             ("overlay / overlay rw", false), ("", false),
         ])
     func `a state directory that the data outlasts is reported`(mounts: String, isReported: Bool) {
-        let warning = StateDirectory(path: "/nowhere/state").transience(beside: "/nowhere/data", mounts: mounts)
+        let warning = StateDirectory(path: "/nowhere/state").transience(
+            beside: "/nowhere/data", mounts: mounts, isInContainer: false)
         #expect((warning != nil) == isReported)
+    }
+
+    @Test(arguments: [("/nowhere", false), ("/nowhere/data", true)])
+    func `a container's data that is in no volume is reported`(volume: String, isReported: Bool) {
+        let warning = StateDirectory(path: "/nowhere/pgdata.matriarch").transience(
+            beside: "/nowhere/pgdata", mounts: "overlay / overlay rw\n/dev/a \(volume) ext4 rw", isInContainer: true)
+        #expect((warning?.hasSuffix("mount a volume at /nowhere") == true) == isReported)
     }
 }

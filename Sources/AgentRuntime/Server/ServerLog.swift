@@ -38,9 +38,13 @@ struct ServerLog: Sendable {
         guard target >= 0 else { throw AgentError("cannot write \(new): \(errnoText())") }
         var buffer = [UInt8](repeating: 0, count: 1 << 20)
         var isWritten = true
-        while isWritten {
-            let count = read(source, &buffer, buffer.count)
+        // Only the end of a flood is kept, and the copy ends even if the flood goes on.
+        lseek(source, max(0, lseek(source, 0, SEEK_END) - off_t(2 * limit)), SEEK_SET)
+        var left = 3 * limit
+        while isWritten, left > 0 {
+            let count = read(source, &buffer, min(buffer.count, left))
             if count <= 0 { break }
+            left -= count
             isWritten = write(target, buffer, count) == count
         }
         let why = errnoText()

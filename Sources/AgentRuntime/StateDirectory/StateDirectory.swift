@@ -51,10 +51,11 @@ package struct StateDirectory: Sendable {
     private static let lastingPlace =
         "set state_dir to a lasting directory outside of data_dir; in a container, mount a second volume for it"
 
-    /// A warning if the data outlasts a container or a boot, and this directory does not. Blocks.
+    /// A warning if the data is in no volume of a container, or if it outlasts a container or a boot and this directory does not.
+    /// Blocks.
     ///
     /// - Parameter mounts: the text of `/proc/self/mounts`.
-    func transience(beside data: String, mounts: String) -> String? {
+    func transience(beside data: String, mounts: String, isInContainer: Bool) -> String? {
         func isTransient(_ directory: String) -> Bool {
             let place = Files.resolved(directory) + "/"
             var nearest = (length: 0, type: "")
@@ -67,7 +68,12 @@ package struct StateDirectory: Sendable {
             }
             return ["overlay", "tmpfs"].contains(nearest.type)
         }
-        guard isTransient(path), !isTransient(data) else { return nil }
+        if isTransient(data) {
+            let text =
+                "data_dir \(data) is in no volume, so the data will be lost with this container: mount a volume at "
+            return isInContainer ? text + Files.parent(data) : nil
+        }
+        guard isTransient(path) else { return nil }
         return
             "state_dir \(path) will not outlast this container or boot, although data_dir will. Unarchived WAL, saved "
             + "lost writes and the grants of failsafe mode would be lost with it: \(Self.lastingPlace)"
