@@ -6,6 +6,8 @@ x-member: &member
   # The agent merges the files of a directory: the image's matriarch.yml, and then site.yml.
   command: [/etc/matriarch]
   restart: unless-stopped
+  # Docker's default, which Podman does not assume. If you raise it, raise `stop_timeout` too.
+  stop_grace_period: 10s
   depends_on: [zookeeper]
   read_only: true
   tmpfs: [/tmp]

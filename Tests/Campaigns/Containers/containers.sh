@@ -5,7 +5,7 @@
 #
 # DIRECTORY has the .deb of examples/packages/build.sh. Needs Debian's mirror, PyPI, and micromamba for Compose.
 #
-#   --only NAME   images, manual, health or deployments; by default all
+#   --only NAME   images, manual, health, restart or deployments; by default all
 #   --rounds N    the number of deployments (100)
 #   --patroni N   the number of deployments with Patroni, for comparison (0)
 #

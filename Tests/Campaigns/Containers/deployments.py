@@ -123,8 +123,7 @@ class Campaign:
             if slow:
                 self.fall_behind(leader, slow)
             began = time.monotonic()
-            # Docker's default. Without the option, Podman 4.3 kills at once.
-            project.compose("stop", "--timeout=10", name)
+            project.compose("stop", name)
             stop = time.monotonic() - began
         is_killed = container(name).facts()["State"]["ExitCode"] == KILLED
         is_clean = is_shut_down(project.data_directory(name))

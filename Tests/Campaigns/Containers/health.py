@@ -39,7 +39,7 @@ def check(project):
     os.kill(before, signal.SIGKILL)
     startup = wait("the recovery begins", lambda: set(recovering.processes(": startup")) - {before}, 60, every=0.01)
     with stopped(startup.pop()):
-        project.compose("stop", "--timeout=10", "zookeeper")
+        project.compose("stop", "zookeeper")
         end = time.monotonic() + WATCH
         while time.monotonic() < end:
             for member in members:

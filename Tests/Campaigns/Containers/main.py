@@ -8,11 +8,12 @@ import sys
 import deployments
 import health
 import images
+import restart
 from engine import ROOT, engine, require, run
 from project import Project
 from waiting import Failure
 
-TESTS = ("images", "manual", "health", "deployments")
+TESTS = ("images", "manual", "health", "restart", "deployments")
 
 
 def follow_manual(project):
@@ -45,6 +46,9 @@ def main():
             with Project(logs / "health") as project:
                 project.start()
                 print("passed:", health.check(project))
+        if "restart" in tests:
+            with Project(logs / "restart") as project:
+                print("passed:", restart.check(project))
         for agent, rounds in [("matriarch", options.rounds), ("patroni", options.patroni)]:
             if "deployments" in tests and rounds > 0:
                 with Project(logs / agent) as project:
