@@ -69,6 +69,15 @@ struct PredecessorRulesTests {
         Row("another server's address", waits, view: { $0.members[0].connURL = "postgres://10.0.0.2:5432/postgres" }),
         Row("an older copy of the host", waits, view: { $0.members[0].xlogLocation = LSN(2001) }),
         Row("the keys have different sessions", waits, view: { $0.members[0].session = SessionID("third") }),
+        Row("a copy, from which no member streams", waits, view: { $0.members.append(Member(name: "pg2")) }),
+        Row(
+            "a member streams from it", "pause.inherit",
+            { world in
+                world.changeView { $0.members.append(Member(name: "pg2")) }
+                guard var sample = world.sample else { return }
+                sample.senders = [.init(applicationName: "pg2")]
+                world.take(sample)
+            }),
         Row("no member key", waits, view: { $0.members = [] }),
         Row(
             "sync names another primary", waits,

@@ -58,7 +58,7 @@ extension RuleTable {
         The leader's agent was replaced during a pause. The new agent takes over the leader key without waiting until it expires.
 
         pause.formerSession
-        The cluster is paused, and the leader key has this member's name but belongs to another session. The agent does not take it over, for example because `postgresql.connect_address` has changed. `/primary` fails until the key has expired.
+        The cluster is paused, and the leader key has this member's name but belongs to another session. The agent does not take it over, for example because `postgresql.connect_address` has changed, or because no other member streams from this server. `/primary` fails until the key has expired.
         Wait for one `ttl`, until the log shows `lease.acquired`. If you resume before that, the agent stops the primary. Make sure that no other agent has the same name.
 
         pause.startPrimary pause.startStandby

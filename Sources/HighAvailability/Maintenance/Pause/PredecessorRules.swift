@@ -35,10 +35,11 @@ extension World {
     fileprivate var runsLeadersServer: Bool { isStandbyCluster ? isRunningStandby : isRunningPrimary }
 
     /// The member key of the agent that has led with this very server, and whose session still has the leader key. A name alone
-    /// proves nothing, because a host can be copied with its configuration.
+    /// proves nothing, because a host can be copied with its configuration. But no member streams from such a copy.
     fileprivate var predecessor: Member? {
         guard let member = ownerOfLeaderKey, let position, position >= member.position ?? .zero else { return nil }
-        return member
+        let others = otherMembers.map(\.name)
+        return others.isEmpty || sample?.senders.contains { others.contains($0.applicationName) } == true ? member : nil
     }
 
     /// Whether the member key with our name must stay, because it can only be moved together with the leader key.
