@@ -129,9 +129,11 @@ import Testing
 
     @Test func `a standby whose cluster is not in the store is reported`() {
         func judge(
-            streams: Bool = true, isStandby: Bool = true, _ change: (inout StoreFacts) -> Void = { _ in }
+            streams: Bool = true, isStandby: Bool = true, wasInStandbyCluster: Bool? = nil,
+            _ change: (inout StoreFacts) -> Void = { _ in }
         ) -> [DoctorFinding] {
-            let host = Self.host { ($0.isStandby, $0.streamsFrom) = (isStandby, streams ? "10.0.0.2:5432" : nil) }
+            var host = Self.host { ($0.isStandby, $0.streamsFrom) = (isStandby, streams ? "10.0.0.2:5432" : nil) }
+            host.wasInStandbyCluster = wasInStandbyCluster
             let store = Self.store {
                 $0.view = ClusterView(revision: StoreRevision(number: 1), requestedAt: .distantPast)
                 change(&$0)
@@ -157,6 +159,9 @@ import Testing
         var dynamic = DynamicSettings()
         dynamic.standbyCluster = remote
         #expect(judge { $0.dynamic = dynamic }.isEmpty)
+        // `bootstrap.dcs` still describes a standby cluster that has been promoted since.
+        let promoted = judge(wasInStandbyCluster: false) { $0.dynamic = dynamic }
+        #expect(promoted.map(\.grade) == [.error])
     }
 
     @Test func whereAllIsWellNothingIsComplainedOf() {

@@ -80,6 +80,8 @@ struct HostFacts: Hashable, Sendable {
     /// Whether the data is a standby's, and the address of the server from which it is streaming.
     var isStandby = false
     var streamsFrom: String?
+    /// Whether the dynamic configuration in the data directory is a standby cluster's; nil if there is none.
+    var wasInStandbyCluster: Bool?
     /// Whether that server has accepted this command's login, and why it has refused it.
     var admitsLogin = false
     var loginRefusal: PostgresError?

@@ -17,7 +17,7 @@ extension DoctorRules {
     /// A standby has a primary, so its cluster exists. A standby cluster is the exception: one of its standbys registers it.
     static func unregistered(_ host: HostFacts, _ store: StoreFacts) -> [DoctorFinding] {
         guard host.isStandby, let view = store.view, view.initialize == .absent, view.leader == nil,
-            store.dynamic?.isStandbyCluster != true
+            (host.wasInStandbyCluster ?? store.dynamic?.isStandbyCluster) != true
         else { return [] }
         let state = host.streamsFrom.map { "this server is a standby that streams from \($0)" }
         let oldAPI =

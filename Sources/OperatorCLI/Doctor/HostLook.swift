@@ -146,6 +146,7 @@ enum HostLook {
             || dynamic(settings)?["remove_data_directory_if_copy_does_not_fit"]?.bool == true
         facts.freeForWAL = DiskSpace.free(data + "/pg_wal")
         facts.isStandby = access(data + "/standby.signal", F_OK) == 0
+        facts.wasInStandbyCluster = savedConfiguration(settings)?.object.map { RemoteCluster(configuration: $0) != nil }
         if !facts.isStandby,
             let queue = (try? UnarchivedWAL.queue(dataDirectory: data)) ?? nil
         {
@@ -214,9 +215,10 @@ enum HostLook {
     private static func text(_ path: String) -> String? { (try? Files.readText(path)) ?? nil }
 
     /// `postgresql` of the dynamic configuration, as the agent has last seen it.
-    private static func dynamic(_ settings: Settings) -> JSONValue? {
-        text(settings.postgresql.dataDirectory + "/patroni.dynamic.json").flatMap { try? JSONValue.parse($0) }?[
-            "postgresql"]
+    private static func dynamic(_ settings: Settings) -> JSONValue? { savedConfiguration(settings)?["postgresql"] }
+
+    private static func savedConfiguration(_ settings: Settings) -> JSONValue? {
+        text(settings.postgresql.dataDirectory + "/patroni.dynamic.json").flatMap { try? JSONValue.parse($0) }
     }
 
     /// `max_locks_per_transaction`, if the dynamic configuration sets it. Blocks.
