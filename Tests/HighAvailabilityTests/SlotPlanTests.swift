@@ -186,6 +186,7 @@ struct SlotPlanTests {
             [.drop("pg1"), .create("pg1")]),
         Row("but not during a pause", standby(old, reached: LSN(segment)) { $0.isPaused = true }),
         Row("nor without a leader", standby(old, reached: LSN(segment)) { $0.leader = nil }),
+        Row("nor on a leader that is still a standby", standby(old, reached: nil) { $0.leader = $0.me }),
         Row(
             "nor on the leader, where the standby comes back to it",
             situation(slots: [

@@ -181,7 +181,10 @@ extension SlotPlan.Situation {
     /// Whether a slot has to be made again: it has lost its WAL, or keeps old rows for a standby that streams from
     /// another server and never tells this one to let them go.
     fileprivate func isUseless(_ slot: ReplicationSlot, for member: Peer) -> Bool {
-        slot.isLost || slot.restartLSN == nil || slot.hasXmin && leader != nil && !streamsHere(member)
+        if slot.isLost || slot.restartLSN == nil { return true }
+        // A leader that is not promoted yet will need its slots as they are.
+        let isSettled = leader != nil && (isPrimary || leader != me)
+        return slot.hasXmin && isSettled && !streamsHere(member)
     }
 
     /// How far an unused slot is moved; nil: it stays.
