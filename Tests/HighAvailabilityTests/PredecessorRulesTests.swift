@@ -71,6 +71,12 @@ struct PredecessorRulesTests {
         Row("the keys have different sessions", waits, view: { $0.members[0].session = SessionID("third") }),
         Row("a copy, from which no member streams", waits, view: { $0.members.append(Member(name: "pg2")) }),
         Row(
+            "a copy, while the synchronous standby has no agent", waits,
+            view: {
+                $0.configuration?["synchronous_mode"] = true
+                $0.sync = SyncState(leader: "pg1", standbys: ["pg2"])
+            }),
+        Row(
             "a member streams from it", "pause.inherit",
             { world in
                 world.changeView { $0.members.append(Member(name: "pg2")) }

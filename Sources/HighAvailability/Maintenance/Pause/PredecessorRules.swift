@@ -38,7 +38,7 @@ extension World {
     /// proves nothing, because a host can be copied with its configuration. But no member streams from such a copy.
     fileprivate var predecessor: Member? {
         guard let member = ownerOfLeaderKey, let position, position >= member.position ?? .zero else { return nil }
-        let others = otherMembers.map(\.name)
+        let others = otherMembers.map(\.name) + syncInForce.standbys
         return others.isEmpty || sample?.senders.contains { others.contains($0.applicationName) } == true ? member : nil
     }
 
