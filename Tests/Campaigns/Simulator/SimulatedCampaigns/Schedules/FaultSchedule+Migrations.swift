@@ -63,7 +63,8 @@ extension FaultSchedule {
         cluster.killAgent(stage.old)
         cluster.start(stage.old)
         stage.wait(45_000)
-        if cluster.stores[0].terms.count > terms {
+        // The key of the former term has expired by now, unless it was moved to another session.
+        if cluster.stores[0].terms.count > terms || cluster.stores[0].leader != nil {
             cluster.complain("a member takes the leader key in the store that the cluster has left")
         }
     }
