@@ -26,6 +26,7 @@ CONDITIONS = [
 # About 40 MB of WAL.
 BULK = "truncate bulk; insert into bulk select generate_series(1, 600000)"
 LEAST_LAG = 10 << 20
+GRACE = 10
 KILLED = 128 + signal.SIGKILL
 
 
@@ -125,6 +126,8 @@ class Campaign:
             began = time.monotonic()
             project.compose("stop", name)
             stop = time.monotonic() - began
+            # Otherwise an agent that exits early would get faster standbys.
+            wait("the grace period is over", lambda: self.writes(since=began + stop) or time.monotonic() > began + GRACE, 60)
         is_killed = container(name).facts()["State"]["ExitCode"] == KILLED
         is_clean = is_shut_down(project.data_directory(name))
         address = project.addresses[name]
