@@ -59,6 +59,16 @@ struct PredecessorRulesTests {
         }
     }
 
+    /// Adds the member pg2, and a WAL sender with this application name.
+    private static func streaming(as name: String) -> @Sendable (inout World) -> Void {
+        { world in
+            world.changeView { $0.members.append(Member(name: "pg2")) }
+            guard var sample = world.sample else { return }
+            sample.senders = [.init(applicationName: name)]
+            world.take(sample)
+        }
+    }
+
     private static let waits: RuleCode = "pause.formerSession"
     static let rows: [Row] = [
         Row("as Patroni has left it", "pause.inherit", view: { _ in }),
@@ -76,14 +86,10 @@ struct PredecessorRulesTests {
                 $0.configuration?["synchronous_mode"] = true
                 $0.sync = SyncState(leader: "pg1", standbys: ["pg2"])
             }),
-        Row(
-            "a member streams from it", "pause.inherit",
-            { world in
-                world.changeView { $0.members.append(Member(name: "pg2")) }
-                guard var sample = world.sample else { return }
-                sample.senders = [.init(applicationName: "pg2")]
-                world.take(sample)
-            }),
+        Row("a member streams from it", "pause.inherit", streaming(as: "pg2")),
+        Row("its login is marked", "pause.inherit", streaming(as: "pg2/member")),
+        Row("its name has another case", "pause.inherit", streaming(as: "PG2")),
+        Row("only a stranger streams from it", waits, streaming(as: "backup")),
         Row("no member key", waits, view: { $0.members = [] }),
         Row(
             "sync names another primary", waits,

@@ -38,8 +38,11 @@ extension World {
     /// proves nothing, because a host can be copied with its configuration. But no member streams from such a copy.
     fileprivate var predecessor: Member? {
         guard let member = ownerOfLeaderKey, let position, position >= member.position ?? .zero else { return nil }
-        let others = otherMembers.map(\.name) + syncInForce.standbys
-        return others.isEmpty || sample?.senders.contains { others.contains($0.applicationName) } == true ? member : nil
+        let others = Set((otherMembers.map(\.name) + syncInForce.standbys).map { SynchronousNames.fold($0) })
+        let streaming = (sample?.senders ?? []).map {
+            SynchronousNames.fold(StandbyLogin.memberName($0.applicationName))
+        }
+        return others.isEmpty || !others.isDisjoint(with: streaming) ? member : nil
     }
 
     /// Whether the member key with our name must stay, because it can only be moved together with the leader key.
