@@ -107,8 +107,8 @@ class Campaign:
     def fall_behind(self, leader, standbys):
         self.project.query(leader, BULK)
         for name in standbys:
-            [lag] = self.project.query(
-                leader, f"select pg_current_wal_lsn() - replay_lsn from pg_stat_replication where application_name = '{name}'")
+            [lag] = self.project.query(leader, "select pg_current_wal_lsn() - replay_lsn from pg_stat_replication "
+                                               f"where application_name = '{name}'")
             require(lag > LEAST_LAG, f"{name} lags by only {lag} bytes")
 
     def deploy(self, number):
@@ -127,7 +127,8 @@ class Campaign:
             project.compose("stop", name)
             stop = time.monotonic() - began
             # Otherwise an agent that exits early would get faster standbys.
-            wait("the grace period is over", lambda: self.writes(since=began + stop) or time.monotonic() > began + GRACE, 60)
+            wait("clients write, or the grace period is over",
+                 lambda: self.writes(since=began + stop) or time.monotonic() > began + GRACE, 60)
         is_killed = container(name).facts()["State"]["ExitCode"] == KILLED
         is_clean = is_shut_down(project.data_directory(name))
         address = project.addresses[name]

@@ -29,7 +29,8 @@ def check(project):
 
     # One member's base backup is throttled, and another one's recovery does not advance after a crash.
     settings = project.directory / "site.yml"
-    settings.write_text(settings.read_text().replace("\npostgresql:\n", "\npostgresql:\n  basebackup: {max-rate: 32k}\n"))
+    section = "\npostgresql:\n"
+    settings.write_text(settings.read_text().replace(section, section + "  basebackup: {max-rate: 32k}\n"))
     [name] = (name for name in NAMES if container(name).name == copied.name)
     copied.exec("matriarch", "reload", "--force", name)
     copied.exec("matriarch", "reinit", "--force", name)

@@ -10,8 +10,9 @@ from waiting import wait
 
 def restart(project, number, is_reboot):
     """Returns the seconds from the start of the containers until the first write."""
-    leader = wait("a member leads", lambda: project.query(None, "select inet_server_addr()"), 90, tolerates=psycopg2.Error)
-    [leader] = (name for name in NAMES if [project.addresses[name]] == leader)
+    [address] = wait(
+        "a member leads", lambda: project.query(None, "select inet_server_addr()"), 90, tolerates=psycopg2.Error)
+    [leader] = (name for name in NAMES if project.addresses[name] == address)
     streaming = "select count(*) from pg_stat_replication where state = 'streaming'"
     wait("the standbys stream", lambda: project.query(leader, streaming) == [2], 90)
     data = project.data_directory(leader)
@@ -38,5 +39,6 @@ def check(project):
     container("pg1").exec("matriarch", "edit-config", "--force", "--set", "synchronous_mode=false")
     names = "show synchronous_standby_names"
     wait("commits wait for no standby", lambda: project.query(None, names) == [""], 60)
-    seconds = [restart(project, number, is_reboot) for number, is_reboot in enumerate([False, True])]
-    return "no commit is lost in a restart of all containers; writes after {:.0f} s, or {:.0f} s as after a reboot".format(*seconds)
+    plain, rebooted = restart(project, 1, is_reboot=False), restart(project, 2, is_reboot=True)
+    return ("no commit is lost in a restart of all containers; "
+            f"writes after {plain:.0f} s, or {rebooted:.0f} s as after a reboot")
