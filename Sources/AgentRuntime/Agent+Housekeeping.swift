@@ -44,7 +44,7 @@ extension Agent {
         }
     }
 
-    /// Every few seconds, because a flood of messages can fill one within a minute.
+    /// Every few seconds, because a flood of messages can fill the disk within a minute.
     private func rotateServerLog() async {
         while await nextRound(every: .seconds(4), isNeeded: false) {
             let log = ServerLog(path: runner.logFile, limit: local.log.fileSize, count: local.log.fileCount)

@@ -3,8 +3,8 @@ import Glibc
 import Logging
 import Synchronization
 
-/// `liveness_file`: what systemd's watchdog is told, for a container's health check, which then needs neither the
-/// configuration nor a certificate. The file's modification time is the moment from which the agent counts as hung.
+/// `liveness_file`: reports to a container's health check that the agent is working, as the keep-alive does to systemd's
+/// watchdog. The file's modification time is the time at which that report expires.
 final class LivenessFile: Sendable {
     private let path: String
     private let logger: Logger
