@@ -1,11 +1,16 @@
-# build.sh gives the version, the maintainer and the directory with the files.
+# build.sh gives the version, the revision, the maintainer and the directory with the files, and for a program with plugins an epoch.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
+# For the same bytes from every build.
+%global _buildhost localhost
+%global use_source_date_epoch_as_buildtime 1
+%global clamp_mtime_to_source_date_epoch 1
 
 Name: matriarch
 Version: %{version}
-Release: 1
+Release: %{revision}
+%{?plugin_epoch:Epoch: %{plugin_epoch}}
 Summary: High availability for PostgreSQL
 License: Apache-2.0
 Packager: %{maintainer}

@@ -1,28 +1,34 @@
 #!/usr/bin/env python3
 """Prints an SPDX 2.3 list of everything that is linked into Matriarch's programs.
 
-    sbom.py DIRECTORY SUPPLIER [--manual]
+    sbom.py DIRECTORY SUPPLIER [--manual] [--program NAME]
 
 DIRECTORY is where `swift build` has put the programs, such as .build/packages/release. The list is derived from the
 linker's input, SwiftPM's record of the checked-out versions, the programs' symbols and the system's package database,
 so run this on the host and with the toolchain that built them. SUPPLIER is who provides the programs, as
-`Name (address)`. --manual adds the JavaScript of the manual's site.
+`Name (address)`. --manual adds the JavaScript of the manual's site. --program names the agent's program, if it
+is that of another package, with plugins. SOURCE_DATE_EPOCH sets the list's date.
 """
 
+import argparse
 import dataclasses
 import hashlib
 import json
+import os
 import pathlib
 import re
 import shutil
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.parse
 import uuid
 from collections.abc import Iterator
 
-PROGRAMS = ("matriarch", "matriarch-guard")
+from dependencies import without_password
+
+GUARD = "matriarch-guard"
 UNKNOWN = "NOASSERTION"
 
 # A phrase that identifies each licence. The first match counts.
@@ -94,7 +100,8 @@ class Component:
     purl: str = ""
     product: str = ""
     notice: str = ""
-    parent: str = "matriarch"
+    # By default, the program.
+    parent: str = ""
 
     def spdx(self) -> dict[str, object]:
         cpe = self.product and f"cpe:2.3:a:{self.product}:{self.version.partition('-')[0]}:*:*:*:*:*:*:*"
@@ -133,32 +140,39 @@ def licence_in(text: str, name: str) -> str:
     return licence
 
 
-def linked_modules(build: pathlib.Path) -> dict[str, bool]:
+def linked_modules(build: pathlib.Path, agent: str) -> dict[str, bool]:
     """The modules that were given to the linker, and whether each has code in another language than Swift."""
     modules: dict[str, bool] = {}
-    for program in PROGRAMS:
+    for program in (agent, GUARD):
         objects = (build / f"{program}.product/Objects.LinkFileList").read_text()
         for module in re.findall(r"/([^/\n]+)\.build/", objects):
             modules[module] = not (build / f"{module}.build/sources").exists()
     return modules
 
 
-def swift_packages(build: pathlib.Path) -> Iterator[Component]:
+def swift_packages(build: pathlib.Path, agent: str) -> Iterator[Component]:
     """The dependencies with a linked module. SwiftPM also checks out some that the programs do not use."""
     scratch = build.parent.parent
-    modules = linked_modules(build)
+    modules = linked_modules(build, agent)
     sources = text_of(build / f"{module}.build/sources" for module in modules)
     for dependency in json.loads((scratch / "workspace-state.json").read_text())["object"]["dependencies"]:
-        name, checkout = dependency["packageRef"]["identity"], scratch / "checkouts" / dependency["subpath"]
+        name, state = dependency["packageRef"]["identity"], dependency["state"]
+        checkout = pathlib.Path(state.get("path") or scratch / "checkouts" / dependency["subpath"])
         c_modules = [path for path in sorted(checkout.glob("Sources/*")) if modules.get(path.name)]
-        if not c_modules and f"/checkouts/{checkout.name}/" not in sources:
+        if not c_modules and f"/{checkout.parent.name}/{checkout.name}/" not in sources:
             continue
-        state, url = dependency["state"]["checkoutState"], dependency["packageRef"]["location"].removesuffix(".git")
-        version = state.get("version", state["revision"])
-        yield Component(
+        pin = state.get("checkoutState", {})
+        version = pin.get("version") or pin.get("revision", "")
+        component = Component(
             name, version, "A Swift package.", licence=licence_in(text_of(checkout.glob("LICENSE*")), name),
-            location=f"git+{url}@{state['revision']}", purl=f"pkg:swift/{url.split('://')[-1]}@{version}",
-            supplier=f"Organization: {url.split('/')[-2]}", notice=text_of(checkout.glob("NOTICE*")))
+            purl=f"pkg:generic/{name}@{version}".rstrip("@"), notice=text_of(checkout.glob("NOTICE*")))
+        # A package with plugins can also depend on a directory or a local repository, which nobody else can download.
+        url = without_password(dependency["packageRef"]["location"]).removesuffix(".git")
+        if pin and url.startswith("http"):
+            component.location = f"git+{url}@{pin['revision']}"
+            component.purl = f"pkg:swift/{url.split('://')[-1]}@{version}"
+            component.supplier = f"Organization: {url.split('/')[-2]}"
+        yield component
         for module in c_modules:
             yield from vendored_library(module, name)
 
@@ -180,13 +194,13 @@ def vendored_library(module: pathlib.Path, package: str) -> Iterator[Component]:
     yield Component(module.name, "", comment, "CONTAINS", parent=package)
 
 
-def static_libraries(build: pathlib.Path) -> Iterator[Component]:
+def static_libraries(build: pathlib.Path, agent: str) -> Iterator[Component]:
     """The static libraries of the toolchain and of the system that define a symbol of the programs."""
     target = json.loads(output("swiftc", "-print-target-info", "-static-stdlib"))
     resources = pathlib.Path(target["paths"]["runtimeResourcePath"])
     version = re.findall(r"Swift version (\S+)", target["compilerVersion"])[0]
     licence = licence_in(text_of(resources.parent.parent.glob("share/swift/LICENSE*")), "Swift")
-    symbols = set(output("nm", "--defined-only", "--just-symbols", *(build / name for name in PROGRAMS)).split())
+    symbols = set(output("nm", "--defined-only", "--just-symbols", build / agent, build / GUARD).split())
     if not symbols:
         sys.exit(f"error: the programs in {build} have no symbols; specify those that have not been stripped")
 
@@ -235,10 +249,10 @@ def system_library(path: pathlib.Path, comment: str, relation: str) -> Component
         purl=f"pkg:{kind}/{system['ID']}/{urllib.parse.quote(f'{name}@{version}', safe='@:')}?{qualifiers}")
 
 
-def shared_libraries(build: pathlib.Path) -> Iterator[Component]:
+def shared_libraries(build: pathlib.Path, agent: str) -> Iterator[Component]:
     """The libraries that the programs load directly. What these load in turn depends on the host that runs them."""
     paths: dict[str, str] = {}
-    for program in PROGRAMS:
+    for program in (agent, GUARD):
         found = {pathlib.Path(path).name: path for path in re.findall(r"(/\S+) \(0x", output("ldd", build / program))}
         for needed in re.findall(r"NEEDED +(\S+)", output("objdump", "--private-headers", build / program)):
             paths[needed] = found[needed]
@@ -258,36 +272,50 @@ def manual_scripts() -> Iterator[Component]:
             f"https://www.npmjs.com/package/{name}/v/{version}", supplier, f"pkg:npm/{name}@{version}", parent=THEME)
 
 
-def document(build: pathlib.Path, supplier: str, has_manual: bool) -> dict[str, object]:
-    version = output(build / "matriarch", "version").split()[1]
-    licence = licence_in(text_of(pathlib.Path(__file__).resolve().parents[2].glob("LICENSE")), "Matriarch")
+def stripped_digest(program: pathlib.Path) -> str:
+    """Of the program as it is packaged. Its symbols can name the directory of the build."""
+    with tempfile.TemporaryDirectory() as directory:
+        output("strip", "-o", f"{directory}/program", program)
+        return hashlib.sha256(pathlib.Path(directory, "program").read_bytes()).hexdigest()
+
+
+def document(build: pathlib.Path, agent: str, supplier: str, has_manual: bool) -> dict[str, object]:
+    version = output(build / agent, "version").split()[1]
     product = Component(
-        "matriarch", version, f"The programs {' and '.join(PROGRAMS)}.", "DESCRIBES", licence,
-        supplier=f"Person: {supplier}", purl=f"pkg:generic/matriarch@{version}", parent="DOCUMENT")
-    components = [product, *swift_packages(build), *static_libraries(build), *shared_libraries(build)]
+        agent, version, f"The programs matriarch and {GUARD}.", "DESCRIBES", supplier=f"Person: {supplier}",
+        purl=f"pkg:generic/{agent}@{version}", parent="DOCUMENT")
+    if agent == "matriarch":
+        product.licence = licence_in(text_of(pathlib.Path(__file__).resolve().parents[2].glob("LICENSE")), "Matriarch")
+    components = [
+        product, *swift_packages(build, agent), *static_libraries(build, agent), *shared_libraries(build, agent)]
     if has_manual:
         components += manual_scripts()
-    digest = hashlib.sha256((build / "matriarch").read_bytes()).hexdigest()
+    unique = uuid.uuid5(uuid.NAMESPACE_OID, stripped_digest(build / agent))
+    created = time.gmtime(int(os.environ.get("SOURCE_DATE_EPOCH") or time.time()))
     return {
         "spdxVersion": "SPDX-2.3", "dataLicense": "CC0-1.0", "SPDXID": identifier("DOCUMENT"),
-        "name": f"matriarch-{version}",
-        "documentNamespace": f"https://spdx.org/spdxdocs/matriarch-{version}-{uuid.uuid5(uuid.NAMESPACE_OID, digest)}",
+        "name": f"{agent}-{version}", "documentNamespace": f"https://spdx.org/spdxdocs/{agent}-{version}-{unique}",
         "creationInfo": {
-            "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
+            "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", created),
             "creators": [f"Person: {supplier}", f"Tool: matriarch-sbom-{version}"]},
         "packages": [component.spdx() for component in components],
         "relationships": [
-            {"spdxElementId": identifier(component.parent), "relationshipType": component.relation,
+            {"spdxElementId": identifier(component.parent or agent), "relationshipType": component.relation,
              "relatedSpdxElement": identifier(component.name)} for component in components]}
 
 
 def main() -> None:
-    has_manual = sys.argv[3:] == ["--manual"]
-    if len(sys.argv) != (4 if has_manual else 3) or sys.argv[1].startswith("-"):
+    if len(sys.argv) < 3 or sys.argv[1].startswith("-"):
         print(__doc__)
         return
+    parser = argparse.ArgumentParser(add_help=False)
+    parser.add_argument("directory", type=pathlib.Path)
+    parser.add_argument("supplier")
+    parser.add_argument("--manual", action="store_true")
+    parser.add_argument("--program", default="matriarch")
+    given = parser.parse_args()
     try:
-        print(json.dumps(document(pathlib.Path(sys.argv[1]).resolve(), sys.argv[2], has_manual), indent=2))
+        print(json.dumps(document(given.directory.resolve(), given.program, given.supplier, given.manual), indent=2))
     except FileNotFoundError as error:
         sys.exit(f"error: {error.filename} is missing; see --help")
 
