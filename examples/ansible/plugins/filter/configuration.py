@@ -22,15 +22,16 @@ def parsed_file(text: str) -> Mapping[str, Any]:
     return tree if isinstance(tree, Mapping) else {}
 
 
-def store_section(configuration: Mapping[str, Any]) -> dict[str, Any]:
-    return {name: value for name, value in configuration.items() if name in STORES}
+def store_section(configuration: Mapping[str, Any], plugin: str = "") -> dict[str, Any]:
+    """`plugin` is the name of a store that the site has added to the program."""
+    return {name: value for name, value in configuration.items() if name in (*STORES, plugin)}
 
 
-def with_store(configuration: Mapping[str, Any], section: Mapping[str, Any]) -> dict[str, Any]:
+def with_store(configuration: Mapping[str, Any], section: Mapping[str, Any], plugin: str = "") -> dict[str, Any]:
     """Puts the section in the place of the present store's."""
     result: dict[str, Any] = {}
     for name, value in configuration.items():
-        result.update(section if name in STORES else {name: value})
+        result.update(section if name in (*STORES, plugin) else {name: value})
     return result
 
 

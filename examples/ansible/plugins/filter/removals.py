@@ -145,12 +145,19 @@ def rules_of(host: Mapping[str, Any]) -> list[Rule]:
     return [rule for rule in map(Rule.parse, map(str, host["pg_hba"] or [])) if rule.kind]
 
 
+def lost_package(installed: str, wanted: str) -> Removal:
+    """Only a package with a site's own plugins has an epoch."""
+    name = f"downgrade:{installed}:{wanted}"
+    if ":" in installed and ":" not in wanted:
+        return name, f"the plugins of Matriarch {installed}, because the inventory names {wanted}, which lacks them"
+    return name, f"Matriarch {installed}, because the inventory names the older {wanted}"
+
+
 def removals(present: Mapping[str, Any], wanted: Mapping[str, Any], members: list[str]) -> list[dict[str, str]]:
     """Compares only what `wanted` has, because a run leaves the rest alone."""
     found: list[Removal] = []
     if "version" in wanted and present.get("is_newer"):
-        found.append((f"downgrade:{present['version']}:{wanted['version']}",
-                      f"Matriarch {present['version']}, because the inventory names the older {wanted['version']}"))
+        found.append(lost_package(present["version"], wanted["version"]))
     if "pg_hba" in wanted:
         found += lost_access(rules_of(present), rules_of(wanted), members)
     if "names" in wanted:

@@ -16,6 +16,7 @@ matriarch_extra_packages: []
 matriarch_data_directory: /var/lib/postgresql/{{ matriarch_name }}
 matriarch_dynamic_settings: {}
 matriarch_settings: {}
+matriarch_store_plugin: ""
 matriarch_own_names: []
 matriarch_tune_memory: false
 matriarch_allow_removal: ""

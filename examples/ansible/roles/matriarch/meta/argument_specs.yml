@@ -52,6 +52,9 @@ argument_specs:
       matriarch_fast_failover:
         type: bool
         description: Whether to use the timings for a fast failover. By default, a new cluster does, and an existing one keeps its choice.
+      matriarch_store_plugin:
+        type: str
+        description: The name of the section in matriarch_settings that configures a store of the site's own plugin.
       matriarch_own_names:
         type: list
         elements: str

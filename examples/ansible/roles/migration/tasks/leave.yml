@@ -5,7 +5,7 @@
     name: matriarch.postgresql.member
     tasks_from: configure
   vars:
-    member_content: "{{ matriarch_present_file | matriarch.postgresql.with_store(migration_staged_section) }}"
+    member_content: "{{ matriarch_present_file | matriarch.postgresql.with_store(migration_staged_section, matriarch_store_plugin) }}"
 
 - name: Install the new store's passwords
   ansible.builtin.copy:
@@ -23,7 +23,7 @@
     name: matriarch.postgresql.member
     tasks_from: configure
   vars:
-    member_content: "{{ matriarch_present_file | matriarch.postgresql.with_store(migration_section) }}"
+    member_content: "{{ matriarch_present_file | matriarch.postgresql.with_store(migration_section, matriarch_store_plugin) }}"
 
 - name: Find out whether the agent is running now
   ansible.builtin.command: systemctl is-active matriarch # noqa: command-instead-of-module

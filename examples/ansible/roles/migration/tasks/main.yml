@@ -4,12 +4,13 @@
 
 - name: Note whether the member has yet to finish the migration
   ansible.builtin.set_fact:
-    migration_is_pending: "{{ prepare_was_migrating or matriarch_present_file | matriarch.postgresql.store_section != migration_section }}"
+    migration_is_pending: >-
+      {{ prepare_was_migrating or matriarch_present_file | matriarch.postgresql.store_section(matriarch_store_plugin) != migration_section }}
 
 - name: Refuse a cluster that cannot migrate
   ansible.builtin.fail:
     msg: A migration requires a running cluster, and a configuration file on each member. Start the agents first.
-  when: not migration_running or not matriarch_present_file | matriarch.postgresql.store_section
+  when: not migration_running or not matriarch_present_file | matriarch.postgresql.store_section(matriarch_store_plugin)
 
 - name: Migrate
   when: matriarch_member_hosts | map('extract', hostvars, 'migration_is_pending') | select | list | length > 0 and not ansible_check_mode

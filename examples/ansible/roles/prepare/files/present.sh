@@ -4,6 +4,7 @@
 # It changes no file and no service; it only makes the kernel ask again who has VIRTUAL_ADDRESS.
 address=$1 wanted=$2 store_directory=$3
 
+is_newer() { dpkg --compare-versions "$1" gt "$2"; }
 is_ours() { grep -qs 'collection matriarch.postgresql' "$1"; }
 runs_ours() { is_ours "$2" && systemctl --quiet is-enabled "$1"; }
 
@@ -17,7 +18,8 @@ store_path() {
 
 version=$(dpkg-query --show --showformat '${Version}' matriarch 2>/dev/null)
 echo "version=$version"
-if [ -n "$wanted" ] && dpkg --compare-versions "$version" gt "$wanted"; then echo is_newer=yes; fi
+# A package with plugins has an epoch, so dpkg takes even one of an older Matriarch for an upgrade.
+if [ -n "$wanted" ] && { is_newer "$version" "$wanted" || is_newer "${version#*:}" "${wanted#*:}"; }; then echo is_newer=yes; fi
 
 echo "names=$(openssl x509 -in /etc/matriarch/member.crt -noout -ext subjectAltName 2>/dev/null | tail -n 1)"
 awk '/^MemTotal:/ { print "memory=" $2 }' /proc/meminfo

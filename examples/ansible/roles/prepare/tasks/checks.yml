@@ -41,10 +41,10 @@
         text: The store needs three or five servers.
       - found: >-
           {{ inventory_hostname in matriarch_member_hosts
-             and (matriarch_store_kind == 'external') != (matriarch_settings | intersect(['zookeeper', 'etcd3', 'consul']) | length > 0) }}
+             and (matriarch_store_kind == 'external') != (matriarch_settings | matriarch.postgresql.store_section(matriarch_store_plugin) | length > 0) }}
         text: >-
           Either list the store's servers in the group matriarch_zookeeper or matriarch_etcd, or describe an existing store in
-          matriarch_settings.
+          matriarch_settings. For a store of your own plugin, also put the name of its section into matriarch_store_plugin.
       - found: "{{ 'matriarch_members' in group_names and 'matriarch_removed' in group_names }}"
         text: "{{ inventory_hostname }} is in both matriarch_members and matriarch_removed."
       - found: >-

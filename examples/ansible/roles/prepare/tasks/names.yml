@@ -24,7 +24,7 @@
           + dict(matriarch_secrets | list | product([''])) | matriarch.postgresql.unknown_settings('matriarch_secrets', secrets, [])
           + matriarch_dynamic_settings | matriarch.postgresql.unknown_settings('matriarch_dynamic_settings', settings, parameters)
           + matriarch_settings | matriarch.postgresql.unknown_settings('matriarch_settings', settings, parameters))
-         | rejectattr('name', 'in', matriarch_own_names) | list }}
+         | rejectattr('name', 'in', matriarch_own_names + [matriarch_store_plugin]) | list }}
   vars:
     # A site may have further secrets, so a name such as app is a typo only if api is missing.
     secrets: "{{ ['superuser', 'replication', 'api', 'store', 'etcd_root', '*'] | difference(matriarch_secrets | list) }}"

@@ -5,7 +5,7 @@
   vars:
     present: >-
       {{ prepare_present | combine({'pg_hba': matriarch_present_file.postgresql.pg_hba | default([]),
-                                    'store': matriarch_present_file | matriarch.postgresql.store_section,
+                                    'store': matriarch_present_file | matriarch.postgresql.store_section(matriarch_store_plugin),
                                     'archive': matriarch_present_file.wal_archive.directory | default('')}) }}
     is_member: "{{ prepare_was_member and inventory_hostname in matriarch_member_hosts }}"
     wanted: >-
@@ -17,7 +17,7 @@
     in_file:
       pg_hba: "{{ matriarch_settings.postgresql.pg_hba | default(matriarch_all_pg_hba) }}"
       archive: "{{ matriarch_settings.wal_archive.directory | default(matriarch_backup_directory) }}"
-      store: "{{ matriarch_settings | matriarch.postgresql.store_section }}"
+      store: "{{ matriarch_settings | matriarch.postgresql.store_section(matriarch_store_plugin) }}"
     installed:
       version: "{{ prepare_version }}"
       names: >-
