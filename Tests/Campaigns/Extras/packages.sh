@@ -51,8 +51,10 @@ verify() (
 )
 
 check_checksums() {
+    local files=("$release"/matriarch[-_]*)
     succeeds verify "$release" "$release/repository/matriarch.asc"
-    [[ $(grep -c ': OK$' "$work/log") == 4 ]] || fail 'the checksums do not cover three packages and the SPDX list'
+    ((${#files[@]} >= 4)) || fail 'the release lacks one of three packages, or the SPDX list'
+    [[ $(grep -c ': OK$' "$work/log") == "${#files[@]}" ]] || fail 'the checksums do not cover every file'
     refuses 'deb: FAILED' verify "$work/damaged" "$work/release.asc"
     refuses 'No public key' verify "$release" "$work/stranger.asc"
     passed 'the signed checksums detect a changed package and a wrong key'
