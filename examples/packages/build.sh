@@ -13,7 +13,7 @@
 #
 # Environment: MATRIARCH_BIN a directory with programs that are built already. DEBFULLNAME and DEBEMAIL the maintainer
 # of the .deb and the .rpm; by default the author of the repository's last commit. MATRIARCH_SIGNING_KEY a key of gpg.
-# SOURCE_DATE_EPOCH the time of the packages' files; by default that of the last commit.
+# SOURCE_DATE_EPOCH the time of the packages' files; by default that of the last commit, or with plugins the present.
 # MATRIARCH_PORTABLE=0 packages for the build host's release of Linux only, which use its libsodium and ZooKeeper client.
 # Status: 0 made, 1 a step failed, 2 something is missing (the message says what).
 set -euo pipefail
@@ -87,7 +87,8 @@ if ((has_plugins)); then
         exec bash "$sources/examples/packages/build.sh" "${arguments[@]}"
     fi
     product=$(plugin_program "$package" "$scratch" "$product")
-    : "${SOURCE_DATE_EPOCH:=$(plugin_time "$package")}"
+    # It is a part of the version, and apt and dnf would not install another program that has the same version.
+    : "${SOURCE_DATE_EPOCH:=$(date +%s)}"
 fi
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null || date +%s)}
 work=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-packages.XXXXXX")
@@ -180,7 +181,7 @@ install -m 644 "$ROOT/examples/matriarch.service" "$usr/lib/systemd/system/"
 install -m 644 "$ROOT/examples/patroni-unit.conf" "$usr/share/matriarch/"
 cp -r "$ROOT"/examples/{zookeeper.yml,zookeeper-kerberos.yml,etcd.yml,consul.yml} "$doc/examples/"
 cp -rL "$ROOT"/examples/{ansible,backups,callbacks,clients,monitoring,replication} "$doc/examples/"
-(cd "$ROOT" && cp -r --parents examples/custom-plugins/{Package.swift,Sources,Tests} examples/containers/* "$doc/")
+(cd "$ROOT" && cp -r --parents examples/custom-plugins/{.gitignore,Package.swift,Sources,Tests} examples/containers/* "$doc/")
 find "$doc/examples" -name __pycache__ -prune -exec rm -r {} +
 [[ ! -d $work/html ]] || mv "$work/html" "$doc/"
 cp -r "$ROOT"/{README.md,CONTRIBUTING.md,SECURITY.md,docs} "$doc/"

@@ -35,13 +35,3 @@ print(*(one["name"] for one in json.load(sys.stdin)["products"] if "executable" 
     fi
     echo "${3:-$programs}"
 }
-
-# plugin_time PACKAGE: prints when the package last changed. Without a commit that has all of it, that is now, because apt
-# and dnf would take a changed program with the same version for the one that is installed.
-plugin_time() {
-    local changes
-    if changes=$(git -C "$1" status --porcelain -- . ':!.build' ':!Package.resolved' 2>/dev/null) && [[ -z $changes ]]; then
-        git -C "$1" log -1 --format=%ct 2>/dev/null && return
-    fi
-    date +%s
-}

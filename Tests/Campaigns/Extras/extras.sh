@@ -11,6 +11,8 @@
 #   site      the manual's site in Chromium: search, no network, planted dead links. Only when named, and alone; needs no hosts
 #   hosts     the reference cluster, its benchmarks, and the Ansible collection. It runs only when named, and alone; see its --help
 #   packages  a release's checksums, SPDX list, and signed repositories. Also only when named, and alone
+#   release   a complete release, compared with a second build; then `packages`. Also only when named, and alone
+#   plugins   the guide to plugins, from a git URL to a failover on the plugin's store. Also only when named, and alone
 #   containers  the image, the Compose file, and 100 deployments under load. Also only when named, and alone; see its --help
 #   systems   the packaged programs on glibc 2.34, on Debian 13 and with Kerberos. `packages` ends with it; see its --help
 #
@@ -23,7 +25,7 @@ ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 source "$ROOT/Tests/setup.sh"
 if [[ ${1:-} == hosts ]]; then exec bash "$ROOT/Tests/Campaigns/Reference/reference.sh" "${@:2}"; fi
 if [[ ${1:-} == containers ]]; then exec bash "$ROOT/Tests/Campaigns/Containers/containers.sh" "${@:2}"; fi
-if [[ ${1:-} == @(packages|systems) ]]; then exec bash "$ROOT/Tests/Campaigns/Extras/$1.sh" "${@:2}"; fi
+if [[ ${1:-} == @(packages|plugins|release|systems) ]]; then exec bash "$ROOT/Tests/Campaigns/Extras/$1.sh" "${@:2}"; fi
 NEEDS_BROWSER=('chromium|command -v chromium' 'fonts-dejavu-core|[[ -d /usr/share/fonts/truetype/dejavu ]]')
 if [[ $* == site ]]; then
     ensure_installed "${NEEDS_BROWSER[@]}" 'python3|command -v python3'

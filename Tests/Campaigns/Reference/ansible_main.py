@@ -8,6 +8,7 @@ import time
 import ansible_changes as changes
 import ansible_operator as operator
 import ansible_patroni as patroni
+import ansible_plugins as plugins
 import ansible_pools as pools
 import ansible_proxies as proxies
 import ansible_sessions as sessions
@@ -69,11 +70,17 @@ STEPS = [
     Step("etcd-replace", changes.replace_store_host),
     Step("site", starts.create_with_site_store),
 ]
+# These need the package of examples/custom-plugins, so they run only when named. `extras plugins` does that.
+PLUGIN_STEPS = [
+    Step("plugin-create", plugins.create),
+    Step("plugin-failover", plugins.fail_over),
+    Step("plugin-keep", plugins.keep_plugins),
+]
 
 
 def main():
     chosen = options.parse()
-    steps = options.select(STEPS, chosen.only or ["*"])
+    steps = options.select(STEPS + PLUGIN_STEPS, chosen.only) if chosen.only else STEPS
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     try:
         if not chosen.resume:

@@ -117,14 +117,14 @@ def publish(package):
         subprocess.run(["gpgconf", "--kill", "gpg-agent"], env=environment, check=False)
 
 
-def publish_next_version():
-    """Publishes the same programs under a higher version, and returns that."""
+def publish_next_version(version=None):
+    """Publishes the same programs under this or a higher version, and returns that."""
     with tempfile.TemporaryDirectory() as directory:
         tree = pathlib.Path(directory, "tree")
         subprocess.run(["dpkg-deb", "--raw-extract", os.environ["MATRIARCH_PACKAGE"], tree], check=True)
         control = (tree / "DEBIAN/control").read_text()
         old = re.search(r"^Version: (.*)", control, re.M)
-        version = f"{old[1]}+{len(list(REPOSITORY.glob('apt/*.deb')))}"
+        version = version or f"{old[1]}+{len(list(REPOSITORY.glob('apt/*.deb')))}"
         (tree / "DEBIAN/control").write_text(control.replace(old[0], f"Version: {version}"))
         with open(tree / "usr/bin/matriarch", "a") as program:
             program.write(version)
