@@ -132,6 +132,9 @@ sections:
   tasks/upgrades.md:
     a-new-major-version-of-postgresql: tasks/major-upgrade.md
     the-host: tasks/upgrades.md#rebooting-a-host
+    from-release-021: CHANGELOG.md#030-2026-12-30
+    from-release-020-and-older: CHANGELOG.md#upgrading-the-agent-from-020-or-older
+    from-release-01: CHANGELOG.md#before-you-upgrade-from-01
     a-new-minor-version-of-postgresql: tasks/minor-upgrade.md
     if-it-stops: tasks/minor-upgrade.md#if-the-rolling-restart-stops
     limitations: tasks/minor-upgrade.md#limitations
