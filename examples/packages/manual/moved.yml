@@ -64,6 +64,7 @@ sections:
     choosing-the-leader-yourself: tasks/failover.md
   concepts/failures.md:
     what-a-failure-costs: concepts/failures.md#downtime-for-each-failure-rto
+    on-the-reference-cluster: concepts/failures.md#downtime-for-each-failure-rto
     writes-that-a-failover-lost: tasks/lost-writes.md
   reference/features.md:
     stops-restarts-disks: reference/features.md#failover-and-fencing
