@@ -1,6 +1,6 @@
 """How long each kind of act may stop writes, and the row of docs/concepts/failures.md that this follows from.
 
-A bound is about twice the row's figure, and a second for the hosts that share this machine's processors.
+A bound is about twice the event's usual time, and a second for the hosts that share this machine's processors.
 Where the agents wait for a setting, the bound has that time as the manual gives it. No bound follows from a result.
 """
 
