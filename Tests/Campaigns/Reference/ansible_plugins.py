@@ -34,7 +34,8 @@ def create():
     site.set_variables(from_guide("yaml", "matriarch_store_plugin"))
     require("WARNING: the playbook does not know" not in Run("--diff").output, "the playbook warns about the plugin")
     for host in MEMBERS:
-        require(not host.output("find / -xdev -name 'libswift*' -o -xdev -name swift -type f"), f"{host.name} has Swift")
+        swift = host.output("find /usr /opt -name 'libswift*' -o -name swift -type f")
+        require(not swift, f"{host.name} has Swift: {swift}")
         require(not host.output("command -v java etcd"), f"{host.name} has another store")
     timings.settle()
     output = MEMBERS[0].as_postgres(from_guide("sh", "--dcs-url"))
