@@ -14,6 +14,8 @@ theme:
   font: false
   features: [content.code.copy, navigation.footer, search.highlight]
   palette:
+    # Follows the system. Without this entry, the theme would keep the scheme of the first visit.
+    - {media: '(prefers-color-scheme)'}
     - {media: '(prefers-color-scheme: light)', scheme: default}
     - {media: '(prefers-color-scheme: dark)', scheme: slate}
 extra_css: [manual.css]
