@@ -11,6 +11,7 @@ import tempfile
 import threading
 import time
 import unittest
+from xml.etree import ElementTree
 
 from chromium import Chromium
 from waiting import wait
@@ -19,6 +20,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 WORK = ROOT / ".build/site-test"
 SITE = WORK / "html"
 MOVED = "examples/packages/manual/moved.yml"
+ARTICLE = "Sources/M/M.docc/Article.md"
+SVG = "{http://www.w3.org/2000/svg}"
 # What an operator types, and the pages of which one must be among the first three results.
 SEARCHES = {
     "primary_stall_timeout": "reference/settings.html",
@@ -29,6 +32,7 @@ SEARCHES = {
     "zookeeper down": "tasks/outages.html",
     "rebuild replica": "tasks/reinitialize.html",
     "switchov": "tasks/switchover.html",
+    "write plugin": "design/PluginsOfYourOwn.html",
 }
 
 
@@ -97,6 +101,37 @@ class Reading(unittest.TestCase):
         self.picture("desktop-result")
         self.assert_stayed_in(base)
 
+    def test_pictures_are_shown(self):
+        pictures = sorted((ROOT / "docs/pictures").iterdir())
+        self.assertTrue(pictures)
+        pages = {page: page.read_text() for page in sorted(SITE.rglob("*.html"))}
+        for picture in pictures:
+            with self.subTest(picture.name):
+                svg = ElementTree.parse(picture).getroot()
+                self.assertTrue(svg.findtext(SVG + "title") and svg.findtext(SVG + "desc"))
+                # A git host shows neither these elements nor anything from another file.
+                self.assertFalse({SVG + "script", SVG + "foreignObject"} & {element.tag for element in svg.iter()})
+                self.assertNotRegex(picture.read_text(), r'@import|url\((?!#)|href="(?!#)')
+                users = [page for page, html in pages.items() if f'pictures/{picture.name}"' in html]
+                self.assertTrue(users, "no page shows it")
+                image = f"document.querySelector('img[src$=\"/{picture.name}\"]')"
+                for scheme, palette in (("light", "default"), ("dark", "slate")):
+                    self.browser.call("Emulation.setEmulatedMedia",
+                                      features=[{"name": "prefers-color-scheme", "value": scheme}])
+                    self.open(f"{users[0].as_uri()}?{picture.stem}-{scheme}", 1400)
+                    self.wait(f"document.body.dataset.mdColorScheme == '{palette}'")
+                    self.assertEqual(self.browser.value(f"{image}.naturalWidth"), int(svg.get("width")))
+                    self.assertTrue(self.browser.value(f"{image}.alt"))
+                    self.browser.value(f"{image}.scrollIntoView({{block: 'center'}})")
+                    self.picture(f"{scheme}-{picture.stem}")
+        self.assert_stayed_in(SITE.as_uri() + "/")
+
+    def test_design_documents_need_no_network(self):
+        """The theme would fetch a script for this page's Mermaid diagrams if it recognized them."""
+        self.open(f"{SITE.as_uri()}/design/HighAvailability.html", 1400)
+        self.picture("desktop-design")
+        self.assert_stayed_in(SITE.as_uri() + "/")
+
     def test_old_names_are_redirected(self):
         for old, new in (
             ("security.html", "tasks/security.html"),
@@ -121,7 +156,7 @@ class Reading(unittest.TestCase):
 
 class Building(unittest.TestCase):
     def setUp(self):
-        """A repository with a manual of one page."""
+        """A repository with a manual of one page, and a DocC catalog."""
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in (".build", ".mkdocs.yml", "Tests"):
             (self.root / name).symlink_to(ROOT / name)
@@ -129,7 +164,12 @@ class Building(unittest.TestCase):
         (self.root / MOVED).write_text("pages: {old.md: tasks/a.md}\nsections:\n  tasks/a.md:\n    old: tasks/a.md\n")
         (self.root / "docs/tasks").mkdir(parents=True)
         self.write("CHANGELOG.md", "## 0.3.0\n\n[a](docs/tasks/a.md#1-install)")
-        self.write("docs/README.md", "## Tasks\n\n- [A](tasks/a.md): a page")
+        self.write("docs/README.md", "## Tasks\n\n- [A](tasks/a.md): a page\n\n## Design\n\n"
+                   f"- [M](../Sources/M/M.docc/M.md): a module\n- [Article](../{ARTICLE}): an article")
+        (self.root / ARTICLE).parent.mkdir(parents=True)
+        self.write("Sources/M/M.docc/M.md", "# ``M``\n\n## Topics\n\n### Group\n- <doc:Article>\n- ``Type/run(_:)``")
+        self.write(ARTICLE, "# An article\n\n``M`` [t](doc:M#Topics) [a](../../../docs/tasks/a.md)\n\n"
+                   "```\n``as/is``\n```")
         self.write("docs/old.md", "This page has moved.")
         self.write("docs/tasks/a.md", "## 1. Install\n## The playbook's `pg_hba` & more\n## 1. Install\n\n"
                    "[a](#1-install-1) [b](#the-playbooks-pg_hba--more) [c](../../CHANGELOG.md#030) [d](../../Tests)")
@@ -144,6 +184,30 @@ class Building(unittest.TestCase):
         self.assertIn("d (<code>Tests</code>)", (self.root / "html/tasks/a.html").read_text())
         self.assertNotIn("has moved", (self.root / "html/search/search_index.js").read_text())
 
+    def test_docc_pages_are_converted(self):
+        result = build(self.root, self.root / "html")
+        self.assertEqual(result.returncode, 0, result.stderr)
+        for page, html in (
+            ("index", '<a href="design/Article.html">Article</a>'),
+            ("design/M", '<li><a href="Article.html">An article</a></li>'),
+            ("design/M", "<li><code>Type.run(_:)</code></li>"),
+            ("design/Article", '<a href="M.html"><code>M</code></a>'),
+            ("design/Article", '<a href="M.html#topics">t</a>'),
+            ("design/Article", '<a href="../tasks/a.html">a</a>'),
+            ("design/Article", "``as/is``"),
+        ):
+            self.assertIn(html, (self.root / f"html/{page}.html").read_text())
+
+    def test_two_builds_are_equal(self):
+        sites = []
+        for _ in range(2):
+            self.setUp()
+            site = self.root / "html"
+            self.assertEqual(build(self.root, site).returncode, 0)
+            sites.append({file.relative_to(site): file.read_bytes() for file in site.rglob("*") if file.is_file()})
+        first, second = sites
+        self.assertEqual([name for name in first | second if first.get(name) != second.get(name)], [])
+
     def test_planted_faults_fail(self):
         for name, text, word in (
             ("docs/tasks/a.md", "[x](dead.md)", "dead.md"),
@@ -154,6 +218,9 @@ class Building(unittest.TestCase):
             (MOVED, "    older: tasks/a.md#dead", "#dead"),
             (MOVED, "    1-install: tasks/a.md", "still exists"),
             ("docs/tasks/unlisted.md", "# Unlisted", "unlisted.md"),
+            ("docs/tasks/a.md", "![x](../pictures/dead.svg)", "dead.svg"),
+            (ARTICLE, "<doc:Dead>", "Dead.md"),
+            ("Sources/M/M.docc/Unlisted.md", "# Unlisted", "Unlisted.md"),
         ):
             with self.subTest(text):
                 self.setUp()

@@ -15,15 +15,44 @@ from mkdocs.utils.yaml import yaml_load
 
 log = logging.getLogger("mkdocs.hooks.manual")
 INDEX, CHANGELOG = "README.md", "CHANGELOG.md"
-INDEX_ITEM = re.compile(r"^- \[(.+?)\]\((\w+/[^)#]+\.md)\):(.*)", re.M)
-# The search prefers the pages that say what to do, and avoids those that only list what others explain.
-WEIGHTS = {"tasks/": 2, "index.html": 0.3, "CHANGELOG.html": 0.3, "reference/evidence.html": 0.3}
+INDEX_ITEM = re.compile(r"^- \[(.+?)\]\(((?:\.\./)?\w+/[^)#]+\.md)\):(.*)", re.M)
+# The site's folder for the plugin guide and the design documents, which the repository keeps beside the code.
+DESIGN = "design/"
+# The search prefers the pages that say what to do. It avoids those for developers, and those that only list what others
+# explain.
+WEIGHTS = {"tasks/": 2, "index.html": 0.3, "CHANGELOG.html": 0.3, "reference/evidence.html": 0.3, DESIGN: 0.2}
 TABLES = ("reference/settings.md", "reference/messages.md")
 MOVED = yaml_load(Path(__file__).with_name("moved.yml").read_text("utf-8"))
 # The search results for the rows of these pages.
 rows: list[dict[str, str]] = []
 # The anchors of the current page.
 anchors: Counter[str] = Counter()
+# The pages from outside docs, and their names in the site.
+outside: dict[Path, str] = {}
+
+
+def find_outside(root: Path) -> dict[Path, str]:
+    """The change log, and the pages of the DocC catalogs."""
+    pages = {root / CHANGELOG: CHANGELOG}
+    for page in sorted(page for top in ("Sources", "Plugins") for page in (root / top).glob("**/*.docc/**/*.md")):
+        if DESIGN + page.name in pages.values():
+            log.warning("'%s' has the name of another DocC page.", page.relative_to(root))
+        pages[page] = DESIGN + page.name
+    return pages
+
+
+def name_in_site(file: Path, docs: Path) -> str | None:
+    file = Path(os.path.normpath(file))
+    return file.relative_to(docs).as_posix() if file.is_relative_to(docs) else outside.get(file)
+
+
+def contents(docs: Path) -> str:
+    """The index, whose items have their names in the site."""
+
+    def rename(item: re.Match[str]) -> str:
+        return f"- [{item[1]}]({name_in_site(docs / item[2], docs) or item[2]}):{item[3]}"
+
+    return INDEX_ITEM.sub(rename, (docs / INDEX).read_text("utf-8"))
 
 
 def anchor(heading: str, _separator: str) -> str:
@@ -51,7 +80,9 @@ def navigation(index: str) -> list[Any]:
 
 
 def on_config(config: Any) -> None:
-    config.nav = navigation(Path(config.docs_dir, INDEX).read_text("utf-8"))
+    docs = Path(config.docs_dir)
+    outside.update(find_outside(docs.parent))
+    config.nav = navigation(contents(docs))
     config.mdx_configs["toc"]["slugify"] = anchor
     config.plugins["redirects"].config["redirect_maps"] = MOVED["pages"]
 
@@ -61,24 +92,56 @@ def on_files(files: Any, config: Any) -> None:
     for file in files.documentation_pages():
         if "/" not in file.src_uri and file.src_uri != INDEX:
             files.remove(file)
-    files.append(File(CHANGELOG, str(Path(config.docs_dir).parent), config.site_dir, use_directory_urls=False))
+    for source, name in outside.items():
+        files.append(File.generated(config, name, abs_src_path=str(source)))
+
+
+def from_docc(markdown: str, source: Path) -> str:
+    """Turns DocC's links into Markdown. The site has no pages for symbols, so only a module's name becomes a link."""
+    pages = {page.stem: page for page in outside if page.name != CHANGELOG}
+
+    def path(name: str) -> str:
+        # An unknown page is reported like any dead link.
+        return os.path.relpath(pages[name], source.parent) if name in pages else f"{name}.md"
+
+    def symbol(match: re.Match[str]) -> str:
+        name = match[1].replace("/", ".")
+        return f"[`{name}`]({path(name)})" if name in pages and name != source.stem else f"`{name}`"
+
+    def article(match: re.Match[str]) -> str:
+        name, fragment = match.groups("")
+        title = pages[name].read_text("utf-8").partition("\n")[0].strip("# `") if name in pages else name
+        return f"[{title}]({path(name)}{fragment.lower()})"
+
+    def convert(text: str) -> str:
+        text = re.sub(r"\A# ``(\w+)``", r"# \1", text)
+        text = re.sub(r"``([^`\s]+)``", symbol, text)
+        text = re.sub(r"<doc:([\w-]+)(#[^>]*)?>", article, text)
+        return re.sub(r"\(doc:([\w-]+)(#[^)]*)?\)", lambda link: f"({path(link[1])}{(link[2] or '').lower()})", text)
+
+    # Every second part is a block of code.
+    parts = re.split(r"(?ms)(^ *```.*?^ *```$)", markdown)
+    return "".join(part if place % 2 else convert(part) for place, part in enumerate(parts))
 
 
 def on_page_markdown(markdown: str, page: Any, config: Any, **_: Any) -> str:
     """Makes links relative to the page's place in the site. A link to a file that the site lacks becomes its path."""
     anchors.clear()
     docs, source = Path(config.docs_dir), Path(page.file.abs_src_path)
+    if page.file.src_uri.startswith(DESIGN):
+        markdown = from_docc(markdown, source)
 
     def rewrite(link: re.Match[str]) -> str:
         text, path, fragment = link.groups("")
         target = Path(os.path.normpath(source.parent / path))
-        if target == docs.parent / CHANGELOG:
-            target = docs / CHANGELOG
-        if target.is_relative_to(docs):
-            return f"[{text}]({os.path.relpath(target, (docs / page.file.src_uri).parent)}{fragment})"
+        if name := name_in_site(target, docs):
+            return f"[{text}]({os.path.relpath(docs / name, (docs / page.file.src_uri).parent)}{fragment})"
         if not target.exists():
             log.warning("'%s' links to '%s', which does not exist.", page.file.src_uri, path)
         name = os.path.relpath(target, docs.parent)
+        if page.file.src_uri.startswith(DESIGN) and text.strip("`") in (target.stem, target.name):
+            # The text names the file already, and a table of such files has no room for their paths.
+            return f'<abbr title="{name}">{text}</abbr>'
         return f"`{name}`" if text.strip("`") == name else f"{text} (`{name}`)"
 
     return re.sub(r"\[([^\[\]]+)\]\(([\w.][\w./+-]*)(#[^)\s]*)?\)", rewrite, markdown)
@@ -127,9 +190,9 @@ def check_moved_sections(site: Path) -> None:
                 log.warning("moved.yml redirects '%s#%s', which still exists.", page, old)
 
 
-def rank(index: dict[str, Any], contents: str) -> None:
+def rank(index: dict[str, Any], items: str) -> None:
     """Weights the search results. A page's line in the table of contents counts as much as its title."""
-    summaries = {page.replace(".md", ".html"): title + text for title, page, text in INDEX_ITEM.findall(contents)}
+    summaries = {page.replace(".md", ".html"): title + text for title, page, text in INDEX_ITEM.findall(items)}
     # With the theme's weight of 1000, one word in a title would beat all the words in a text.
     index["config"]["fields"].update(title={"boost": 10}, summary={"boost": 10})
     # No stop words: "no" and "not" matter in a symptom.
@@ -146,7 +209,7 @@ def on_post_build(config: Any) -> None:
     check_moved_sections(site)
     index = json.loads((site / "search/search_index.json").read_text("utf-8"))
     index["docs"] += rows
-    rank(index, Path(config.docs_dir, INDEX).read_text("utf-8"))
+    rank(index, contents(Path(config.docs_dir)))
     (site / "search/search_index.json").write_text(json.dumps(index))
     # From file://, a browser loads scripts, but neither JSON nor a worker. So both are wrapped in scripts.
     (site / "search/search_index.js").write_text(f"var __index = {json.dumps(index)}")
