@@ -39,6 +39,8 @@ package struct CommandEnvironment: Sendable {
 
     /// Clears the screen; does nothing if standard output is not a terminal.
     var clearScreen: @Sendable () -> Void = {}
+    /// The plugins that the program was built with.
+    var plugins = PluginRegistry()
     /// Whether a configuration has the section of a store.
     var namesStore: @Sendable (ConfigurationNode) -> Bool = { ConfigurationLoader.namesStore($0, knownStores: []) }
     /// Opens a cluster's store.

@@ -42,6 +42,7 @@ extension CommandEnvironment {
             makeAPI: { configuration in try RESTClusterAPI(configuration) },
             validate: { path, host in ConfigurationReading.validate(path, host: host, plugins: plugins) },
             clearScreen: { if isatty(1) == 1 { writeAll("\u{1B}[H\u{1B}[2J", to: 1) } },
+            plugins: plugins,
             namesStore: { tree in
                 ConfigurationLoader.namesStore(tree, knownStores: plugins.stores.map(\.section))
             },

@@ -67,12 +67,10 @@ extension PluginRegistry {
         _ method: String, in section: ConfigurationNode
     ) throws(ConfigurationComplaints) -> any HealthCheck {
         if let factory = healthCheck(name: method) { return try factory.makeCheck(section[method]) }
-        let names = Set(healthChecks.map { $0.name }).sorted()
-        let known = names.isEmpty ? "none" : names.joined(separator: ", ")
         throw ConfigurationComplaints(
             ConfigurationComplaint(
                 at: (section["method"] ?? section).mark, path: "health_check.method",
-                "this program has no health check '\(method.printable)'; it has: \(known)"))
+                "this program has no health check '\(method.printable)'; it has: \(healthCheckNames)"))
     }
 
     /// Why the health check with this name cannot be created; empty if it can.

@@ -1,3 +1,4 @@
+import ClusterModel
 public import ConfigurationTree
 public import Logging
 
@@ -50,11 +51,24 @@ public protocol StoreFactory: Sendable {
     ///
     /// Throws if it could not be created.
     func isMissing(_ section: ConfigurationNode) throws(StoreError) -> Bool
+    /// Translates `--dcs-url SECTION://...` into the store's section. Connects to nothing.
+    ///
+    /// By default, `SECTION://HOST:PORT/NAMESPACE` becomes `hosts: [HOST:PORT]`. Implement it if your section has other keys.
+    /// Throws if the URL does not name a store of this kind; the error should show one that does.
+    func location(of url: StoreURL) throws(PluginFailure) -> StoreLocation
 }
 
 extension StoreFactory {
     /// For stores that have servers: those exist or do not answer.
     public func isMissing(_ section: ConfigurationNode) throws(StoreError) -> Bool { false }
+
+    /// For stores whose section lists the servers under `hosts`.
+    public func location(of url: StoreURL) throws(PluginFailure) -> StoreLocation {
+        guard let address = url.address else {
+            throw PluginFailure("the host is missing: use a URL such as \(section)://HOST:PORT/service")
+        }
+        return StoreLocation(lists: ["hosts": [address.description]], namespace: url.namespace)
+    }
 }
 
 /// Makes a bootstrap method from the section `bootstrap.<name>`, which may be absent.
@@ -79,7 +93,14 @@ public protocol CommandFactory: Sendable {
 
 /// Makes a callback handler from the section `postgresql.callbacks`; nil if the section names nothing for it.
 public protocol CallbackFactory: Sendable {
+    /// The name under which `matriarch version` lists the handler. By default, that of the factory's type.
+    var displayName: String { get }
+    /// It is also called to validate a file, so it does no I/O.
     func makeHandler(_ section: ConfigurationNode?) throws(ConfigurationComplaints) -> (any CallbackHandler)?
+}
+
+extension CallbackFactory {
+    public var displayName: String { String(describing: Self.self) }
 }
 
 /// The plugins that a program was built with. The configuration chooses among them.

@@ -204,6 +204,7 @@ final class FakeCluster: ClusterAPI, Sendable {
                 guard path == "new.yml" else { throw CommandFailure("cannot read \(path)") }
                 return ("etcd3", ["hosts": ["10.0.0.9:2379"], "password": "hidden"])
             })
+        environment.plugins = .withUsualStores
         environment.examine = { path, _ in
             guard let facts = self.facts else { throw CommandFailure("nothing is known of \(path ?? "it")") }
             return facts

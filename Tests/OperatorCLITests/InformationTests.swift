@@ -146,7 +146,7 @@ import Testing
         let fake = FakeCluster.three()
         fake.silence("GET http://10.0.0.2:8008/patroni")
         #expect(await fake.run("version") == 0)
-        #expect(fake.output == VersionCommand.line + "\n")
+        #expect(fake.output.hasPrefix(VersionCommand.line + "\nstores: "))
         #expect(await fake.run("version", url) == 0)
         #expect(fake.output.contains("pg1: Matriarch 0.1.0, PostgreSQL 15.18\npg2: did not respond\n"))
         let other = FakeCluster.three()

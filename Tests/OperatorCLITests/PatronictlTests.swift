@@ -46,7 +46,7 @@ import Testing
         (["list", "--group", "0"], "--group: Citus is not supported"), (["flush", "demo"], "restart or switchover"),
         (["query"], "give the SQL"), (["query", "-c", "select 1", "-f", "x.sql"], "give the SQL"),
         (["query", "-c", "pg1.yml"], "give the SQL"),
-        (["list", "-d", "exhibitor://h"], "'exhibitor' is not a supported store"),
+        (["list", "-d", "exhibitor://h"], "this program has no store 'exhibitor'"),
     ]) func wrongWords(arguments: [String], complaint: String) async {
         let fake = FakeCluster.three()
         #expect(await fake.run(arguments + [url]) == 2)
@@ -106,16 +106,6 @@ import Testing
         fake.answer("DELETE /switchover", "scheduled switchover deleted")
         #expect(await fake.run("flush", "demo", "switchover", url) == 0)
         #expect(fake.changes == ["DELETE http://10.0.0.1:8008/switchover"])
-    }
-
-    @Test(arguments: [
-        ("etcd3://10.0.0.9:2399/a/b", "etcd3", "10.0.0.9:2399", "a/b"), ("etcd://h", "etcd3", "h:2379", nil),
-        ("h:2181", "zookeeper", "h:2181", nil), ("h:8500/", "consul", "h:8500", nil), ("h", "etcd3", "h:2379", nil),
-    ]) func storeURLs(text: String, section: String, address: String, namespace: String?) throws {
-        let url = try StoreURL(text)
-        #expect(url.section == section)
-        #expect(url.address == address)
-        #expect(url.namespace == namespace)
     }
 }
 

@@ -185,4 +185,10 @@ expect_status 'The health check passes on pg3.' pg3 '"passing": ?true'
 sed -i "s|\[/proc\]|[$work/backup]|" "$work/pg3.yml"
 kill -HUP "${agents[pg3]}"
 expect_status 'After a reload it reports a directory that is not mounted.' pg3 'backup is not a mount point'
-"$work/bin/matriarch" list -c "$work/pg1.yml"
+"$work/bin/matriarch" list -c "$work/pg1.yml" || fail 'the cluster cannot be listed'
+listing=$(as_account "$work/bin/matriarch" list demo --dcs-url "directory://$work/shared")
+[[ $listing == *pg1*pg2*pg3* ]] || fail "the store's URL does not lead to the members: $listing"
+say "The store's URL leads to the members."
+version=$("$work/bin/matriarch" version)
+[[ $version == *directory*schema*nightly*journal*mounts* ]] || fail "the program does not list its plugins: $version"
+say "$version"

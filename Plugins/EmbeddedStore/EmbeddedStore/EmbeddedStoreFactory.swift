@@ -38,6 +38,13 @@ package struct EmbeddedStoreFactory: StoreFactory {
         return try EmbeddedFile(path: path).isMissing()
     }
 
+    package func location(of url: StoreURL) throws(PluginFailure) -> StoreLocation {
+        guard url.address == nil, !url.path.isEmpty else {
+            throw PluginFailure("this store is a file: use a URL such as embedded:///var/lib/matriarch/demo.db")
+        }
+        return StoreLocation(settings: ["path": url.path])
+    }
+
     private func read(
         _ section: ConfigurationNode
     ) -> (path: String?, pollInterval: Duration, complaints: [ConfigurationComplaint]) {

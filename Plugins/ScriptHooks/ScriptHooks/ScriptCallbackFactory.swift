@@ -13,6 +13,7 @@ package import PluginInterfaces
 /// minutes. The agent itself uses `newer_event_waits` and `retries`.
 package struct ScriptCallbackFactory: CallbackFactory {
     package static let defaultTimeout: Duration = .seconds(300)
+    package let displayName = "command"
 
     package init() {}
 

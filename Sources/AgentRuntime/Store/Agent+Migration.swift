@@ -61,7 +61,9 @@ extension Agent {
         do {
             let section = try MigrationFile.section(name, value)
             guard let factory = setup.registry.store(section: name) else {
-                return OperatorAnswer(.notProcessable, "this agent has no plugin for the store section '\(name)'")
+                return OperatorAnswer(
+                    .notProcessable,
+                    "this agent has no plugin for the store section '\(name)'; it has: \(setup.registry.storeNames)")
             }
             let errors = factory.check(section.node).filter { $0.severity == .error }
             guard errors.isEmpty else {

@@ -25,7 +25,8 @@ package struct ConnectionOptions: ParsableArguments, ClusterSelection {
         name: [.customShort("d"), .customLong("dcs-url"), .customLong("dcs")],
         help: ArgumentHelp(
             "The store, such as etcd3://10.0.0.9:2379/service, in place of the one in the file.",
-            discussion: "Default: $DCS_URL.", valueName: "url"))
+            discussion: "The scheme is one of the stores that `matriarch version` lists. Default: $DCS_URL.",
+            valueName: "url"))
     var storeURL: String?
 
     @Flag(name: [.customShort("k"), .customLong("insecure")], help: "Do not verify the members' certificates.")
@@ -113,8 +114,9 @@ extension ClusterSelection {
             configuration.store = nil
         }
         if let url = storeURL ?? (list.isEmpty ? environment.nonEmptyVariable("DCS_URL") : nil) {
+            let store = try GivenStore(url, plugins: environment.plugins)
             // The address in the file may be that of a member of another cluster.
-            configuration.store = StorePlace(file: configuration.store?.file, url: try StoreURL(url))
+            configuration.store = StorePlace(file: configuration.store?.file, url: store)
             configuration.bases = []
         }
         if !list.isEmpty {

@@ -89,8 +89,20 @@ package enum ConfigurationReading {
         if let section = settings.tree["wal_archive"], let plugin = plugins.archive {
             loaded.complaints += plugin.check(section)
         }
-        loaded.complaints += settings.healthCheck.complaints(plugins: plugins)
+        loaded.complaints += missingPlugins(settings, plugins)
         return loaded
+    }
+
+    /// Complaints about a health check, a bootstrap method or a callback handler that this program does not have.
+    private static func missingPlugins(_ settings: Settings, _ plugins: PluginRegistry) -> [ConfigurationComplaint] {
+        var complaints = settings.healthCheck.complaints(plugins: plugins)
+        if let bootstrap = settings.bootstrap, let node = settings.tree["bootstrap"]?["method"],
+            let lack = plugins.lack(ofBootstrapMethod: bootstrap.method, bootstrap.methods[bootstrap.method])
+        {
+            // Only a new cluster needs the method.
+            complaints.append(ConfigurationComplaint(.warning, at: node.mark, path: "bootstrap.method", lack))
+        }
+        return complaints + plugins.complaints(aboutCallbacks: settings.postgresql.callbacksNode)
     }
 
     /// All errors in an agent's configuration, including environment variables.
@@ -129,7 +141,7 @@ package enum ConfigurationReading {
         if let plugin = plugins.store(section: settings.store.name) {
             facts.complaints += plugin.check(settings.store.node)
         }
-        facts.complaints += settings.healthCheck.complaints(plugins: plugins)
+        facts.complaints += missingPlugins(settings, plugins)
         facts.host = await HostLook.facts(settings, configuration: path)
         facts.host?.deployment += settings.healthCheck.hostComplaints()
         if let section = settings.tree["wal_archive"], !section.isNull, let factory = plugins.archive {
@@ -171,7 +183,7 @@ package enum ConfigurationReading {
         guard let factory = plugins.store(section: settings.store.name) else {
             throw CommandFailure("\(path): no plugin supports the store section '\(settings.store.name)'")
         }
-        let parts = ((place.url?.namespace ?? settings.namespace) + "/" + scope).split(separator: "/")
+        let parts = ((place.url?.location.namespace ?? settings.namespace) + "/" + scope).split(separator: "/")
         let root = "/" + parts.map { $0 + "/" }.joined()
         let context = PluginContext(
             root: root, memberName: settings.name ?? "operator", scope: scope, stateDirectory: "/nonexistent",

@@ -2,12 +2,15 @@ package import ArgumentParser
 import ClusterModel
 import ClusterReports
 import HighAvailability
+import PluginInterfaces
 
-/// `matriarch version`: the version of this program, and of the members if a cluster is given.
+/// `matriarch version`: the version of this program and its plugins, or the versions of the members if a cluster is given.
 package struct VersionCommand: AsyncParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "version",
-        abstract: "Show the version of this program; with -c or --url also those of the members and their PostgreSQL.")
+        abstract:
+            "Show this program's version and plugins; with -c or --url, the versions of the members and their PostgreSQL."
+    )
 
     @OptionGroup var connection: ConnectionOptions
 
@@ -25,8 +28,11 @@ package struct VersionCommand: AsyncParsableCommand {
     package func run() async throws {
         let environment = CommandEnvironment.current
         let isOfCluster = connection.isGiven || !members.isEmpty
-        if format.isTable || !isOfCluster { environment.writeLine(Self.line) }
-        guard isOfCluster else { return }
+        guard isOfCluster else {
+            // In one piece, or a script that reads only the first line could end this program with SIGPIPE.
+            return environment.writeLine(([Self.line] + Self.lines(about: environment.plugins)).joined(separator: "\n"))
+        }
+        if format.isTable { environment.writeLine(Self.line) }
         try await ClusterAccess.with(connection, words: members) { access in
             let report = try await access.fullReport()
             typealias Row = (name: String, agent: String?, server: String?)
@@ -46,6 +52,17 @@ package struct VersionCommand: AsyncParsableCommand {
                 environment.writeLine("\(row.name): " + (row.agent.map { $0 + server } ?? "did not respond"))
             }
         }
+    }
+
+    private static func lines(about plugins: PluginRegistry) -> [String] {
+        let scripts = plugins.commands == nil ? "" : " (and scripts)"
+        return [
+            "stores: \(plugins.storeNames)",
+            "bootstrap methods: \(plugins.bootstrapNames)\(scripts)",
+            "replica methods: \(plugins.replicaNames)\(scripts)",
+            "callback handlers: \(plugins.callbackNames)",
+            "health checks: \(plugins.healthCheckNames)",
+        ]
     }
 
     /// 160004 as 16.4.

@@ -14,6 +14,9 @@ import SystemServices
 extension JobRunner {
     func bootstrap() async throws(PostgresError) -> JobEnd {
         let name = setup.settings.bootstrap?.method ?? "initdb"
+        if let lack = setup.registry.lack(ofBootstrapMethod: name, setup.settings.bootstrap?.methods[name]) {
+            return .failed("bootstrap.method: \(lack)")
+        }
         let method: any BootstrapMethod
         do throws(ConfigurationComplaints) {
             guard let found = try setup.bootstrapMethod(name) else {

@@ -54,10 +54,11 @@ extension JobRunner {
             configured = inForce.effective.standbyCluster?.createReplicaMethods ?? ["basebackup"]
         }
         for name in source?.isCopiedDirectly == true ? ["basebackup"] : configured {
+            let lack = setup.registry.lack(ofReplicaMethod: name, inForce.effective.postgresql.methods[name])
             let fault: DataFault?
             do {
                 guard let method = try setup.replicaMethod(name, inForce.effective) else {
-                    faults.append((name, DataFault(text: "there is no plugin with this name")))
+                    faults.append((name, DataFault(text: lack ?? "there is no plugin with this name")))
                     continue
                 }
                 if upstream == nil, !method.worksWithoutUpstream { continue }
@@ -65,7 +66,8 @@ extension JobRunner {
             } catch {
                 fault = DataFault(text: "\(error)")
             }
-            if let fault {
+            if var fault {
+                if let lack { fault.text += " (the name was taken for a command, because \(lack))" }
                 if !Task.isCancelled { logger.warning("\(name): \(fault.text)") }
                 faults.append((name, fault))
                 if Task.isCancelled { break }

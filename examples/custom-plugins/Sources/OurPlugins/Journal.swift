@@ -13,6 +13,8 @@ import PluginInterfaces
 /// ```
 /// It gets a section of its own, so scripts (`on_role_change: ...`) can stand beside it.
 struct JournalFactory: CallbackFactory {
+    let displayName = "journal"
+
     func makeHandler(_ section: ConfigurationNode?) throws(ConfigurationComplaints) -> (any CallbackHandler)? {
         guard let section = section?["journal"] else { return nil }
         let reader = ConfigurationReader(section, path: "postgresql.callbacks.journal")

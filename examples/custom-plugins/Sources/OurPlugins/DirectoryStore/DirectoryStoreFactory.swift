@@ -18,6 +18,14 @@ struct DirectoryStoreFactory: StoreFactory {
         return DirectoryStore(path: path, root: context.root)
     }
 
+    /// For `--dcs-url directory:///shared/matriarch`.
+    func location(of url: StoreURL) throws(PluginFailure) -> StoreLocation {
+        guard url.address == nil, !url.path.isEmpty else {
+            throw PluginFailure("this store is a directory: use a URL such as directory:///shared/matriarch")
+        }
+        return StoreLocation(settings: ["path": url.path])
+    }
+
     private func read(_ section: ConfigurationNode) -> (path: String, complaints: [ConfigurationComplaint]) {
         let reader = ConfigurationReader(section, path: self.section)
         let path = reader.requiredString("path", "the directory that all members share")
