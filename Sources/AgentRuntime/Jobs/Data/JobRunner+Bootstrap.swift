@@ -14,17 +14,15 @@ import SystemServices
 extension JobRunner {
     func bootstrap() async throws(PostgresError) -> JobEnd {
         let name = setup.settings.bootstrap?.method ?? "initdb"
-        if let lack = setup.registry.lack(ofBootstrapMethod: name, setup.settings.bootstrap?.methods[name]) {
-            return .failed("bootstrap.method: \(lack)")
-        }
+        let lack = setup.registry.lack(ofBootstrapMethod: name, setup.settings.bootstrap?.methods[name])
         let method: any BootstrapMethod
         do throws(ConfigurationComplaints) {
             guard let found = try setup.bootstrapMethod(name) else {
-                return .failed("bootstrap.method: there is no plugin '\(name)'")
+                return .failed("bootstrap.method: " + (lack ?? "there is no plugin '\(name)'"))
             }
             method = found
         } catch {
-            return .failed("\(error)")
+            return .failed(lack.map { "bootstrap.method: \($0)" } ?? "\(error)")
         }
         try await processes.end()
         let places = state.outsidePlaces()
