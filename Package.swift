@@ -85,6 +85,7 @@ let package = Package(
         .library(name: "MatriarchMain", targets: ["MatriarchMain"]),
         .library(name: "BuiltInPlugins", targets: ["BuiltInPlugins"]),
         .library(name: "StoreConformance", targets: ["StoreConformance"]),
+        .library(name: "MethodConformance", targets: ["MethodConformance"]),
     ],
     traits: [
         .trait(name: "ZooKeeper", description: "The ZooKeeper store; needs libzookeeper_mt and MIT Kerberos."),
@@ -265,11 +266,17 @@ let package = Package(
                 "StoreConformance", "PluginInterfaces", "ClusterModel", "ConfigurationTree", "ZooKeeperStore",
                 "EtcdStore", "ConsulStore", "EmbeddedStore", "TestServers", logging,
             ]),
+        // The same for bootstrap and replica methods.
+        .target(
+            name: "MethodConformance",
+            dependencies: [
+                "ClusterModel", "SystemServices", "PluginInterfaces", "ChildProcesses", "LocalCluster", logging,
+            ], path: "Tests/Support/MethodConformance", swiftSettings: strict),
         tests(
             "PluginTests",
             [
                 "PluginInterfaces", "ClusterModel", "ConfigurationTree", "InitDBBootstrap", "BaseBackupReplica",
-                "ScriptHooks", "WALArchive", "ChildProcesses", "TestServers", logging,
+                "ScriptHooks", "WALArchive", "ChildProcesses", "MethodConformance", "TestServers", logging,
             ]),
         tests(
             "AgentRuntimeTests",

@@ -162,11 +162,14 @@ public struct PluginFailure: Error, Hashable, Sendable, CustomStringConvertible 
 
 /// Makes the first data directory of a cluster, chosen by `bootstrap.method`.
 ///
-/// 1. The plugin returns when the data directory is complete, and leaves no PostgreSQL server running.
+/// 1. The plugin returns when the data directory is complete, and leaves no PostgreSQL server or other process working in it.
+///    The data has the role ``JobContext/superuser``.
 /// 2. It starts processes only through ``JobContext/run``. When its task is cancelled, it ends soon.
-/// 3. If it throws, the agent moves the incomplete data aside.
+/// 3. If it cannot complete the data directory, it throws. The agent then moves the incomplete data aside.
+/// 4. It keeps passwords out of errors, logs and command lines.
 ///
-/// Afterwards the agent creates the roles, runs `post_bootstrap` and writes `pg_hba.conf`.
+/// Afterwards the agent creates the roles, runs `post_bootstrap` and writes `pg_hba.conf`. `BootstrapCases` in the product
+/// `MethodConformance` tests these rules.
 public protocol BootstrapMethod: Sendable {
     /// Whether the data comes from an earlier cluster, whose `pg_hba.conf` is kept. True by default.
     var isRestored: Bool { get }
@@ -193,10 +196,13 @@ public enum RestoredRecovery: Hashable, Sendable {
 /// Makes a replica's data directory from another member or from a backup.
 ///
 /// The agent tries the methods of `postgresql.create_replica_methods` in order until one succeeds.
-/// 1. The plugin returns when the data directory is complete. The agent then writes the recovery settings and starts
-///    PostgreSQL.
+/// 1. The plugin returns when the data directory is complete, and leaves no process working in it. The agent then writes the
+///    recovery settings and starts PostgreSQL.
 /// 2. It starts processes only through ``JobContext/run``. When its task is cancelled, it ends soon.
-/// 3. If it throws, the agent tries the next method.
+/// 3. If it cannot complete the data directory, it throws. The agent then tries the next method.
+/// 4. It keeps passwords out of errors, logs and command lines.
+///
+/// `ReplicaCases` in the product `MethodConformance` tests these rules.
 public protocol ReplicaCreationMethod: Sendable {
     /// Whether the method works without a member to copy from, as restoring a backup does.
     var worksWithoutUpstream: Bool { get }
