@@ -33,6 +33,11 @@ let package = Package(
             ]),
         .testTarget(
             name: "OurPluginsTests",
-            dependencies: ["OurPlugins", .product(name: "StoreConformance", package: matriarch)]),
+            dependencies: [
+                "OurPlugins",
+                .product(name: "BuiltInPlugins", package: matriarch),
+                .product(name: "StoreConformance", package: matriarch),
+                .product(name: "MethodConformance", package: matriarch),
+            ]),
     ]
 )

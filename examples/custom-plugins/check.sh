@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds this package, tests its store, and runs a cluster of three members that uses all five plugins.
+# Builds this package, tests its store and its methods, and runs a cluster of three members that uses all five plugins.
 #
 #   examples/custom-plugins/check.sh [PORT]     PostgreSQL on PORT+1 to PORT+3, the REST API on PORT+11 to PORT+13 (7500)
 #   examples/custom-plugins/check.sh --build    only builds
@@ -33,8 +33,8 @@ build || fail_setup 'the build failed (see above)'
 if ((only_builds)); then exit 0; fi
 programs=$("${build[@]}" --show-bin-path)
 
-say 'Testing the store'
-NO_COLOR=1 "$programs/our-matriarchPackageTests.xctest" --testing-library swift-testing || exit 1
+say 'Testing the store and the methods'
+NO_COLOR=1 MATRIARCH_PG_BIN=$pg_bin "$programs/our-matriarchPackageTests.xctest" --testing-library swift-testing --no-parallel || exit 1
 
 # ------------------------------------------------------------------------------------------------------ the cluster
 
