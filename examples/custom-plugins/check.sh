@@ -22,8 +22,13 @@ ensure_installed "${NEEDS_TO_BUILD[@]}" "${NEEDS_POSTGRES[@]}"
 ensure_account
 pg_bin=$(postgres_bin)
 
+# The package depends on the last commit. This copy depends on the files as they are now.
+package=$ROOT/.build/custom-plugins
+mkdir -p "$package"
+ln -sf -t "$package" "$HERE"/{Sources,Tests}
+sed 's/url: repository, revision: revision/name: matriarch, path: repository/' "$HERE/Package.swift" >"$package/Package.swift"
 # With the main package's build directory, only what is new here is compiled.
-build=(build_debug --disable-build-manifest-caching --package-path "$HERE" --scratch-path "$ROOT/.build")
+build=(build_debug --disable-build-manifest-caching --package-path "$package" --scratch-path "$ROOT/.build")
 build() (
     # The next build of the main package would follow the plan that this one leaves there.
     trap 'rm -f "$ROOT/.build/debug.yaml"' EXIT

@@ -76,7 +76,7 @@ commit=$(git -C "$ROOT" rev-parse --verify --quiet "$name^{commit}") || fail_set
 earlier=("$target"/matriarch[-_]*)
 ((${#earlier[@]} == 0)) || fail_setup "$target already contains ${earlier[0]##*/}" 'Name a directory without the files of another build.'
 ensure_installed 'rpm|command -v rpmbuild' 'buildah|command -v buildah' 'ansible-core|command -v ansible-galaxy' \
-    'python3-venv|python3 -c "import venv, ensurepip"'
+    'netavark|[[ -x /usr/lib/podman/netavark ]]' 'python3-venv|python3 -c "import venv, ensurepip"'
 if [[ -n ${MATRIARCH_SIGNING_KEY:-} ]]; then
     ensure_installed 'gnupg|command -v gpg' 'createrepo-c|command -v createrepo_c'
     gpg --batch --list-secret-keys "$MATRIARCH_SIGNING_KEY" >/dev/null ||

@@ -1,6 +1,8 @@
 # shellcheck shell=bash disable=SC2154 # The script that sources it sets `work`.
 # A store of images below $work, and Debian's images without a registry. Sourced after Tests/setup.sh.
 
+ensure_installed 'buildah|command -v buildah' 'debootstrap|command -v debootstrap' 'netavark|[[ -x /usr/lib/podman/netavark ]]'
+
 # The host's own images and containers stay as they are. Unlike crun, runc also works with both versions of control groups.
 export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_CONF=$work/containers.conf BUILDAH_RUNTIME=runc
 printf '%s\n' '[storage]' 'driver = "overlay"' "graphroot = \"$work/images\"" "runroot = \"$work/run\"" >"$CONTAINERS_STORAGE_CONF"

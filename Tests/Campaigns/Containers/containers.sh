@@ -23,9 +23,9 @@ if [[ ${1:---help} == -* ]]; then
 fi
 ((EUID == 0)) || fail_setup 'this test starts containers' 'Run it as root.'
 compgen -G "$1/matriarch_*.deb" >/dev/null || fail_setup "$1 has no .deb" 'examples/packages/build.sh DIRECTORY builds one.'
-ensure_installed 'podman|command -v podman' 'buildah|command -v buildah' 'runc|command -v runc' 'tini|command -v tini-static' \
-    'netavark|[[ -x /usr/lib/podman/netavark ]]' 'aardvark-dns|[[ -x /usr/lib/podman/aardvark-dns ]]' \
-    'iptables|command -v iptables' 'iproute2|command -v ip' 'debootstrap|command -v debootstrap' \
+ensure_installed 'podman|command -v podman' 'runc|command -v runc' 'tini|command -v tini-static' \
+    'aardvark-dns|[[ -x /usr/lib/podman/aardvark-dns ]]' \
+    'iptables|command -v iptables' 'iproute2|command -v ip' \
     'postgresql-client|command -v psql' 'python3-venv|python3 -c "import venv, ensurepip"'
 work=$(realpath -m "${MATRIARCH_CONTAINERS:-$ROOT/.build/containers}")
 mkdir -p "$work"

@@ -70,7 +70,7 @@ if [[ ${1:-} == -* ]]; then
     exit 0
 fi
 ((EUID == 0)) || fail_setup 'this test installs packages' 'Run it as root.'
-ensure_installed 'gnupg|command -v gpg' 'rpm|command -v rpmsign' 'buildah|command -v buildah' 'debootstrap|command -v debootstrap'
+ensure_installed 'gnupg|command -v gpg' 'rpm|command -v rpmsign'
 work=$(realpath -m "${MATRIARCH_CONTAINERS:-$ROOT/.build/containers}")
 release=$work/release
 rm -rf "$release"
