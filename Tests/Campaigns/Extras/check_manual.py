@@ -188,8 +188,9 @@ def run(options):
     dashboard()
     wait("no alert fires in a healthy cluster", lambda: not firing())
     ok("no alert fires in a healthy cluster")
-    # commands.md has only synopses, performance.md has the benchmarks, and check_recipes.py follows the procedures.
-    elsewhere = {TUTORIAL.name, "commands.md", "performance.md", "members.md", "passwords.md", "security.md", "tls.md"}
+    # commands.md has only synopses, performance.md has the benchmarks, and the files beside this one follow the others.
+    elsewhere = {TUTORIAL.name, "commands.md", "performance.md", "members.md", "passwords.md", "security.md", "tls.md",
+                 "adopt.md", "standbys.md", "two-hosts.md", "firewall.md"}
     for page in sorted({path.name for path in DOCS.glob("*/*.md")} - elsewhere):
         if scripts := blocks(page, "sh"):
             healthy()  # The previous page may have changed the leader.

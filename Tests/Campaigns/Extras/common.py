@@ -1,16 +1,20 @@
 """What the tests of the manual add to the reference hosts: an operator's shell and a count of checks."""
 
+import contextlib
 import json
 import os
 import re
 import shlex
+import time
 import urllib.request
 
+import application
 import manual
 import waiting
 import yaml
 from cluster import FILE, Cluster, Variant, merge
 from hosts import ALL, APPLICATION, MEMBERS, SHARE, Failure, on_each
+from ledger import Ledger
 
 CLUSTER = Cluster(Variant())
 # The working directory of the operator on every host, and of the test.
@@ -74,3 +78,59 @@ def edit(fragment, hosts=MEMBERS):
 
 def healthy():
     return CLUSTER.wait_until_whole(120)
+
+
+def code(page, heading):
+    """The code blocks below a heading. Callers unpack them, so a new block cannot go unnoticed."""
+    return [text for _, text in manual.blocks(page, heading)]
+
+
+def listed(host=MEMBERS[0]):
+    """The rows of `matriarch list`, by the members' names."""
+    return {row["Member"]: row for row in json.loads(shell("matriarch list --format json 2>/dev/null", host))}
+
+
+def await_roles(roles, host=MEMBERS[0]):
+    """Waits until these hosts have these roles, and the standbys among them stream."""
+    wanted = {one.name: (role, "running" if role == "Leader" else "streaming") for one, role in roles.items()}
+
+    def are_listed():
+        found = {name: (row["Role"], row["State"]) for name, row in listed(host).items() if name in wanted}
+        assert found == wanted, found
+        return True
+
+    wait(f"the members are {wanted}", are_listed)
+
+
+class Writer:
+    """A client on the application's host that inserts rows all the time."""
+
+    def __init__(self):
+        self.ledger = Ledger()
+
+    def commits(self):
+        """Waits until commits that begin from now on are acknowledged, and returns the last of them."""
+        now = time.monotonic()
+        wait("the client commits", lambda: sum(write.sent > now for write in self.ledger.writes("client")) >= 3)
+        return self.ledger.writes("client")[-1]
+
+    def errors(self):
+        return self.ledger.errors("client")
+
+    def assert_nothing_lost(self, primary):
+        self.commits()
+        assert not application.missing(primary, self.ledger), "acknowledged commits are lost"
+
+
+def any_primary(hosts):
+    """A connection string that finds the primary among these hosts, and soon gives up on one that is lost."""
+    return (f"host={','.join(host.address for host in hosts)} target_session_attrs=read-write connect_timeout=5 "
+            "keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=5000")
+
+
+@contextlib.contextmanager
+def writing(target):
+    writer = Writer()
+    with application.writer("client", f"{target} dbname=app user=postgres password={manual.PASSWORD}"):
+        writer.commits()
+        yield writer

@@ -30,7 +30,8 @@ export PYTHONDONTWRITEBYTECODE=1
 # The servers, what the clients and Tests/Campaigns/Extras need, and what the package depends on.
 LIBRARIES=(libyaml-0-2 libsodium23 libzookeeper-mt2 libpq5 libsqlite3-0 libzstd1 libgssapi-krb5-2)
 PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-psycopg2 "${LIBRARIES[@]}"
-    etcd-client prometheus krb5-kdc krb5-admin-server faketime openssl pgbackrest postgresql-15-cron)
+    etcd-client prometheus krb5-kdc krb5-admin-server faketime openssl pgbackrest postgresql-15-cron
+    nftables keepalived curl)
 # The hosts for Ansible have only what it needs to log in, and the writer's driver. They install the rest themselves.
 EMPTY_HOST=(openssh-server python3 python3-apt python3-psycopg2)
 MIRROR=(postgresql zookeeper haproxy keepalived pgbouncer etcd-server etcd-client ansible openssh-client openssl "${LIBRARIES[@]}"
