@@ -45,6 +45,9 @@ HOSTS = CODE.without(*SWIFT_CAMPAIGNS, "Tests/Campaigns/Sites/*").including(
     code_of=pages("first-cluster", "zookeeper", "load-balancers", "restore", "minor-upgrade", "upgrades"))
 SOAK = HOSTS.including(*pages("failures"))
 RECIPES = HOSTS.including(*pages("members", "passwords", "security", "restart"))
+# Each of these pages has a test of its own.
+TASKS = {name: HOSTS.including(code_of=pages(name.replace("_", "-")))
+         for name in ("adopt", "standbys", "two_hosts", "firewall")}
 ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages("ansible", "patroni", "replace-host"))._replace(has_version=True)
 MANUAL = HOSTS.including("docs/*", "CHANGELOG.md")._replace(has_version=True)
 
@@ -104,6 +107,11 @@ STEPS = [
     Step("sites", "Two data centres", "Tests/run.sh sites", LOCAL_CAMPAIGN, measures_time=True),
     on_hosts("manual", "The manual's commands", "manual", MANUAL, measures_time=False),
     on_hosts("recipes", "The procedures for members, passwords and TLS", "recipes", RECIPES),
+    *(on_hosts(name.replace("_", "-"), title, name, TASKS[name], measures_time=False) for name, title in (
+        ("adopt", "Putting a running PostgreSQL under Matriarch"),
+        ("standbys", "Delayed, cascading and reporting standbys"),
+        ("two_hosts", "The failures of a cluster with two database hosts"),
+        ("firewall", "A cluster behind the manual's firewall rules"))),
     on_hosts("kerberos", "ZooKeeper with Kerberos", "kerberos", measures_time=False),
     on_hosts("page", "The web page", "page", measures_time=False),
     Step("site", "The manual in a browser", "Tests/run.sh extras site", MANUAL),
