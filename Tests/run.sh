@@ -15,7 +15,7 @@
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/run.sh sanitize --help)
 #   Tests/run.sh versions [13 14 ...]                                  (Tests/run.sh versions --help)
-#   Tests/run.sh extras [manual|recipes|kerberos|page|site|hosts|packages|release|plugins|systems]  (Tests/run.sh extras --help)
+#   Tests/run.sh extras [manual|recipes|adopt|kerberos|page|site|hosts|packages|...]  (Tests/run.sh extras --help)
 #   Tests/run.sh fuzz [--target NAME] [--seconds N] [--list]            (Tests/run.sh fuzz --help)
 #
 #   short    the default: pure, most of stores, the system tests of elections and data, 150 seeds, the demo, and

@@ -6,6 +6,7 @@
 #
 #   manual    the manual's commands on its first cluster; the alerts and the dashboard with a real Prometheus
 #   recipes   the procedures for members, passwords and TLS, while a client writes and counts errors
+#   adopt, standbys, two_hosts, firewall   the manual's page of that name, on real servers
 #   kerberos  a cluster on an ensemble that requires Kerberos, from the example; the usual mistakes; a KDC that is away
 #   page      the page in Chromium, through a failover and a switchover; MATRIARCH_RECORD=1 puts its pictures into docs
 #   site      the manual's site in Chromium: search, no network, planted dead links. Only when named, and alone; needs no hosts
@@ -16,7 +17,7 @@
 #   containers  the image, the Compose file, and 100 deployments under load. Also only when named, and alone; see its --help
 #   systems   the packaged programs on glibc 2.34, on Debian 13 and with Kerberos. `packages` ends with it; see its --help
 #
-# The first four each get new hosts of Tests/Campaigns/Reference, and leave their logs in logs/NAME below MATRIARCH_HOSTS (.build/hosts).
+# The tests down to `page` each get new hosts of Tests/Campaigns/Reference, and leave their logs in logs/NAME below MATRIARCH_HOSTS (.build/hosts).
 # Environment: MATRIARCH_BIN a directory with programs that are built already, or MATRIARCH_PACKAGE a .deb; otherwise a debug
 # build is made. MATRIARCH_KEEP=1 leaves the hosts running.
 set -uo pipefail
@@ -35,7 +36,7 @@ if [[ ${1:-} == -* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
     exit 0
 fi
-(($#)) || set -- manual recipes kerberos page
+(($#)) || set -- manual recipes adopt standbys two_hosts firewall kerberos page
 for name in "$@"; do
     [[ -e $ROOT/Tests/Campaigns/Extras/check_$name.py ]] || fail_setup "no such test: $name" 'See Tests/run.sh extras --help.'
 done

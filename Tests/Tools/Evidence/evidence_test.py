@@ -14,7 +14,7 @@ import unittest
 import results
 from evidence import ROOT, Evidence
 from inputs import PAGE, RESULTS, VERSION_FILES, git, head, without_version
-from steps import ANSIBLE, CORE, CORE_MODULES, FAULT_PARTS, HOSTS, RECIPES, SOAK, STEPS, Step, figures
+from steps import ANSIBLE, CORE, CORE_MODULES, FAULT_PARTS, HOSTS, RECIPES, SOAK, STEPS, TASKS, Step, figures
 
 OUTPUT = """PostgreSQL 17.6 (/opt/17/bin)
 Tested: few-faults
@@ -189,6 +189,7 @@ class StepTests(unittest.TestCase):
 
     def test_the_pages_that_the_hosts_read_are_inputs(self):
         special = {"ansible": ANSIBLE, "bounds": SOAK, "check_recipes": RECIPES}
+        special |= {f"check_{name}": inputs for name, inputs in TASKS.items()}
         for script in (*ROOT.glob("Tests/Campaigns/Reference/*.py"), *ROOT.glob("Tests/Campaigns/Extras/*.py")):
             if script.stem in ("check_manual", "manual_site"):
                 continue
