@@ -198,9 +198,11 @@ class StepTests(unittest.TestCase):
                 self.assertTrue(inputs.contain(f"docs/any/{name}"), f"{script.name} reads {name}")
 
     def test_few_steps_depend_on_ansible_or_prose(self):
-        for path, names in (("examples/ansible/a.yml", ["short", "packages", "ansible", "ansible-13"]),
+        for path, names in (("examples/ansible/a.yml",
+                             ["short", "packages", "release", "plugins", "ansible", "ansible-13"]),
                             ("README.md", ["short"]),
-                            ("docs/reference/performance.md", ["short", "manual", "site", "packages"]), (PAGE, [])):
+                            ("docs/reference/performance.md", ["short", "manual", "site", "packages", "release"]),
+                            (PAGE, [])):
             self.assertEqual([step.name for step in STEPS if step.inputs.contain(path)], names)
 
     def test_the_version_is_found(self):
