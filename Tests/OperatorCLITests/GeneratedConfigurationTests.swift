@@ -55,9 +55,40 @@ import Testing
                 "Replace every change-me.",
                 #"Give postgres a password, which the other members need. In psql: \password postgres"#,
                 "Run: matriarch doctor FILE",
+                "Mask the unit that has started PostgreSQL, without stopping it: see docs/tasks/adopt.md.",
                 "Start the agent, which adopts the running server. Until its next restart, PostgreSQL listens on "
                     + "localhost only: matriarch restart -c FILE db1",
             ])
+    }
+
+    @Test func `a delayed standby stays delayed`() throws {
+        let (made, _) = try generated { made in
+            made.settings += [
+                .init(name: "recovery_min_apply_delay", value: "1h"),
+                .init(name: "archive_cleanup_command", value: "tidy"),
+                .init(name: "primary_conninfo", value: "host=db0 password=secret"),
+            ]
+        }
+        let expected: JSONValue = ["recovery_min_apply_delay": "1h", "archive_cleanup_command": "tidy"]
+        #expect(made.document["postgresql"]?["recovery_conf"] == expected)
+        #expect(made.steps.contains { $0.contains("nofailover") })
+        #expect(!made.text.contains("secret"))
+    }
+
+    @Test func `files for authentication stay where they are`() throws {
+        let usual = try generated {
+            $0.settings.append(.init(name: "hba_file", value: "/etc/postgresql/15/main/pg_hba.conf"))
+        }
+        #expect(usual.settings.postgresql.parameters["hba_file"] == nil)
+        let (made, settings) = try generated { made in
+            made.settings += [
+                .init(name: "hba_file", value: "/srv/hba"), .init(name: "ident_file", value: "/srv/ident"),
+            ]
+        }
+        #expect(settings.postgresql.parameters["hba_file"] == "/srv/hba")
+        #expect(settings.postgresql.parameters["ident_file"] == "/srv/ident")
+        #expect(settings.postgresql.pgHBA == nil)
+        #expect(made.steps.contains { $0.contains("/srv/hba") })
     }
 
     @Test func whatIsThereIsUsed() throws {
@@ -73,7 +104,7 @@ import Testing
             settings.postgresql.pgHBA == [
                 "host all all 10.0.0.0/24 md5", #"host replication "Standby" all md5"#, "host all all all reject",
             ])
-        #expect(made.steps.count == 3)
+        #expect(made.steps.count == 4)
     }
 
     @Test(

@@ -67,8 +67,10 @@ extension GeneratedConfiguration {
         """
 
     /// Selects the settings from configuration files and the command line, and a few others that the generated file needs.
+    /// While `archive_mode` is off, PostgreSQL shows `(disabled)` in place of `archive_command`.
     private static let settingsQuery = """
-        SELECT name, current_setting(name), source IN ('configuration file', 'command line') FROM pg_settings
+        SELECT name, CASE name WHEN 'archive_command' THEN reset_val ELSE current_setting(name) END,
+          source IN ('configuration file', 'command line') FROM pg_settings
         WHERE source IN ('configuration file', 'command line') OR name IN ('cluster_name', 'listen_addresses',
           'hba_file', 'config_file', 'wal_level', 'max_wal_senders', 'password_encryption')
         ORDER BY name

@@ -55,6 +55,21 @@ struct GeneratedConfiguration: Sendable {
         "data_directory", "config_file", "hba_file", "ident_file", "hosts_file", "external_pid_file",
     ]
 
+    /// The agent removes these from `postgresql.auto.conf`, and writes what `recovery_conf` has.
+    private static let keptRecoverySettings = [
+        "restore_command", "archive_cleanup_command", "recovery_end_command", "recovery_min_apply_delay",
+    ]
+
+    /// The files for authentication that are not beside `postgresql.conf`, where the agent would expect them.
+    private var filesElsewhere: [Setting] {
+        let directory = value("config_file").map(Files.parent) ?? dataDirectory
+        let usual = ["hba_file": "pg_hba.conf", "ident_file": "pg_ident.conf", "hosts_file": "pg_hosts.conf"]
+        return settings.filter { setting in usual[setting.name].map { setting.value != "\(directory)/\($0)" } ?? false }
+    }
+
+    /// The agent does not write a `pg_hba.conf` that `hba_file` names.
+    private var keepsOwnRules: Bool { filesElsewhere.contains { $0.name == "hba_file" } }
+
     private func value(_ name: String) -> String? {
         settings.first { $0.name == name }.flatMap { $0.value.isEmpty ? nil : $0.value }
     }
@@ -84,8 +99,16 @@ struct GeneratedConfiguration: Sendable {
         for name in silent {
             steps.append("Give \(name) a password, which the other members need. In psql: \\password \(name)")
         }
+        if keepsOwnRules, let path = value("hba_file") {
+            steps.append(
+                "Let the other members log in as \(replicator) and \(superuser) in \(path), which stays yours.")
+        }
+        if let delay = value("recovery_min_apply_delay"), delay != "0" {
+            steps.append("This server replays with a delay. Set the tags nofailover, nosync and noloadbalance.")
+        }
         steps.append("Run: matriarch doctor FILE")
         if isSample { return steps + ["Start the agent, which creates the cluster."] }
+        steps.append("Mask the unit that has started PostgreSQL, without stopping it: see docs/tasks/adopt.md.")
         var reasons: [String] = []
         if let localListening {
             reasons.append("listens on \(localListening.isEmpty ? "its socket" : localListening) only")
@@ -145,11 +168,10 @@ struct GeneratedConfiguration: Sendable {
         if let programs { postgresql["bin_dir"] = .string(programs) }
         if hasSocket { postgresql["use_unix_socket"] = true }
         postgresql["authentication"] = ["superuser": login(superuser), "replication": login(replicator)]
-        if let command = value("restore_command") {
-            postgresql["recovery_conf"] = ["restore_command": .string(command)]
-        }
-        if !own.isEmpty { postgresql["parameters"] = object(own) }
-        if let rules {
+        let recovery = settings.filter { Self.keptRecoverySettings.contains($0.name) && value($0.name) != nil }
+        if !recovery.isEmpty { postgresql["recovery_conf"] = object(recovery) }
+        if !(own + filesElsewhere).isEmpty { postgresql["parameters"] = object(own + filesElsewhere) }
+        if let rules, !keepsOwnRules {
             let needed = [(replicator, AccessRules.Purpose.replication), (superuser, .queries)].map { name, purpose in
                 (role: name, purpose: purpose, method: method(for: name))
             }
