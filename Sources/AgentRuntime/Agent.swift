@@ -95,6 +95,8 @@ package actor Agent {
     var exit: (code: Int32, text: String)?
     var lastConfiguration: JSONObject?
     var lastMixed = false
+    /// Whether PostgreSQL ran before this agent did, and its files have not been compared with the configuration yet.
+    var hasInheritedFiles = false
     var loopLine = LoopLine()
     /// Whether `before_stop` has run for the stop that comes next.
     var hasAskedHooks = false
@@ -238,6 +240,7 @@ package actor Agent {
         tellStoreOfLease()
         for effect in reaction.effects { perform(effect) }
         releaseClientsIfDue()
+        compareInheritedFiles(after: event)
         let yield = self.yield
         machineThread.setTimer(reaction.wakeAt) { yield(.wake) }
         logStanding()

@@ -88,6 +88,25 @@ extension Agent {
         }
     }
 
+    /// A primary that was found running may have the files of another program, or those from before the agent's own file
+    /// was edited. A standby's files are written anyway, when it is told whom to follow.
+    func compareInheritedFiles(after event: Event) {
+        if case .started = event { hasInheritedFiles = machine.duties.isServerUp }
+        guard hasInheritedFiles else { return }
+        let duties = machine.duties
+        // The server has stopped, or is a standby.
+        hasInheritedFiles = duties.isServerUp && machine.status.sample?.isInRecovery != true
+        guard hasInheritedFiles, duties.isPrimarySettled else { return }
+        hasInheritedFiles = false
+        Task { [files = runner.files, yield, logger] in
+            do throws(PostgresError) {
+                if try await files.areOutdatedForPrimary() { yield(.reloadWanted) }
+            } catch {
+                logger.warning("cannot tell whether PostgreSQL has the configured settings: \(error)")
+            }
+        }
+    }
+
     /// Takes the settings that depend on PostgreSQL's version, before anything has used them.
     func apply(majorVersion: Int) {
         if let warning = DeploymentCheck.warning(aboutVersion: majorVersion) { logger.warning("\(warning)") }

@@ -83,6 +83,8 @@ package struct Duties: Sendable {
     package let isServerUp: Bool
     /// Whether the server may be queried. One that was killed may still answer.
     package let maySample: Bool
+    /// Whether the primary runs under this member's lease, the cluster's configuration is known, and no write of its files is due.
+    package let isPrimarySettled: Bool
     package let checksServer: Bool
     package let checksDisks: Bool
     package let checkInterval: Duration
@@ -121,6 +123,9 @@ package struct Duties: Sendable {
         scriptsEnd = world.stopping.scriptsEnd
         isServerUp = world.isServerUp
         maySample = isServerUp && !world.server.isKilled
+        isPrimarySettled =
+            world.isRunningPrimary && world.term != nil && world.view?.configuration != nil && world.job == nil
+            && !world.server.needsReload
         checksServer = world.checksServer
         checksDisks = world.checksDisks
         checkInterval = world.checkInterval

@@ -174,21 +174,8 @@ package struct PostgresConfigurationFiles: Hashable, Sendable {
     ) throws(PostgresError) -> Outcome {
         var outcome = Outcome()
         if let warning = try keepOriginal() { outcome.warnings.append(warning) }
-        var files = self
         if isStarting { outcome.warnings += provideRequiredFiles() }
-        let site = SiteConfiguration(layout).values
-        // It would override the option -D, and may be the path on another host.
-        if site["data_directory"] != nil || layout.parameter("data_directory") != nil {
-            files.layout.controlledParameters.append(ServerSetting("data_directory", layout.dataDirectory))
-        }
-        // PostgreSQL archives nothing if there is both a library and a command.
-        if site["archive_library"] != nil {
-            files.layout.defaults.removeAll { $0.name == "archive_command" }
-        }
-        if standbySlots?.overridesSite == false, site[StandbySlotsValue.name] != nil {
-            files.standbySlots = nil
-        }
-        var (text, warnings) = files.mainText(role, synchronousStandbyNames: synchronousStandbyNames)
+        var (text, warnings) = fittedToSite().mainText(role, synchronousStandbyNames: synchronousStandbyNames)
         if role == .primary, !isStarting { text += try keptRecoveryTargets(warnings: &warnings) }
         outcome.warnings += warnings
         // Write the password file first: a standby reads it as soon as it has the new upstream.
@@ -238,6 +225,24 @@ package struct PostgresConfigurationFiles: Hashable, Sendable {
         }
         if isStripped { outcome.changed.append("postgresql.auto.conf") }
         return outcome
+    }
+
+    /// The same files, with what the site's own configuration files require.
+    func fittedToSite() -> PostgresConfigurationFiles {
+        var files = self
+        let site = SiteConfiguration(layout).values
+        // It would override the option -D, and may be the path on another host.
+        if site["data_directory"] != nil || layout.parameter("data_directory") != nil {
+            files.layout.controlledParameters.append(ServerSetting("data_directory", layout.dataDirectory))
+        }
+        // PostgreSQL archives nothing if there is both a library and a command.
+        if site["archive_library"] != nil {
+            files.layout.defaults.removeAll { $0.name == "archive_command" }
+        }
+        if standbySlots?.overridesSite == false, site[StandbySlotsValue.name] != nil {
+            files.standbySlots = nil
+        }
+        return files
     }
 
     /// A promoted server has read a standby's recovery targets, which only a restart can change. If they left the file, each
