@@ -71,7 +71,12 @@ if command -v dpkg-deb >/dev/null; then ensure_installed 'dpkg-dev|command -v dp
 ensure_installed 'python3|command -v python3'
 
 # A directory of its own: a static runtime changes every object file.
-scratch=$package/.build/packages
+scratch=$(realpath -m "$package/.build/packages")/_
+# For withoutActuallyEscaping, Swift puts the length of the source file's path into the code. So this path has a fixed length.
+while (($(wc -c <<<"$scratch") < 128)); do scratch+=_; done
+(($(wc -c <<<"$scratch") == 128)) || echo "warning: the build is not reproducible, because the path $package is too long" >&2
+mkdir -p "$scratch"
+ln -sfn "${scratch##*/}/release" "$package/.build/packages/release"
 ensure_swift
 if [[ -n $dependencies ]]; then
     python3 "$HERE/dependencies.py" use "$dependencies" "$package" "$ROOT/.build/manual" || exit 2
@@ -105,11 +110,12 @@ if [[ -z ${MATRIARCH_BIN:-} || $portable != 0 ]]; then ensure_installed "${NEEDS
 programs=${MATRIARCH_BIN:-}
 if [[ -z $programs ]]; then
     build=(build_release --package-path "$package" --static-swift-stdlib --scratch-path "$scratch" "${swift_options[@]}")
-    # C code has the paths of its source files in its messages.
-    build+=(-Xcc "-ffile-prefix-map=$(realpath "$package")=.")
+    # C code has the paths of its source files in its messages, and Swift's objects have a hash that depends on them.
+    build+=(-Xcc "-ffile-prefix-map=$(realpath "$package")=." -Xcc "-ffile-prefix-map=$scratch=.")
+    build+=(-Xswiftc -Xfrontend -Xswiftc -disable-incremental-llvm-codegen)
     if [[ $portable != 0 ]]; then
         clang=$(dirname "$(readlink -f "$(command -v swift)")")/clang
-        mkdir -p "$work/static" "$scratch"
+        mkdir -p "$work/static"
         for library in "${!STATIC[@]}"; do ln -s "$("$clang" -print-file-name="$library")" "$work/static/"; done
         "$clang" -O2 -fPIC -fno-builtin -c "$HERE/hypot.c" -o "$scratch/hypot.o"
         build+=(-Xlinker --wrap=hypot -Xlinker --wrap=hypotf -Xlinker "$scratch/hypot.o")
