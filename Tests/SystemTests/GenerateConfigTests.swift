@@ -24,7 +24,10 @@ import Testing
             let options =
                 "-c listen_addresses=127.0.0.1 -c port=\(member.postgresPort) -c unix_socket_directories=\(member.directory)"
             let settings = "cluster_name = 'shop'\nwork_mem = '7MB'\nmax_connections = 77\narchive_command = 'exit 1'\n"
-            try writePrivate(settings, to: "\(member.dataDirectory)/more.conf", account: account)
+            let maps = "\(member.directory)/maps.conf"
+            try writePrivate("", to: maps, account: account)
+            try writePrivate(
+                settings + "ident_file = '\(maps)'\n", to: "\(member.dataDirectory)/more.conf", account: account)
             let included = try run([
                 "/bin/sh", "-c", "echo \"include 'more.conf'\" >> \(member.dataDirectory)/postgresql.conf",
             ])
@@ -45,6 +48,7 @@ import Testing
             try check(result.status == 0, result.output)
             try check(result.output.contains("scope: shop") && result.output.contains("max_connections"), result.output)
             try check(result.output.contains("archive_command: exit 1"), result.output)
+            try check(result.output.contains("ident_file: \(maps)"), result.output)
             let store = "embedded:\n  path: \(cluster.directory)/store.db"
             let text = result.output.replacing("zookeeper:\n  hosts:\n  - change-me", with: store)
                 .replacing("0.0.0.0:8008", with: "127.0.0.1:\(member.restPort)")

@@ -72,7 +72,7 @@ extension GeneratedConfiguration {
         SELECT name, CASE name WHEN 'archive_command' THEN reset_val ELSE current_setting(name) END,
           source IN ('configuration file', 'command line') FROM pg_settings
         WHERE source IN ('configuration file', 'command line') OR name IN ('cluster_name', 'listen_addresses',
-          'hba_file', 'config_file', 'wal_level', 'max_wal_senders', 'password_encryption')
+          'hba_file', 'ident_file', 'hosts_file', 'config_file', 'wal_level', 'max_wal_senders', 'password_encryption')
         ORDER BY name
         """
 

@@ -100,8 +100,9 @@ struct GeneratedConfiguration: Sendable {
             steps.append("Give \(name) a password, which the other members need. In psql: \\password \(name)")
         }
         if keepsOwnRules, let path = value("hba_file") {
+            let roles = Set([replicator, superuser]).sorted().joined(separator: " and ")
             steps.append(
-                "Let the other members log in as \(replicator) and \(superuser) in \(path), which stays yours.")
+                "Let the other members log in as \(roles) in \(path), which stays yours.")
         }
         if let delay = value("recovery_min_apply_delay"), delay != "0" {
             steps.append("This server replays with a delay. Set the tags nofailover, nosync and noloadbalance.")
