@@ -40,7 +40,7 @@ extension Trials {
             found.append(
                 FailedTrial(
                     "use_pg_rewind is on, but pg_rewind cannot rewind this member without wal_log_hints or data checksums",
-                    remedy: "set the parameter wal_log_hints to on, and restart the member"))
+                    remedy: "restart the member; if you have turned the parameter wal_log_hints off, turn it on first"))
         }
         if subject.mayLead, ["off", "false"].contains(subject.primaryValue("full_page_writes")?.lowercased()) {
             found.append(

@@ -51,6 +51,22 @@ import Testing
         }
     }
 
+    @Test(.timeLimit(.minutes(30))) func `a fixed list of synchronous standbys`() async throws {
+        var plan = Self.pair
+        plan.synchronousMode = "false"
+        try await TestCluster.with(plan) { cluster in
+            let (leader, standby) = try Self.operators(cluster)
+            try leader.run("ALTER SYSTEM SET synchronous_standby_names = '\(standby.member.name)'")
+            try leader.run("SELECT pg_reload_conf()")
+            try leader.follow(
+                "differ in synchronous_standby_names", run: "matriarch edit-config -s synchronous_mode",
+                "ALTER SYSTEM RESET", "SELECT pg_reload_conf")
+            try waitUntil("the leader maintains the list", within: 60) {
+                try cluster.query(leader.member, "SHOW synchronous_standby_names").hasPrefix("ANY 1")
+            }
+        }
+    }
+
     @Test(.timeLimit(.minutes(30))) func `restarts, and a leader that is lost`() async throws {
         var plan = Self.pair
         plan.postgresqlLines = ["  before_stop: sh -c 'if rm @DIR@/slow; then sleep 5; fi'"]

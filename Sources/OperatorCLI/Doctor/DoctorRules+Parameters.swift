@@ -30,9 +30,16 @@ extension DoctorRules {
             return DoctorFinding(
                 .configuration, isAltered ? .warning : .fine,
                 "the members differ in \(name): \(values.joined(separator: ", "))",
-                remedy: isAltered
-                    ? "set it with `matriarch edit-config -p \(setting.shellWord)`, then run `ALTER SYSTEM RESET \(name)` and "
-                        + "`SELECT pg_reload_conf()` on each of those members" : nil)
+                remedy: isAltered ? remedy(name, setting) : nil)
         }
+    }
+
+    private static func remedy(_ name: String, _ setting: String) -> String {
+        let reset = "then run `ALTER SYSTEM RESET \(name)` and `SELECT pg_reload_conf()` on each of those members"
+        // With one value for all members, a standby that is promoted would wait for itself.
+        if name == "synchronous_standby_names" {
+            return "let the leader maintain it with `matriarch edit-config -s synchronous_mode=quorum`, \(reset)"
+        }
+        return "set it with `matriarch edit-config -p \(setting.shellWord)`, \(reset)"
     }
 }
