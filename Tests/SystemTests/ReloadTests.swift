@@ -81,6 +81,11 @@ import Testing
                 #expect(try cluster.query(member, "SELECT pg_postmaster_start_time()") == started)
             }
             #expect(try cluster.query(leader, "SHOW synchronous_standby_names") != "")
+            // Outside a synchronous mode, the list is the operator's.
+            try cluster.set(["synchronous_mode": false])
+            try expect(leader, "SHOW synchronous_standby_names", "")
+            try restartAgent(of: leader, "work_mem: 6MB", "work_mem: 6MB\n    synchronous_standby_names: '*'")
+            try expect(leader, "SHOW synchronous_standby_names", "*")
         }
     }
 }

@@ -98,9 +98,10 @@ extension Agent {
         hasInheritedFiles = duties.isServerUp && machine.status.sample?.isInRecovery != true
         guard hasInheritedFiles, duties.isPrimarySettled else { return }
         hasInheritedFiles = false
+        let isSynchronous = inForce.machine.synchronous.isOn
         Task { [files = runner.files, yield, logger] in
             do throws(PostgresError) {
-                if try await files.areOutdatedForPrimary() { yield(.reloadWanted) }
+                if try await files.areOutdatedForPrimary(isSynchronous: isSynchronous) { yield(.reloadWanted) }
             } catch {
                 logger.warning("cannot tell whether PostgreSQL has the configured settings: \(error)")
             }

@@ -2,16 +2,13 @@ import SystemServices
 
 /// Whether the files of a server that an agent finds running have that agent's configuration.
 extension PostgresConfigurationFiles {
-    /// The agent's decisions set these, and it writes them when they change.
-    private static let decided = StandbySettings.recoverySettingNames.union([
-        "synchronous_standby_names", StandbySlotsValue.name, "hot_standby_feedback", "sync_replication_slots",
-    ])
-
     /// Whether a write for the primary would change a parameter or a rule. Changes nothing.
-    package func areOutdatedForPrimary() async throws(PostgresError) -> Bool {
+    package func areOutdatedForPrimary(isSynchronous: Bool) async throws(PostgresError) -> Bool {
         try await blocking { () throws(PostgresError) in
             let wanted = fittedToSite().mainText(.primary, synchronousStandbyNames: nil).text
-            if try Self.parameters(in: Files.readText(layout.mainConfigFile) ?? "") != Self.parameters(in: wanted) {
+            let present = try Files.readText(layout.mainConfigFile) ?? ""
+            let decided = decidedNames(isSynchronous: isSynchronous)
+            if Self.parameters(in: present, except: decided) != Self.parameters(in: wanted, except: decided) {
                 return true
             }
             let own = layout.asPrimary
@@ -24,6 +21,13 @@ extension PostgresConfigurationFiles {
         }
     }
 
+    /// The agent's decisions set these, and it writes them when they change.
+    private func decidedNames(isSynchronous: Bool) -> Set<String> {
+        let forSlots = [StandbySlotsValue.name, "hot_standby_feedback", "sync_replication_slots"]
+        return StandbySettings.recoverySettingNames.union(forSlots.filter { layout.parameter($0) == nil })
+            .union(isSynchronous ? ["synchronous_standby_names"] : [])
+    }
+
     private func lacks(_ rules: [String]?, in kind: String) throws(PostgresError) -> Bool {
         guard let rules, managesFile("\(kind)_file") else { return false }
         let present = try Files.readText("\(layout.configDirectory)/pg_\(kind).conf") ?? ""
@@ -31,7 +35,7 @@ extension PostgresConfigurationFiles {
     }
 
     /// A promoted server keeps the part on recovery, in which it has no effect.
-    private static func parameters(in text: String) -> Set<Substring> {
+    private static func parameters(in text: String, except decided: Set<String>) -> Set<Substring> {
         let main = text[..<(text.firstRange(of: "\n# recovery\n")?.lowerBound ?? text.endIndex)]
         return Set(content(of: stripping(decided, from: String(main))))
     }
