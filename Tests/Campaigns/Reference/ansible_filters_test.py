@@ -74,6 +74,16 @@ class Removals(unittest.TestCase):
                                 ({"consul": {"host": "a"}}, ["store:etcd3"])):
             self.assertEqual(names(present, {"store": store}), expected)
 
+    def test_the_store_of_a_plugin(self):
+        present = {"has_file": True, "store": {"directory": {"path": "/a"}}}
+        for store, expected in (({"directory": {"path": "/a"}}, []),
+                                ({"directory": {"path": "/b"}}, ["store:directory"]),
+                                ({"etcd3": {"host": "a"}}, ["store:directory"])):
+            self.assertEqual(names(present, {"store": store, "store_plugin": "directory"}), expected)
+        wanted = {"store": {"etcd3": {"host": "a"}}, "store_plugin": ""}
+        self.assertEqual(names({"has_file": True, "store": {}}, wanted), ["store:plugin"])
+        self.assertEqual(names({"has_file": False, "store": {}}, wanted), [])
+
     def test_a_password_in_a_rule_is_not_shown(self):
         found = removals({"pg_hba": ['host all all all ldap ldapbindpasswd="very secret"']}, {"pg_hba": []}, [])
         self.assertEqual([one["name"] for one in found], ["access:host:all:all:all:ldap"])

@@ -67,4 +67,8 @@ def keep_plugins():
     site.write_inventory(site.with_repository(inventory) + f"matriarch_version={STOCK_VERSION}\n")
     Run(refusal="the plugins of Matriarch").require_no_change()
     site.write_inventory(inventory)
-    return f"apt keeps {before} although a repository offers {STOCK_VERSION}, and the playbook refuses to replace it"
+    site.set_variables("matriarch_settings: {etcd3: {host: '10.0.0.5:2379'}}")
+    Run(refusal="a store of your own plugin").require_no_change()
+    site.set_variables(from_guide("yaml", "matriarch_store_plugin"))
+    return (f"apt keeps {before} although a repository offers {STOCK_VERSION}; the playbook refuses to replace the "
+            "package or the store")

@@ -153,6 +153,18 @@ def lost_package(installed: str, wanted: str) -> Removal:
     return name, f"Matriarch {installed}, because the inventory names the older {wanted}"
 
 
+def lost_store(present: Mapping[str, Any], wanted: Mapping[str, Any]) -> list[Removal]:
+    hint = "(the playbook migrate_store moves a cluster)"
+    if present.get("has_file") and not present["store"]:
+        return [("store:plugin", f"a store of your own plugin, which matriarch_store_plugin does not name {hint}")]
+    # Only the plugin knows which of its settings select the servers.
+    if (plugin := wanted.get("store_plugin")) in present["store"] and present["store"] != wanted["store"]:
+        return [(f"store:{plugin}", f"the store {plugin}, unless its changed section still means the same one {hint}")]
+    before, after = servers_of(present["store"]), servers_of(wanted["store"])
+    return [(f"store:{kind}", f"all servers of the store {kind} {hint}")
+            for kind in present["store"] if kind not in wanted["store"] or before and not before & after]
+
+
 def removals(present: Mapping[str, Any], wanted: Mapping[str, Any], members: list[str]) -> list[dict[str, str]]:
     """Compares only what `wanted` has, because a run leaves the rest alone."""
     found: list[Removal] = []
@@ -164,9 +176,7 @@ def removals(present: Mapping[str, Any], wanted: Mapping[str, Any], members: lis
         lost = certificate_names(present.get("names", "")) - certificate_names(wanted["names"])
         found += [(f"name:{name}", f"the name {name} in the certificates") for name in sorted(lost)]
     if wanted.get("store"):
-        before, after = servers_of(present["store"]), servers_of(wanted["store"])
-        found += [(f"store:{kind}", f"all servers of the store {kind} (the playbook migrate_store moves a cluster)")
-                  for kind in present["store"] if kind not in wanted["store"] or before and not before & after]
+        found += lost_store(present, wanted)
     for service, text in SERVICES.items():
         if service in wanted and present.get(service) and str(present[service]) != str(wanted[service]):
             found.append((f"{service}:{present[service]}", text.format(present[service])))

@@ -6,6 +6,7 @@
     present: >-
       {{ prepare_present | combine({'pg_hba': matriarch_present_file.postgresql.pg_hba | default([]),
                                     'store': matriarch_present_file | matriarch.postgresql.store_section(matriarch_store_plugin),
+                                    'has_file': matriarch_present_file | length > 0,
                                     'archive': matriarch_present_file.wal_archive.directory | default('')}) }}
     is_member: "{{ prepare_was_member and inventory_hostname in matriarch_member_hosts }}"
     wanted: >-
@@ -18,6 +19,7 @@
       pg_hba: "{{ matriarch_settings.postgresql.pg_hba | default(matriarch_all_pg_hba) }}"
       archive: "{{ matriarch_settings.wal_archive.directory | default(matriarch_backup_directory) }}"
       store: "{{ matriarch_settings | matriarch.postgresql.store_section(matriarch_store_plugin) }}"
+      store_plugin: "{{ matriarch_store_plugin }}"
     installed:
       version: "{{ prepare_version }}"
       names: >-
