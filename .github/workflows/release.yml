@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 90
     container:
       # Debian 12. buildah mounts file systems, which requires --privileged, and cannot put an overlay on the container's own.
-      image: swift:6.2-bookworm
+      image: swift:6.3.1-bookworm
       options: --privileged
       volumes: [/var/lib/containers]
     steps:

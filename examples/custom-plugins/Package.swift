@@ -9,7 +9,7 @@ let repository = "/" + Context.packageDirectory.split(separator: "/").dropLast(2
 let revision = "HEAD"
 
 // SwiftPM names a dependency after the last part of its URL.
-let matriarch = String(repository.split { "/:".contains($0) }.last ?? "").replacing(#/\.git$/#, with: "")
+let matriarch = String(repository.split(separator: "/").last ?? "").replacing(#/\.git$/#, with: "")
 
 let package = Package(
     name: "our-matriarch",

@@ -79,12 +79,15 @@ mkdir -p "$scratch"
 ln -sfn "${scratch##*/}/release" "$package/.build/packages/release"
 ensure_swift
 if [[ -n $dependencies ]]; then
-    python3 "$HERE/dependencies.py" use "$dependencies" "$package" "$ROOT/.build/manual" || exit 2
-    export PIP_CONSTRAINT=$ROOT/.build/manual.constraints
+    recorded_time=$(python3 "$HERE/dependencies.py" use "$dependencies" "$package" "$ROOT/.build/manual") || exit 2
+    : "${SOURCE_DATE_EPOCH:=$recorded_time}"
+    # pip would divide a path at its blanks.
+    PIP_CONSTRAINT=$(python3 -c 'import pathlib, sys; print(pathlib.Path(sys.argv[1]).as_uri())' "$ROOT/.build/manual.constraints")
+    export PIP_CONSTRAINT
     swift_options+=(--force-resolved-versions)
 fi
 if ((has_plugins)); then
-    sources=$(matriarch_sources "$package" "$scratch")
+    sources=$(matriarch_sources "$package" "$scratch" ${dependencies:+--force-resolved-versions})
     # The unit, the manual and the linker's options must be those of the Matriarch that is in the program.
     if [[ ! $sources -ef $ROOT ]]; then
         [[ -f $sources/examples/packages/plugins.sh ]] ||
@@ -100,7 +103,7 @@ work=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-packages.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 # First, so that a dead link is reported before the long build.
 bash "$HERE/manual.sh" "$work/html" >/dev/null || {
-    (($? == 2)) || exit 1
+    (($? == 2)) && [[ -z $dependencies ]] || exit 1
     echo 'warning: without MkDocs, the packages get the manual only as Markdown' >&2
 }
 portable=${MATRIARCH_PORTABLE:-1}
@@ -131,6 +134,7 @@ if [[ -z $programs ]]; then
     unset CCC_OVERRIDE_OPTIONS
     programs=$scratch/release
 fi
+[[ -x $programs/$product ]] || fail_setup "$programs has no program $product" 'Check MATRIARCH_BIN.'
 if [[ $portable != 0 ]] && ! bash "$HERE/portable.sh" "$programs/$product" "$programs/matriarch-guard"; then
     echo 'error: the packages would not run on every supported system. Build them with this script on Debian 12,' \
         'or set MATRIARCH_PORTABLE=0 to build them for this release of Linux only' >&2

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Records what a build of the packages has used, so that a later build can use the same. build.sh runs it.
 
-    dependencies.py record PACKAGE TOOLS     prints the record
-    dependencies.py use FILE PACKAGE TOOLS   pins the versions of the record FILE
+    dependencies.py record PACKAGE TOOLS     prints the record, with the time SOURCE_DATE_EPOCH
+    dependencies.py use FILE PACKAGE TOOLS   pins the versions of the record FILE, and prints its time
+                                             if it is of the same commit
 
 PACKAGE is the directory with Package.swift, and TOOLS the virtual environment with MkDocs. `use` replaces
 PACKAGE/Package.resolved and writes TOOLS.constraints for pip. It changes no package of the system: if one differs, or
@@ -10,6 +11,7 @@ the toolchain does, it prints a warning with the remedy.
 """
 
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -32,7 +34,14 @@ def output(*command: str | pathlib.Path) -> str:
 
 
 def without_password(url: str) -> str:
-    return re.sub(r"(?<=://)[^/@]*@", "", url) if url.startswith("http") else url
+    """With HTTP, the user's name and the query can be tokens too."""
+    if re.match(r"(?i)https?://", url):
+        return re.sub(r"(?<=://)[^/]*@", "", url).partition("?")[0]
+    return re.sub(r"(://[^/:]*):[^/]*@", r"\1@", url)
+
+
+def commit_of(package: pathlib.Path) -> str:
+    return output("git", "-C", package, "rev-parse", "--verify", "--quiet", "HEAD").strip()
 
 
 def toolchain() -> str:
@@ -51,7 +60,7 @@ def record(package: pathlib.Path, tools: pathlib.Path) -> dict[str, Any]:
     for pin in resolved["pins"]:
         pin["location"] = without_password(pin["location"])
     return {
-        "commit": output("git", "-C", package, "rev-parse", "--verify", "--quiet", "HEAD").strip(),
+        "commit": commit_of(package), "time": int(os.environ["SOURCE_DATE_EPOCH"]),
         "toolchain": toolchain(), "debian": system_packages(),
         "python": output(tools / "bin/python", "-m", "pip", "freeze").split(), "resolved": resolved}
 
@@ -61,6 +70,7 @@ def use(file: pathlib.Path, package: pathlib.Path, tools: pathlib.Path) -> None:
         recorded = json.loads(file.read_text())
         resolved, constraints = json.dumps(recorded["resolved"], indent=2), "\n".join(recorded["python"])
         swift, debian = recorded["toolchain"], dict(recorded["debian"])
+        commit, time = recorded["commit"], int(recorded["time"])
     except (OSError, ValueError, KeyError, TypeError) as error:
         sys.exit(f"error: {file} cannot be read as the file *.dependencies.json of a build: {error!r}")
     (package / "Package.resolved").write_text(resolved + "\n")
@@ -69,6 +79,10 @@ def use(file: pathlib.Path, package: pathlib.Path, tools: pathlib.Path) -> None:
     # manual.sh then installs them again.
     if tools.exists() and output(tools / "bin/python", "-m", "pip", "freeze").split() != recorded["python"]:
         shutil.rmtree(tools)
+    if commit == commit_of(package):
+        print(time)
+    else:
+        print(f"warning: the packages will differ, because {file.name} is of the commit {commit}", file=sys.stderr)
     if swift != toolchain():
         print(f"warning: the programs will differ, because {file.name} was built with {swift}", file=sys.stderr)
     installed = system_packages()

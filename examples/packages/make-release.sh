@@ -25,6 +25,8 @@ check_commit() {
     local tag
     grep -q -x -F "version: $version" "$clone/examples/ansible/galaxy.yml" ||
         fail_setup "examples/ansible/galaxy.yml does not have the version $version" 'Give the collection the version of the program.'
+    [[ -z $(echo "$target"/repository/apt/matriarch_"$version"_*.deb) ]] ||
+        fail_setup "$target/repository already has the version $version" 'Sites may have installed it. Raise the version.'
     notes=$(section Unreleased)
     for tag in $(git -C "$clone" tag --points-at HEAD --list 'v[0-9]*'); do
         [[ $tag == "v$version" ]] ||

@@ -6,11 +6,12 @@ swift_package() {
     env MATRIARCH_LEAN_BUILD=1 swift package --package-path "$1" --scratch-path "$2" "${@:3}"
 }
 
-# matriarch_sources PACKAGE SCRATCH: prints the directory of the Matriarch on which the package depends.
+# matriarch_sources PACKAGE SCRATCH [OPTION]: prints the directory of the Matriarch on which the package depends.
 matriarch_sources() {
     local graph
-    graph=$(swift_package "$1" "$2" show-dependencies --format json) ||
-        fail_setup "the dependencies of $1 cannot be resolved (see above)" 'Check the URL and the revision in its Package.swift.'
+    graph=$(swift_package "$1" "$2" "${@:3}" show-dependencies --format json) ||
+        fail_setup "the dependencies of $1 cannot be resolved (see above)" \
+            'Check the URL and the revision in its Package.swift. The revision must be later than 0.4.0.'
     python3 -c 'import json, os, sys
 for one in json.load(sys.stdin)["dependencies"]:
     if os.path.isdir(one["path"] + "/Sources/MatriarchMain"):

@@ -18,24 +18,23 @@ fail() {
     exit 1
 }
 
-# As another person would, with another umask, time zone and locale.
+# As another person would, with another umask, time zone and locale, and with Debian's own Python.
 make_release() (
     umask 077
     gpg --batch --quiet --passphrase '' --quick-generate-key release@example.com rsa3072 sign never
-    TZ=Asia/Kolkata LC_ALL=C MATRIARCH_SIGNING_KEY=release@example.com MATRIARCH_IMAGE_BASE=localhost/debian:12 \
+    PATH=$(dirname "$(command -v swift)"):/usr/sbin:/usr/bin TZ=Asia/Kolkata LC_ALL=C \
+        MATRIARCH_SIGNING_KEY=release@example.com MATRIARCH_IMAGE_BASE=localhost/debian:12 \
         bash "$ROOT/examples/packages/make-release.sh" "$release" --dependencies "$first"/*.dependencies.json
 )
+
+# A .rpm contains its signature. The digest of its header covers everything else.
+unsigned() { if [[ $1 == *.rpm ]]; then rpm --query --package --nosignature --queryformat '%{SHA256HEADER}' "$1"; else cat "$1"; fi; }
 
 compare_builds() {
     local file second
     for file in "$first"/matriarch[-_]*; do
         second=$release/${file##*/}
-        if [[ $file == *.rpm ]]; then
-            second=$temporary/unsigned.rpm
-            cp "$release/${file##*/}" "$second"
-            rpmsign --delsign "$second" >/dev/null
-        fi
-        cmp "$file" "$second" || fail "${file##*/} differs between two builds"
+        cmp <(unsigned "$file") <(unsigned "$second") || fail "${file##*/} differs between two builds"
         say "passed: both builds have the same ${file##*/}: $(sha256sum <"$file" | cut -c 1-16)"
     done
 }
@@ -70,7 +69,9 @@ if [[ ${1:-} == -* ]]; then
     exit 0
 fi
 ((EUID == 0)) || fail_setup 'this test installs packages' 'Run it as root.'
-ensure_installed 'gnupg|command -v gpg' 'rpm|command -v rpmsign'
+ensure_swift
+ensure_installed 'python3-venv|/usr/bin/python3 -c "import ensurepip"' 'ansible-core|[[ -x /usr/bin/ansible-galaxy ]]' \
+    'gnupg|command -v gpg' 'rpm|command -v rpmsign'
 work=$(realpath -m "${MATRIARCH_CONTAINERS:-$ROOT/.build/containers}")
 release=$work/release
 rm -rf "$release"

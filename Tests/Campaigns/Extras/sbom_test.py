@@ -24,4 +24,14 @@ class Scripts(unittest.TestCase):
         self.assertCountEqual([one.spdx()["name"] for one in sbom.manual_scripts()], bundled)
 
 
+class Locations(unittest.TestCase):
+    def test_no_password_is_recorded(self):
+        for url, expected in (
+                ("https://me@corp:SECRET@host/a.git", "https://host/a.git"),
+                ("HTTPS://SECRET@host/a", "HTTPS://host/a"),
+                ("https://host/a?token=SECRET", "https://host/a"), ("ssh://git:SE@CRET@host/a", "ssh://git@host/a"),
+                ("ssh://git@host:22/a", "ssh://git@host:22/a"), ("git@host:a.git", "git@host:a.git")):
+            self.assertEqual(sbom.without_password(url), expected)
+
+
 unittest.main()
