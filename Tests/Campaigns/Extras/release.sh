@@ -52,7 +52,8 @@ check_rest() {
     must 'installing the collection' ansible-galaxy collection install "$release/matriarch-postgresql-$version.tar.gz"
     must 'verifying the collection' ansible-galaxy collection verify --offline matriarch.postgresql
     must 'reading its playbook' ansible-playbook --syntax-check matriarch.postgresql.cluster
-    must 'loading the image' buildah pull "docker-archive:$(echo "$release"/*.image.tar.gz)"
+    gzip -dc "$release"/*.image.tar.gz >"$temporary/image.tar"
+    must 'loading the image' buildah pull "docker-archive:$temporary/image.tar"
     container=$(buildah from --pull-never "localhost/matriarch:$version")
     [[ $(buildah run --isolation chroot "$container" matriarch --version) == *"$version"* ]] || fail 'the image does not run Matriarch'
     buildah rm "$container" >/dev/null
