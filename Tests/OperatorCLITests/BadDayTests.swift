@@ -47,6 +47,25 @@ struct BadDayTests {
         #expect(output.contains("pg1: the disk of /data is full") && output.contains("until noon"), "\(output)")
     }
 
+    @Test func `commits that wait for an operator's own list of standbys are reported`() async {
+        let text = "Commits wait, because pg1 lacks 1 standby that synchronous_standby_names requires"
+        fake.answer("GET /config", "{}")
+        member(1, ["details": ["lacking_standbys": 1]])
+        let output = await list()
+        #expect(output.contains(text) && output.contains("postgresql.base.conf"), "\(output)")
+    }
+
+    @Test(arguments: [(false, "local"), (true, "on")])
+    func `a list of standbys is not blamed if no commit waits for it, or if the leader maintains it`(
+        isSynchronous: Bool, synchronousCommit: String
+    ) async {
+        fake.answer("GET /config", #"{"synchronous_mode":\#(isSynchronous)}"#)
+        member(
+            1, ["details": ["lacking_standbys": 1], "x_matriarch": ["synchronous_commit": .string(synchronousCommit)]])
+        let output = await list()
+        #expect(!output.contains("synchronous_standby_names"), "\(output)")
+    }
+
     @Test func `a start that fails is quoted, with the time of the next attempt`() async {
         member(
             2, ["state": "start failed"],

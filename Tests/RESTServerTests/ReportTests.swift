@@ -44,6 +44,26 @@ struct ReportTests {
         #expect(report.storageWarnings == ["no room"] && report.details?.storeSilence == .seconds(3))
     }
 
+    @Test(
+        arguments: [
+            ("", [], 0), ("pg2", ["sync"], 0), ("old_name", ["async"], 1), ("ANY 2 (pg2, pg3)", ["quorum"], 1),
+            ("2 (pg2, pg3)", ["potential"], 2), ("*", [], 1), ("*", ["sync", "potential"], 0),
+        ] as [(String, [String], Int64)])
+    func `a primary reports how many synchronous standbys it lacks`(names: String, states: [String], lacking: Int64)
+        async
+    {
+        agent.state.withLock { state in
+            state.status.sample?.synchronousNames = names
+            state.status.sample?.senders = states.map { .init(applicationName: "pg2", syncState: $0) }
+        }
+        let details = await ask("GET", "/patroni", ["details": "true"])?["details"]
+        #expect(details?["lacking_standbys"]?.integer == lacking)
+
+        agent.state.withLock { $0.status.sample?.isInRecovery = true }
+        let ofStandby = await ask("GET", "/patroni", ["details": "true"])?["details"]
+        #expect(ofStandby?["lacking_standbys"]?.integer == 0)
+    }
+
     @Test func `without the store, a cluster's report is the last one and says so`() async throws {
         let fresh = try #require(await ask("GET", "/cluster", ["outdated": "true"]).flatMap(ClusterReport.init))
         agent.state.withLock { $0.freshView = nil }

@@ -100,7 +100,7 @@ extension ClusterReport {
             let text = "has moved to another store; these are its old keys"
             return [ClusterFinding(.migration, .warning, "The cluster \(text)", brief: text)]
         }
-        var all = storeFindings + leaderFindings + missingFindings + failoverFindings
+        var all = storeFindings + leaderFindings + missingFindings + fixedListFindings + failoverFindings
         all += members.flatMap { findings(of: $0, maximumLag: Int64(maximumLag) << 20) }
         all += trialFindings + slotFindings + pastFindings + maintenanceFindings
         return ClusterFinding.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity }

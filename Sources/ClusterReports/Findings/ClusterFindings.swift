@@ -168,6 +168,20 @@ extension ClusterReport {
         return found
     }
 
+    /// Without a synchronous mode, the list of standbys is the operator's, and no agent adapts it to the members.
+    var fixedListFindings: [ClusterFinding] {
+        guard let leader, let configuration, !ClusterMode(configuration: configuration).isSynchronous,
+            leader.synchronousCommit.waitsForStandbys, let lacking = leader.status?.details?.lackingStandbys,
+            lacking > 0
+        else { return [] }
+        let text =
+            "Commits wait, because \(leader.name) lacks \(counted(lacking, "standby")) that synchronous_standby_names requires"
+        let remedy =
+            "start the standbys that it lists, or correct it in postgresql.parameters, postgresql.base.conf or "
+            + "postgresql.auto.conf, or let the leader maintain it with `matriarch edit-config -s synchronous_mode=quorum`"
+        return [ClusterFinding(.noSynchronousStandby, of: leader.name, .critical, text, remedy: remedy)]
+    }
+
     var slotFindings: [ClusterFinding] {
         let logical = slotWarnings.map { warning in
             let brief =

@@ -11,6 +11,8 @@ package struct MemberDetails: Sendable {
     package let shortDisk: FreeSpace?
     /// The physical replication slots without a client.
     package let unusedSlots: [String]
+    /// How many more standbys a primary needs to satisfy its `synchronous_standby_names`.
+    package let lackingStandbys: Int
     package let isBackupRunning: Bool
     package let backupRuns: [BackupRun]
     /// How far the leader has archived the WAL.
@@ -38,6 +40,7 @@ package struct MemberDetails: Sendable {
         }
         let unused = json["slots"]?.array?.filter { $0["physical"]?.bool == true && $0["active"]?.bool == false }
         unusedSlots = unused?.compactMap { $0["name"]?.string } ?? []
+        lackingStandbys = Int(clamping: json["lacking_standbys"]?.integer ?? 0)
         isBackupRunning = json["archive"]?["backup_running"]?.bool == true
         backupRuns = BackupRun.all(in: json["archive"]?["jobs"])
         archiveEnd = json["archive"]?["end"]?.string.flatMap { LSN(text: $0) }
@@ -74,6 +77,7 @@ package struct MemberDetails: Sendable {
                         "wal_bytes": .integer(Int64(clamping: sample?.extraWALKept(by: slot) ?? 0)),
                     ]
                 }),
+            "lacking_standbys": .integer(Int64(sample.map(countLackingStandbys) ?? 0)),
             "parameters": ServerParameter.json(of: sample == nil ? [] : status.parameters),
             "failed_trials": .array(status.failedTrials.map(\.json)),
             "admission": status.admission.map(JSONValue.string) ?? .null,
@@ -87,6 +91,13 @@ package struct MemberDetails: Sendable {
                 "end": status.archive.end.map { .string($0.description) } ?? .null,
             ],
         ]
+    }
+
+    /// PostgreSQL has already matched the names. A list with `*` is not parsed, and requires at least one standby.
+    private static func countLackingStandbys(_ sample: PostgresSample) -> Int {
+        guard !sample.isInRecovery else { return 0 }
+        let required = SynchronousNames(sample.synchronousNames)?.number ?? 1
+        return max(0, required - sample.senders.count { ["sync", "quorum"].contains($0.syncState) })
     }
 }
 
