@@ -314,6 +314,10 @@ struct SynchronousStories {
                 until: { $0.storeCopy.sync?.value == SyncState() && !$0[leader].postgres.isWaiting },
                 within: .seconds(10))
                 != nil, "\(cluster.story())")
+        // The operator's value can be in any of PostgreSQL's files.
+        #expect(
+            cluster.decisions(leader, "sync.names").last?.text
+                == "synchronous_mode is off: commits wait for standbys only if you have set synchronous_standby_names")
         cluster.killHost(cluster[others[0]])
         cluster.killHost(cluster[leader])
         #expect(cluster.run(until: { $0.primary == others[1] }, within: .seconds(10)) != nil, "\(cluster.story())")

@@ -99,7 +99,8 @@ extension HAMachine {
         if names != world.synchrony.written {
             let text =
                 switch names {
-                case nil: "synchronous_mode is off: commits wait for the standbys that postgresql.parameters specifies"
+                case nil:
+                    "synchronous_mode is off: commits wait for standbys only if you have set synchronous_standby_names"
                 case .some(.noStandby):
                     "no synchronous standby is available: commits are acknowledged by the primary alone"
                 case .some(.blocking): "no synchronous standby is available: commits wait until one is streaming"
