@@ -24,7 +24,7 @@ extension Trials {
         guard let server = subject.server else { return }
         let expiring = server.expiringRoles.filter { _ in subject.isLeader }.map { role in
             FailedTrial(
-                "the password of the role \(role), and the members then cannot log in with it",
+                "the password of the role \(role), and the members cannot log in with an expired password",
                 remedy: "on the primary, give that role a later VALID UNTIL")
         }
         await note("passwords", .found(expiring))

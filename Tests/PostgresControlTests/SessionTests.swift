@@ -8,6 +8,25 @@ import Testing
 
 @Suite(.serialized, .enabled(if: PostgresServer.isInstalled), .timeLimit(.minutes(5)))
 struct SessionTests {
+    @Test func `a password of the agent's roles is reported before it expires, and afterwards`() async throws {
+        try await withServers(["a"]) { servers in
+            let server = servers[0]
+            try await server.initialize()
+            try await server.start(.primary)
+            _ = try await server.sampled { _ in true }
+            try await server.operations.createRoles(within: .seconds(60))
+            let role = server.layout.replication.user
+            func report(validUntil day: String) async throws -> [String] {
+                _ = try await server.sql("ALTER ROLE \(role) PASSWORD 'secret' VALID UNTIL '\(day)'")
+                return try await server.operations.survey(within: .seconds(60)).expiringRoles
+            }
+            let soon = try #require(try await server.sql("SELECT current_date + 3"))
+            #expect(try await report(validUntil: "infinity") == [])
+            #expect(try await report(validUntil: soon) == ["\(role) expires on \(soon)"])
+            #expect(try await report(validUntil: "2020-01-31") == ["\(role) expired on 2020-01-31"])
+        }
+    }
+
     @Test func `the defaults of a role or a database apply to users, but not to the agent and its programs`()
         async throws
     {

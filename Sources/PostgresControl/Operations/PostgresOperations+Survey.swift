@@ -8,7 +8,7 @@ package struct ServerSurvey: Hashable, Sendable {
     package var libraries: LibraryPath
     /// The output plugins of the logical replication slots.
     package var slotPlugins: [String] = []
-    /// The agent's roles whose passwords expire within two weeks: `rewinder expires on 2030-01-31`.
+    /// The agent's roles whose passwords have expired, or do so within two weeks: `rewinder expires on 2030-01-31`.
     package var expiringRoles: [String] = []
     package var isInRecovery = false
     package var freeSenders = 1
@@ -68,8 +68,9 @@ extension PostgresOperations {
     }
 
     private static let expiringStatement = """
-        SELECT format('%I expires on %s', rolname, rolvaliduntil::date) FROM pg_authid WHERE rolname IN ($1, $2, $3)
-          AND rolpassword IS NOT NULL AND rolvaliduntil BETWEEN now() AND now() + interval '14 days' ORDER BY 1
+        SELECT format('%I %s on %s', rolname, CASE WHEN rolvaliduntil < now() THEN 'expired' ELSE 'expires' END,
+          rolvaliduntil::date) FROM pg_authid WHERE rolname IN ($1, $2, $3)
+          AND rolpassword IS NOT NULL AND rolvaliduntil < now() + interval '14 days' ORDER BY 1
         """
 
     /// A row's `xmin` changes with the row, and reveals nothing about a password.
