@@ -154,6 +154,19 @@ struct ArchiveLedgerTests {
         try leader.expect(.discard([first]), .done)
     }
 
+    @Test(arguments: [("00000002000000000000000A", true), ("00000001000000000000000A.partial", false)])
+    func `a different file in the archive is said to end a recovery only if a recovery reads it`(
+        name: String, endsRecovery: Bool
+    ) throws {
+        var leader = try Leader()
+        leader.data.kept = [name]
+        try leader.expect(.readBack(name), .different)
+        leader.survey(after: 20)
+        leader.machine.reviewArchive()
+        let warning = try #require(leader.warnings.first { $0.contains("has a different \(name)") })
+        #expect(warning.contains("no recovery can pass it") == endsRecovery, "\(warning)")
+    }
+
     @Test func `a file that the agent has taken back is not archived`() throws {
         var leader = try Leader(published: 9, canReadBack: false)
         try #require(leader.survey() == .offer([inherited], past: []))

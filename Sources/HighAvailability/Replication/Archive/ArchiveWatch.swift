@@ -128,9 +128,11 @@ public struct ArchiveWatch: Hashable, Sendable {
             return names.count > 1 ? " The same holds for \(names[1...].prefix(5).joined(separator: ", "))\(rest)." : ""
         }
         if let (name, tried) = failing.first(where: \.value.isDoubtful) {
+            let isNeeded = unconfirmed.contains { !$0.hasSuffix(".partial") }
+            let effect = isNeeded ? ", so no recovery can pass it" : ". A recovery does not read that file"
             let what =
                 tried.isDifferent
-                ? "the WAL archive has a different \(name), perhaps torn by a lost host or a full disk, so no recovery can pass it."
+                ? "the WAL archive has a different \(name), perhaps torn by a lost host or a full disk\(effect)."
                 : "\(name) is unconfirmed: archiving it fails, although later files succeed, so the archive may have a torn copy."
             let compare =
                 ledger.survey?.canReadBack == true ? "" : ". With a restore_command, the agent compares the two"
