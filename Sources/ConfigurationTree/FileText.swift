@@ -59,8 +59,10 @@ public enum FileText {
     private static func place(
         after text: some BidirectionalCollection<Unicode.Scalar>, _ source: String
     ) -> SourceMark {
-        let lastLine = text.reversed().prefix { $0 != "\n" }
-        return SourceMark(source: source, line: text.count { $0 == "\n" } + 1, column: lastLine.count + 1)
+        let lastLine = text.reversed().prefix { $0 != "\n" && $0 != "\r" }
+        // CR and LF together are one `Character`.
+        let breaks = String(String.UnicodeScalarView(text)).count { ["\n", "\r", "\r\n"].contains($0) }
+        return SourceMark(source: source, line: breaks + 1, column: lastLine.count + 1)
     }
 
     private static func complaint(_ mark: SourceMark, _ message: String) -> ConfigurationComplaints {

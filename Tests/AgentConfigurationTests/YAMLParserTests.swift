@@ -130,6 +130,13 @@ import Testing
         }
     }
 
+    @Test(arguments: ["\n", "\r\n", "\r"])
+    func `the place of a wrong byte is the same with every line break`(lineBreak: String) {
+        let bytes = Array(["a: 1", "", "b: \0"].joined(separator: lineBreak).utf8)
+        let error = #expect(throws: ConfigurationComplaints.self) { try FileText.decode(bytes, source: "c.yml") }
+        #expect(error?.description.hasPrefix("c.yml:3:4: ") == true, "\(error as Any)")
+    }
+
     @Test func `nesting is limited`() {
         let deep = String(repeating: "[", count: 65) + String(repeating: "]", count: 65)
         #expect(complaints(deep).first?.contains("nested deeper than 64 levels") == true)
