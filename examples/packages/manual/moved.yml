@@ -90,6 +90,8 @@ sections:
     restarting-the-agents: tasks/restart.md#restarting-the-agents
   tasks/patroni.md:
     2-replace-the-replicas-one-at-a-time: tasks/patroni.md#2-replace-the-standbys-one-at-a-time
+  reference/limitations.md:
+    faults-of-matriarch: reference/limitations.md#known-limitations
   reference/patronictl.md:
     commands: reference/patronictl.md#differences
     without-members: reference/patronictl.md#when-no-member-responds
