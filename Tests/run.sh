@@ -5,7 +5,7 @@
 #   Tests/run.sh rules [--filter RE]
 #   Tests/run.sh planted [--only NAME...] [--check] ...                 (Tests/run.sh planted --help)
 #   Tests/run.sh lint
-#   Tests/run.sh evidence [--only STEP]... [--list]                     (Tests/run.sh evidence --help)
+#   Tests/run.sh evidence [--core | --only STEP...] [--list]            (Tests/run.sh evidence --help)
 #   Tests/run.sh upgrade [REF] [options of swift test]
 #   Tests/run.sh audit [--seed N] [--rounds N] [--upgrade-to DIR] ...   (Tests/run.sh audit --help)
 #   Tests/run.sh archive [--archiver NAME] [--events N] [--seed N] ...  (Tests/run.sh archive --help)
@@ -29,8 +29,9 @@
 #   system   real clusters of three members on each store, with faults
 #   faults   real faults on real clusters on a ZooKeeper ensemble of three, judged by their clients, with a report and a
 #            picture for each (Tests/Campaigns/FaultCampaign/README.md): a short list of some ten minutes
-#   simulate twenty thousand seeds of the simulator, in a release build; other options are those of matriarch-simulate,
-#            such as --lasting for runs in which one fault is never repaired
+#   simulate twenty thousand new seeds of the simulator, in a release build; other options are those of matriarch-simulate,
+#            such as --lasting for runs in which one fault is never repaired. It prints the range of the seeds, which
+#            --from N or MATRIARCH_FIRST_SEED=N repeats. With --digest, the seeds begin at 1
 #   upgrade  a living cluster of the previous release becomes one of this release, member by member, and goes back. REF is
 #            that release in git (the last tagged one, else 0bad75f9; 5e4165d is the first). It is built into
 #            .build-previous, which takes as long as a first build here. So this is not part of `all`.
@@ -243,13 +244,21 @@ end_part() {
 
 # Many seeds of the simulated world: a release build of the core, and a program of its own.
 run_simulation() {
-    local arguments=("$@") status
-    [[ " ${arguments[*]-} " == *' --count'* || ${1:--} != -* ]] || arguments+=(--count 20000)
+    local arguments=("$@") count=20000 first
+    if [[ " $* " =~ \ --count[\ =]0*([0-9]+)\  ]]; then
+        count=${BASH_REMATCH[1]}
+    elif [[ ${1:--} == @(-*|seeds) ]]; then
+        arguments+=(--count "$count")
+    fi
     quiet_heartbeat 'building the simulator' "${SWIFT_RELEASE_BUILD[@]}" --product matriarch-simulate ||
         fail_setup 'the simulator could not be built (see above)' 'Repair what the compiler complains about.'
+    # Seeds that have passed once rarely find a fault. Digests are compared between versions, so their seeds must stay.
+    if [[ ${1:--} == @(-*|seeds) && ! " $* " =~ \ (--seed|--from|--digest|--diagram|--help|-h)[\ =] ]]; then
+        first=${MATRIARCH_FIRST_SEED:-$((10 ** 7 + SRANDOM))}
+        arguments+=(--from "$first")
+        say "Seeds $first to $((first + count - 1)). To repeat them: Tests/run.sh simulate ${arguments[*]}"
+    fi
     heartbeat 'simulating' "$ROOT/.build/release/matriarch-simulate" "${arguments[@]}"
-    status=$?
-    return "$status"
 }
 if [[ $selection == simulate ]]; then
     if run_simulation ${options[@]+"${options[@]}"}; then
