@@ -50,7 +50,7 @@ def parse():
                            "plain: the manual's cluster and a subscriber")
     benchmark = parser.add_argument_group("with --benchmark, --stalls or --costs")
     benchmark.add_argument("--rounds", type=positive, default=3, metavar="N", help="rounds of each cell (3)")
-    benchmark.add_argument("--patroni-rounds", type=positive, default=1, metavar="N", help="those of Patroni (1)")
+    benchmark.add_argument("--patroni-rounds", type=positive, default=3, metavar="N", help="those of Patroni (3)")
     benchmark.add_argument("--limit", type=positive, default=40, metavar="SECONDS",
                            help="give up on a cell after so long without a write (40)")
     benchmark.add_argument("--idle-seconds", type=positive, default=120, metavar="SECONDS",
