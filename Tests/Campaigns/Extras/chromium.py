@@ -7,6 +7,10 @@ import select
 import subprocess
 
 
+class Navigated(Exception):
+    """The page was replaced while it was being asked, as by a redirect."""
+
+
 class Chromium:
     """Speaks the DevTools protocol over the descriptors 3 and 4."""
 
@@ -40,6 +44,8 @@ class Chromium:
             if message.get("method") == "Network.requestWillBeSent":
                 self.requests.append(message["params"]["request"]["url"])
             if message.get("id") == self.number:
+                if "navigated" in message.get("error", {}).get("message", ""):
+                    raise Navigated(message)
                 assert "error" not in message, message
                 return message["result"]
 

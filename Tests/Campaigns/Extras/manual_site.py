@@ -13,7 +13,7 @@ import time
 import unittest
 from xml.etree import ElementTree
 
-from chromium import Chromium
+from chromium import Chromium, Navigated
 from waiting import wait
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -57,7 +57,7 @@ class Reading(unittest.TestCase):
         self.addCleanup(self.browser.process.terminate)
 
     def wait(self, expression):
-        wait(expression, lambda: self.browser.value(f"Boolean({expression})"), 60, every=0.1)
+        wait(expression, lambda: self.browser.value(f"Boolean({expression})"), 60, every=0.1, tolerates=Navigated)
 
     def open(self, url, width):
         self.browser.call("Emulation.setDeviceMetricsOverride", width=width, height=850, deviceScaleFactor=1,
