@@ -70,6 +70,8 @@ package struct ClusterPlan: Sendable, Hashable {
     package var synchronousMode = "false"
     /// Whether WAL is archived, by a command that hangs while the file `hang` is in the cluster's directory.
     package var archives = false
+    /// Whether the members have the section `wal_archive`, with a directory that they share.
+    package var hasBuiltInArchive = false
     /// Whether the members have the production profile of `Tests/Support/Profile`. `startWithProfile` starts such a cluster.
     package var hasProfile = false
     /// `loop_wait` and `retry_timeout`, in seconds.

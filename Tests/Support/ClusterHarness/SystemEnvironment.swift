@@ -19,6 +19,15 @@ package struct SystemEnvironment: Sendable {
     /// Where directories are made.
     package static var workPlace: String { variable("MATRIARCH_WORK") ?? variable("TMPDIR") ?? "/tmp" }
 
+    /// PostgreSQL's major version.
+    package func postgresVersion() throws -> Int {
+        let output = try CommandResult.run(["\(postgres)/postgres", "--version"], directory: Self.workPlace).output
+        guard let version = Int(output.drop { !$0.isNumber }.prefix { $0.isNumber }) else {
+            throw SystemFailure("\(postgres)/postgres --version: \(output)")
+        }
+        return version
+    }
+
     package static func read() throws -> SystemEnvironment {
         guard let programs = variable("MATRIARCH_BIN"), let postgres = variable("MATRIARCH_PG_BIN") else {
             throw SystemFailure("the system tests need what Tests/run.sh prepares: run `Tests/run.sh system`")

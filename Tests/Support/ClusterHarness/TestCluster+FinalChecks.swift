@@ -22,7 +22,7 @@ extension TestCluster {
 
     /// Reverts the members and the store's servers to a cold snapshot, but not the archive, and compares the members' rows.
     package func checkBackInTime() throws {
-        if !plan.hasProfile { try addArchive() }
+        if !plan.hasProfile, !plan.hasBuiltInArchive { try addArchive() }
         try finalCheck("prepare")
         try whileStopped { try finalCheck("snapshot") }
         try finalCheck("continue")

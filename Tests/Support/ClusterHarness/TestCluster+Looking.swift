@@ -128,6 +128,13 @@ extension TestCluster {
         return logs
     }
 
+    /// What PostgreSQL has written to its standard error, and then the file that its logging collector has in use.
+    private func serverLog(_ member: Member) -> String {
+        let file = readText("\(member.dataDirectory)/current_logfiles")?.split(whereSeparator: \.isWhitespace).last
+        let collected = file.flatMap { readText("\(member.dataDirectory)/\($0)") }
+        return (readText("\(member.stateDirectory)/postgres.log") ?? "") + (collected ?? "")
+    }
+
     /// One line: whether each agent runs, and what it said last.
     func lastLines() -> String {
         members.compactMap { member in
@@ -146,7 +153,7 @@ extension TestCluster {
             let lines = member.logText.split(separator: "\n")
             text += "\n--- \(member.name) (agent \(member.agentPid ?? 0), guard \(member.guardPid ?? 0), postmaster "
             text += "\(member.postmasterPid ?? 0)), its last lines:\n" + lines.suffix(25).joined(separator: "\n")
-            let server = (readText("\(member.stateDirectory)/postgres.log") ?? "").split(separator: "\n")
+            let server = serverLog(member).split(separator: "\n")
             // Clients that are refused fill it.
             let telling = server.filter { !$0.contains("read-only transaction") && !$0.contains("STATEMENT:") }
             text += "\n--- \(member.name), the server's last lines:\n" + telling.suffix(30).joined(separator: "\n")

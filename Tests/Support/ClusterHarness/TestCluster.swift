@@ -113,6 +113,7 @@ package final class TestCluster {
                 storeServers = try Self.startStore(
                     plan, directory, environment.account, hosts, token: secrets["store"], realm: realm)
             }
+            if plan.hasBuiltInArchive { try makeDirectory(builtInArchive, account: environment.account) }
             for member in members {
                 try makeDirectory(member.directory, account: environment.account)
                 try makeDirectory(member.volume, account: environment.account)
@@ -209,6 +210,7 @@ package final class TestCluster {
 
     /// The file whose presence makes the archive hang.
     package var archiveHang: String { "\(directory)/hang" }
+    private var builtInArchive: String { "\(directory)/wal-archive" }
 
     package func mountDisk(at path: String, _ bytes: UInt64) throws {
         try SmallDisk.mount(at: path, bytes: bytes, account: environment.account)
@@ -262,6 +264,7 @@ package final class TestCluster {
             """
         let address = member.host.address
         let state = member.hasStateApart ? "state_dir: \(member.stateDirectory)\n" : ""
+        let archive = plan.hasBuiltInArchive ? "wal_archive:\n  directory: \(builtInArchive)\n" : ""
         try writePrivate(
             """
             scope: demo
@@ -270,7 +273,7 @@ package final class TestCluster {
               listen: \(address):\(member.restPort)
               connect_address: \(address):\(member.restPort)
             \(authentication)\(section)
-            \(state)\(lines(plan.topLines))bootstrap:
+            \(state)\(archive)\(lines(plan.topLines))bootstrap:
               dcs:
                 ttl: \(ttl)
                 loop_wait: \(plan.loopWait)
