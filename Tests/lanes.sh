@@ -40,10 +40,10 @@ run_part() {
     case $1 in
     faults)
         rm -f "$report"/{embedded,zooKeeper,etcd,consul}-*.{svg,tsv,log}
-        "$programs/fault-campaign" --report "$report"
+        "$programs/fault-campaign" --cluster patroni --report "$report"
         ;;
     few-faults)
-        "$programs/fault-campaign" --report "$stage/report" --no-final-checks \
+        "$programs/fault-campaign" --cluster patroni --report "$stage/report" --no-final-checks \
             --fault takeover-lost-host --fault stall-server --fault isolate-primary-3.0
         ;;
     final-checks) PYTHONPATH=$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Audit/final_checks_test.py" ;;

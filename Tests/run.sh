@@ -48,15 +48,19 @@
 #   --fault NAME     this one; may be repeated, and end in *
 #   --rounds N       how often each is done
 #   --store NAME     zooKeeper (the default; with --full each in turn), etcd, consul or embedded; may be repeated
+#   --cluster NAME   playbook (the default): quorum mode, takeover_after, failsafe mode and a WAL archive, on a real disk.
+#                    A lost commit fails the run. Or patroni: Patroni's defaults, with asynchronous replication
 #   --ttl S          the lease's length (4)
-#   --synchronous M  synchronous_mode of the clusters: true or quorum. Then no fault may lose an acknowledged write
+#   --synchronous M  synchronous_mode of all clusters: true or quorum. Then no fault may lose an acknowledged write
 #   --subscriber N   change the leader N times under a logical subscriber (PostgreSQL 17 or later), instead of the faults;
 #                    with --change KIND, --slot KIND, --seed N and --unmanaged
-#   --profile NAME   plain (the default), or production: the clusters are as sites run them (Tests/Support/Profile/README.md)
+#   --profile NAME   production: the clusters are as sites run them (Tests/Support/Profile/README.md), or plain.
+#                    The default is production, and plain with --cluster patroni
 #   --kerberos       ZooKeeper requires a Kerberos ticket
 #   --no-final-checks  leaves out the checks after the audit: bounded, back to normal and back in time
 #   --report DIR     where the report goes (.build/fault-report)
 #   --loopback       no network namespaces even where the machine allows them: the cuts are not run
+#   MATRIARCH_PACKAGE=FILE in the environment takes the agent and its guard from that .deb, even if MATRIARCH_BIN is set
 #
 # Environment: MATRIARCH_ROUNDS=N rounds of each fault (default 1); MATRIARCH_STORES=one for system tests as in `short`,
 # or the one store for them (zooKeeper); MATRIARCH_PG_BIN the directory with PostgreSQL's programs;
@@ -146,12 +150,12 @@ while (($#)); do
         campaign+=("$1")
         if [[ $1 == --list ]]; then lists=1; fi
         ;;
-    --fault | --part | --rounds | --store | --ttl | --synchronous | --report | --subscriber | --change | --slot | --seed | --profile)
+    --fault | --part | --rounds | --store | --ttl | --synchronous | --report | --subscriber | --change | --slot | --seed | --profile | --cluster)
         (($# > 1)) || fail_setup "$1 needs a value" 'See Tests/run.sh --help.'
         if [[ $1 == --report ]]; then report=$(realpath -m "$2"); else campaign+=("$1" "$2"); fi
         shift
         ;;
-    --fault=* | --part=* | --rounds=* | --store=* | --ttl=* | --synchronous=* | --profile=*) campaign+=("$1") ;;
+    --fault=* | --part=* | --rounds=* | --store=* | --ttl=* | --synchronous=* | --profile=* | --cluster=*) campaign+=("$1") ;;
     --report=*) report=$(realpath -m "${1#*=}") ;;
     *) options+=("$1") ;;
     esac
@@ -173,7 +177,11 @@ if [[ $selection != @(rules|pure|simulate) ]]; then
     ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_TEST[@]}"
     ensure_account
 fi
-if [[ " ${campaign[*]-} " == *' --profile'[\ =]'production '* ]]; then ensure_installed "${NEEDS_PROFILE[@]}"; fi
+case "$selection ${campaign[*]-} " in
+*' --profile'[\ =]'production '*) ensure_installed "${NEEDS_PROFILE[@]}" ;;
+*' --profile'[\ =]* | *' --cluster'[\ =]'patroni '* | *' --subscriber '* | *' --list '*) ;;
+faults*) ensure_installed "${NEEDS_PROFILE[@]}" ;;
+esac
 # Without root there are no networks to cut.
 if [[ $selection == faults || $selection == all ]] && ((EUID == 0)); then ensure_installed "${NEEDS_TO_CUT[@]}"; fi
 
@@ -282,6 +290,12 @@ if [[ $selection == system || $selection == faults || $selection == upgrade || $
     trap 'exit 130' INT TERM HUP
     chmod 755 "$stage"
     stage_programs "$programs" "$stage/bin"
+    if [[ $selection == faults && -n ${MATRIARCH_PACKAGE:-} ]]; then
+        MATRIARCH_BIN=$stage/package/usr/bin
+        dpkg-deb --extract "$MATRIARCH_PACKAGE" "$stage/package"
+        [[ -x $MATRIARCH_BIN/matriarch && -x $MATRIARCH_BIN/matriarch-guard ]] ||
+            fail_setup "$MATRIARCH_PACKAGE is not a package of Matriarch" 'Set MATRIARCH_PACKAGE to a .deb of examples/packages/build.sh.'
+    fi
     if [[ -n ${MATRIARCH_BIN:-} ]]; then install -m 755 "$MATRIARCH_BIN"/matriarch{,-guard} "$stage/bin"; fi
     if [[ $zookeeper == 3.9 ]]; then
         use_zookeeper_39 "$stage/zookeeper" || fail_setup 'ZooKeeper 3.9 could not be fetched (see above)'
@@ -482,6 +496,7 @@ upgrade)
     ;;
 esac
 if [[ $selection == faults || ($selection == all && -z $narrowed) ]]; then
+    if [[ $selection == all ]]; then campaign=(--cluster patroni); fi
     say "Faults: the report will be $report/report.html"
     rm -f "$report"/{embedded,zooKeeper,etcd,consul}-*.{svg,tsv,log} 2>/dev/null
     heartbeat 'faults' "$programs/fault-campaign" --report "$report" ${campaign[@]+"${campaign[@]}"} | tee "$log"

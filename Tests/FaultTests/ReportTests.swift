@@ -9,7 +9,8 @@ import Testing
 @Suite struct ReportTests {
     private func record(doubles: Bool) throws -> RunRecord {
         let fault = try #require(Catalogue.all.first { $0.name == "isolate-primary-3.0" })
-        var record = RunRecord(fault, store: .zooKeeper, round: 1)
+        let choice = ClusterChoice(kind: doubles ? .patroni : .playbook, hasProfile: false)
+        var record = RunRecord(fault, RunSettings(choice, for: fault), store: .zooKeeper, round: 1)
         record.members = ["pg1", "pg2"]
         record.victims = ["pg1"]
         record.leaderBefore = "pg1"
@@ -63,6 +64,7 @@ import Testing
             failed.failures = ["two writers: <told>"]
             try report.add(failed, lastWords: "no server answers")
             try check(report.failed == 1, "one failed")
+            try check(report.synchronousLine == "1 of 2 faults ran in a synchronous mode", report.synchronousLine)
             try check(
                 report.closingLine.hasPrefix("1 passed, 1 failed, 0 measured only, 0 not run; 1 double"), "closing")
             let page = readText("\(directory)/report.html") ?? ""
@@ -70,6 +72,8 @@ import Testing
             let json = try JSONValue.parse(readText("\(directory)/report.json") ?? "")
             let runs = json["runs"]?.array ?? []
             try check(runs.map { $0["double_acknowledgements"]?.integer } == [0, 1], "the figures")
+            try check(runs.map { $0["settings"]?["synchronous_mode"]?.string } == ["quorum", "off"], "the settings")
+            try check(page.contains("synchronous_mode quorum, takeover_after 2s"), "the settings on the page")
             try check(runs.first?["longest_without_writes_ms"]?.integer == 5010, "the gap")
             let listing = readText("\(directory)/\(failed.fileName).tsv") ?? ""
             try check(listing.contains("\tdouble\n"), "the listing")
@@ -86,7 +90,7 @@ import Testing
         records[0].outcome = .failed
         records[4].store = .etcd
         // Its cluster did not start, so it has no time without writes.
-        records.append(RunRecord(records[0].fault, store: .zooKeeper, round: 5))
+        records.append(RunRecord(records[0].fault, records[0].settings, store: .zooKeeper, round: 5))
         let lines = GapSummary.all(of: records).map { $0.line }
         #expect(
             lines == [

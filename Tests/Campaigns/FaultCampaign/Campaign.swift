@@ -11,11 +11,8 @@ final class Campaign {
     private let store: StoreKind
     private let ttl: Int
     private let hasNetwork: Bool
-    /// `synchronous_mode`; nil: off.
-    private let synchronousMode: String?
+    private let choice: ClusterChoice
     private let hasKerberos: Bool
-    /// Whether the clusters have the production profile, where their faults allow it.
-    private let hasProfile: Bool
     private let hasFinalChecks: Bool
     /// Only the first cluster that ends goes back in time, because that takes two restarts of everything.
     private var hasGoneBackInTime = false
@@ -23,15 +20,16 @@ final class Campaign {
     private var cluster: TestCluster?
     /// The runs that this cluster has had with a stall limit.
     private var stallRuns = 0
+    /// Whether the last run on this cluster had a takeover.
+    private var followsTakeover = false
 
     init(
-        store: StoreKind, ttl: Int, hasNetwork: Bool, synchronousMode: String?, hasKerberos: Bool, hasProfile: Bool,
+        store: StoreKind, ttl: Int, hasNetwork: Bool, choice: ClusterChoice, hasKerberos: Bool,
         hasFinalChecks: Bool, report: Report
     ) {
         self.hasFinalChecks = hasFinalChecks
-        self.hasProfile = hasProfile
         self.hasKerberos = hasKerberos
-        self.synchronousMode = synchronousMode
+        self.choice = choice
         self.store = store
         self.ttl = ttl
         self.hasNetwork = hasNetwork
@@ -41,14 +39,14 @@ final class Campaign {
     /// Runs the faults; those that the machine does not allow are recorded as such.
     func run(_ faults: [Fault], rounds: Int, missing: [Fault.Need: String]) throws {
         defer { end() }
-        for setting in Fault.Setting.allCases {
-            for fault in faults where fault.setting == setting {
+        for batch in Self.batches(of: faults, choice) {
+            for fault in batch {
                 // Faults of servers that the store does not have are none of this store's.
                 if fault.needs.contains(.storeServers), !store.hasServers { continue }
                 if let stores = fault.stores, !stores.contains(store) { continue }
                 let obstacles = fault.needs.compactMap { need in missing[need].map { "\(need.rawValue): \($0)" } }
                 if !obstacles.isEmpty {
-                    var record = RunRecord(fault, store: store, round: 1)
+                    var record = RunRecord(fault, RunSettings(choice, for: fault), store: store, round: 1)
                     record.outcome = .notRun
                     record.notes = obstacles
                     tell(record.line + ": " + obstacles.joined(separator: "; "))
@@ -61,27 +59,42 @@ final class Campaign {
         }
     }
 
-    private func run(_ fault: Fault, _ round: Int, of rounds: Int) throws {
-        var record = RunRecord(fault, store: store, round: round)
-        do {
-            let cluster = try self.cluster ?? begin(fault.setting)
-            self.cluster = cluster
-            try cluster.waitUntilHealthy()
-            if synchronousMode != nil || fault.setting == .takeover {
-                // Before that, no other member may lead.
-                try waitUntil("a standby is synchronous", within: 30) {
-                    try cluster.list().contains {
-                        ["sync_standby", "quorum_standby"].contains($0["role"]?.string ?? "")
-                    }
+    /// The faults that can share a cluster, in the order in which they are run.
+    static func batches(of faults: [Fault], _ choice: ClusterChoice) -> [[Fault]] {
+        Fault.Setting.allCases.flatMap { setting in
+            var batches: [(settings: RunSettings, faults: [Fault])] = []
+            for fault in faults where fault.setting == setting {
+                let settings = RunSettings(choice, for: fault)
+                if let index = batches.firstIndex(where: { $0.settings == settings }) {
+                    batches[index].faults.append(fault)
+                } else {
+                    batches.append((settings, [fault]))
                 }
             }
+            return batches.map(\.faults)
+        }
+    }
+
+    private func run(_ fault: Fault, _ round: Int, of rounds: Int) throws {
+        let settings = RunSettings(choice, for: fault)
+        var record = RunRecord(fault, settings, store: store, round: round)
+        do {
+            let cluster = try self.cluster ?? begin(fault.setting, settings)
+            self.cluster = cluster
+            try cluster.waitUntilHealthy()
+            // The faults of takeovers do that themselves.
+            if followsTakeover, fault.setting != .takeover { try cluster.forgetTakeovers() }
             if fault.setting.hasStallLimit { try prepareForStall(cluster) }
+            // Before that, no other member may lead.
+            try cluster.waitForSynchronousStandbys()
+            if settings.cluster == .playbook, settings.failsafe != .off { try cluster.waitForFailsafeList() }
             try perform(fault, cluster, &record, rounds: rounds)
         } catch {
             record.failures.append("\(error)")
         }
         record.outcome = !record.failures.isEmpty ? .failed : fault.promise == .nothing ? .measured : .passed
         tell(record.line)
+        followsTakeover = record.lastTakeover != nil
         var words: String?
         if !record.failures.isEmpty, let cluster {
             words = cluster.lastWords()
@@ -101,29 +114,21 @@ final class Campaign {
             try cluster.set(["primary_stall_timeout": .string("\(limit)ms")])
         }
         stallRuns += 1
-        let mode = cluster.plan.synchronousMode
-        guard mode != "false" else { return }
-        let wanted = mode == "quorum" ? cluster.members.count - 1 : 1
-        try waitUntil("the number of synchronous standbys is \(wanted)", within: 30) { () throws -> Bool in
-            let roles = try cluster.list().compactMap { $0["role"]?.string }
-            return roles.filter { $0 == "sync_standby" || $0 == "quorum_standby" }.count == wanted
-        }
     }
 
     private func planStalls(_ plan: inout ClusterPlan, _ setting: Fault.Setting) {
-        plan.dynamicLines = ["    primary_stall_timeout: \(Catalogue.stallLimit)"]
+        plan.dynamicLines.append("    primary_stall_timeout: \(Catalogue.stallLimit)")
         // Each failover leaves a segment, and pg_rewind copies them all. Large ones would make each round slower.
         plan.initdbLines = ["    - wal-segsize: '1'"]
         plan.hasLoopDisks = setting.hasLoopDisks
         plan.hasStateApart = setting == .stallDiskApart
         if plan.hasLoopDisks, !plan.hasStateApart { plan.topLines = ["log:", "  dir: @DIR@/volume"] }
         if setting == .ownCheck { plan.topLines = Catalogue.ownCheckLines }
-        if setting == .stallDiskQuorum, synchronousMode == nil { plan.synchronousMode = "quorum" }
-        if setting == .stallStandby { plan.synchronousMode = "true" }
     }
 
-    private func begin(_ setting: Fault.Setting) throws -> TestCluster {
+    private func begin(_ setting: Fault.Setting, _ settings: RunSettings) throws -> TestCluster {
         stallRuns = 0
+        followsTakeover = false
         // Consul's servers need seconds for an election, even with `raft_multiplier` 1.
         let second = store == .consul ? 3 : 1
         let ttl =
@@ -140,27 +145,19 @@ final class Campaign {
         if store == .consul { plan.retryTimeout = max(1, ttl / 3) }
         plan.hasProductionStore = true
         plan.usesFollowersOnly = setting == .followers
-        if let synchronousMode { plan.synchronousMode = synchronousMode }
+        settings.apply(to: &plan)
         plan.hasKerberos = hasKerberos && store == .zooKeeper
-        // A small disk has no room for the profile's WAL, and the hanging archive has a command of its own.
-        plan.hasProfile = hasProfile && setting != .smallDisk && setting != .archive
         plan.hasNetwork = hasNetwork
         plan.hasStoreLinks = !hasNetwork && store.hasServers
         switch setting {
-        case .usual, .longLease, .slowStore: break
-        case .takeover:
-            if synchronousMode == nil { plan.synchronousMode = "quorum" }
-            plan.dynamicLines = ["    takeover_after: 1s"]
+        case .usual, .longLease, .slowStore, .takeover, .archive: break
         case .stall, .ownCheck, .stallDisk, .stallDiskApart, .stallDiskQuorum, .stallStandby: planStalls(&plan, setting)
         case .smallDisk:
             plan.diskBytes = 400 << 20
             // A new segment is asked of the disk, not taken from the pool.
             plan.parameters = ["wal_recycle": "'off'", "wal_init_zero": "'on'", "wal_keep_size": "64MB"]
-        case .archive: plan.archives = true
         case .followers: plan.hasStoreLinks = false
         case .failsafe, .links, .majority:
-            if setting == .majority { plan.dynamicLines = ["    failsafe_majority: true"] }
-            plan.hasFailsafe = setting == .failsafe
             plan.hasNetwork = false
             plan.hasStoreLinks = store.hasServers
         case .bigLog:
@@ -168,6 +165,10 @@ final class Campaign {
                 "max_wal_size": "8GB", "checkpoint_timeout": "1h", "full_page_writes": "'on'",
             ]
         }
+        if settings.cluster == .playbook, try SystemEnvironment.read().postgresVersion() >= 14 {
+            plan.parameters.merge(Playbook.parameters) { own, _ in own }
+        }
+        tell("A new cluster on \(store.rawValue), with ttl \(ttl): \(settings.text)")
         let cluster = try TestCluster(plan)
         do {
             if plan.hasProfile { try cluster.startWithProfile() } else { try cluster.startAll() }
@@ -186,7 +187,13 @@ final class Campaign {
         guard let cluster else { return }
         self.cluster = nil
         do {
-            if cluster.plan.hasProfile { try cluster.auditWithProfile() } else { try cluster.audit() }
+            if cluster.plan.hasProfile {
+                try cluster.auditWithProfile()
+            } else if cluster.plan.hasBuiltInArchive {
+                try cluster.auditWithArchive(backups: nil)
+            } else {
+                try cluster.audit()
+            }
         } catch {
             report.complain("the data of the \(store.rawValue) cluster: \(error)")
             tell("FAILED at the end: \(error)")
@@ -226,13 +233,15 @@ final class Campaign {
         let since = wallNow()
         // What of `matriarch explain` is on the wall clock is put on ours by this.
         let offset = clockNow() - Double(since.microseconds) / 1e6
-        let run = try FaultRun(cluster, round: record.round, of: rounds)
+        let run = try FaultRun(cluster, record.settings, round: record.round, of: rounds)
         let before = Footprint(cluster)
         let settings = fault.isAct ? try cluster.configuration() : nil
         record.leaderBefore = run.leader.name
         record.origin = clockNow()
         do {
+            let steady = fault.hitsOnlyStore && record.settings.failsafe != .off ? try Steady(run) : nil
             try fault.act(run)
+            try steady?.require(run)
         } catch {
             record.failures.append("during the fault: \(error)")
         }
@@ -260,7 +269,6 @@ final class Campaign {
         }
         record.acknowledgements = all
         record.judgement = Judgement(all)
-        if fault.setting == .takeover { record.judgement.excuseHandedOut() }
         let outside = all.filter { fault.showsService($0) }
         record.gaps = Judgement.gaps(outside, around: record.origin, longerThan: 0.2)
         record.longestGap = Judgement.gap(outside, around: record.origin)
@@ -269,7 +277,11 @@ final class Campaign {
         } catch {
             record.failures.append("the decisions cannot be read, so the costs are unknown: \(error)")
         }
-        record.costs = Cost.all(in: record.marks, of: fault)
+        if fault.setting == .takeover || record.lastTakeover != nil { record.judgement.excuseHandedOut() }
+        if fault.group == .stall, record.lastTakeover != nil {
+            record.failures.append("the standbys took over, so the leader's agent did not respond during the stall")
+        }
+        record.costs = Cost.all(in: record.marks, of: fault, startTimeout: record.settings.primaryStartTimeout)
         record.notes += record.costs.filter(\.isJustified).map(\.text)
         record.failures += record.costs.filter { !$0.isJustified }.map(\.text)
         if fault.promise != .nothing, let complaint = record.judgement.complaint {
@@ -284,10 +296,7 @@ final class Campaign {
                 record.leaderAfter = leader.name
                 record.lost = try run.writers.missing(all, on: leader)
                 judgeReads(run, &record)
-                // A server that crashed and was recovered, or never went, has every write that it acknowledged.
-                let moved = Set(all.map(\.member)).count > 1
-                let keepsAll = fault.promise == .keepsAll || synchronousMode != nil
-                if !record.lost.isEmpty, keepsAll || (!moved && leader === run.leader) {
+                if !record.lost.isEmpty, !record.mayLoseWrites {
                     record.failures.append("\(record.lost.count) acknowledged writes are lost")
                 }
             } catch {
@@ -307,11 +316,10 @@ final class Campaign {
         let stale = run.writers.staleReads.filter { !lost.contains($0.missed) && !run.isOperators($0) }
         record.reads = run.writers.reads
         record.staleWindow = StaleRead.longestWindow(stale, record.acknowledgements)
-        guard let first = stale.first, record.fault.setting != .takeover, record.fault.promise != .nothing else {
-            return
-        }
+        let forbidden = stale.filter { !record.mayReadStale(at: $0.began - record.origin) }
+        guard let first = forbidden.first else { return }
         record.failures.append(
-            "\(stale.count) reads on a primary missed an acknowledged write, the first on \(first.member)")
+            "\(forbidden.count) reads on a primary missed an acknowledged write, the first on \(first.member)")
     }
 
     private func marks(_ cluster: TestCluster, _ since: WallTime, offset: Double) throws -> [RunRecord.Mark] {
@@ -324,6 +332,49 @@ final class Campaign {
 }
 
 extension TestCluster {
+    /// Requires that each of these standbys replays a writer's only row within 5 s.
+    func waitForRow(of writer: String, on standbys: [Member]) throws {
+        for standby in standbys {
+            try waitUntil("what the primary writes arrives at \(standby.name)", within: 5) { () throws -> Bool in
+                if try query(standby, "select count(*) from writes where writer = '\(writer)'") == "1" { return true }
+                if plan.hasProfile { try cancelReport(on: standby) }
+                return false
+            }
+        }
+    }
+
+    /// Each takeover doubles `takeover_after` for ten minutes, unless the agents restart. Each run is a case of its own.
+    func forgetTakeovers() throws {
+        for member in members {
+            try killAgent(member)
+            try start(member)
+        }
+        try waitUntilHealthy()
+    }
+
+    /// Waits until as many standbys are synchronous as the cluster's mode wants.
+    func waitForSynchronousStandbys() throws {
+        guard plan.synchronousMode != "false" else { return }
+        let wanted = plan.synchronousMode == "quorum" ? members.count - 1 : 1
+        try waitUntil("the number of synchronous standbys is \(wanted)", within: 30) { () throws -> Bool in
+            let roles = try list().compactMap { $0["role"]?.string }
+            return roles.filter { $0 == "sync_standby" || $0 == "quorum_standby" }.count == wanted
+        }
+    }
+
+    /// Waits until the leader has the store, and has listed all members for failsafe mode.
+    func waitForFailsafeList() throws {
+        try waitUntil("/failsafe lists all members, and failsafe mode is not active", within: 60, every: 0.1) {
+            () throws -> Bool in
+            let leader = try leader()
+            func get(_ path: String) throws -> JSONValue? {
+                try LocalHTTP.call("GET", host: leader.host, port: leader.restPort, path, within: 3).json
+            }
+            return try get("/failsafe")?.object?.members.count == members.count
+                && get("/patroni")?["failsafe_mode_is_active"] == nil
+        }
+    }
+
     /// The cluster is healthy if all members say so, and if a row that is written on the leader arrives at every
     /// replica.
     func waitUntilWhole(within seconds: Double) throws {
@@ -335,11 +386,7 @@ extension TestCluster {
                 leader,
                 "insert into writes (writer, number) values ('whole-' || gen_random_uuid(), 0) returning writer"
             )
-            for member in members where member !== leader {
-                try waitUntil("\(member.name) has it", within: 5) {
-                    try query(member, "select count(*) from writes where writer = '\(mark)'") == "1"
-                }
-            }
+            try waitForRow(of: mark, on: members.filter { $0 !== leader })
             return true
         }
     }

@@ -143,6 +143,6 @@ extension Catalogue {
             for member in lost { try run.cluster.start(member) }
             run.end()
             try run.waitForService(after: clockNow(), otherThan: run.leader, within: 30)
-        },
+        }.without(.synchronousMode, because: "its forced failover may lose commits in any mode"),
     ]
 }

@@ -75,11 +75,7 @@ extension Catalogue {
             let mark = try run.cluster.query(
                 run.leader,
                 "insert into writes (writer, number) values ('sent-' || gen_random_uuid(), 0) returning writer")
-            for replica in run.replicas {
-                try waitUntil("what the primary writes arrives at \(replica.name)", within: 5) {
-                    try run.cluster.query(replica, "select count(*) from writes where writer = '\(mark)'") == "1"
-                }
-            }
+            try run.cluster.waitForRow(of: mark, on: run.replicas)
             pauseFor(0.5)
         }
         let status = try LocalHTTP.call(

@@ -6,12 +6,12 @@ extension Catalogue {
     /// A cut that lasts three leases unless said otherwise.
     private static func cut(
         _ name: String, _ title: String, leases: Double = 3, victims: @escaping @Sendable (FaultRun) throws -> [String],
-        needsStore: Bool = false, isShort: Bool = false,
+        needsStore: Bool = false, isShort: Bool = false, hitsOnlyStore: Bool = false,
         _ body: @escaping @Sendable (FaultRun, Network) throws -> Void
     ) -> Fault {
         Fault(
             name: name, title: title, group: .network, needs: needsStore ? [.networks, .storeServers] : [.networks],
-            isShort: isShort
+            isShort: isShort, hitsOnlyStore: hitsOnlyStore
         ) { run in
             // Runs on beyond the end of the lease, if the server does.
             try run.writers.beginLongStatement(on: run.leader, seconds: Int(run.lease) + 1)
@@ -30,13 +30,17 @@ extension Catalogue {
 
     // MARK: One host against all
 
+    private static func isolatedPrimary(for length: Double) -> Fault {
+        let fault = cut(
+            "isolate-primary-\(length)", "The primary's host cut from everybody for \(length) leases",
+            leases: length, victims: primary, isShort: length == 3
+        ) { run, network in try network.isolate(run.leader.host) }
+        guard (0.9...1.1).contains(length) else { return fault }
+        return fault.without(.takeover, because: "the cut must end just as the lease expires")
+    }
+
     private static let isolations: [Fault] =
-        lengths.map { length in
-            cut(
-                "isolate-primary-\(length)", "The primary's host cut from everybody for \(length) leases",
-                leases: length, victims: primary, isShort: length == 3
-            ) { run, network in try network.isolate(run.leader.host) }
-        } + [
+        lengths.map(isolatedPrimary) + [
             cut("isolate-replica", "A replica's host cut from everybody", victims: firstReplica) { run, network in
                 try network.isolate(try run.replica(0).host)
             },
@@ -54,7 +58,7 @@ extension Catalogue {
         _ name: String, _ title: String, _ direction: TestCluster.StoreDirection = .both,
         _ whom: @escaping @Sendable (FaultRun) throws -> [TestCluster.Member]
     ) -> Fault {
-        Fault(name: name, title: title, group: .network, needs: [.storeServers]) { run in
+        Fault(name: name, title: title, group: .network, needs: [.storeServers], hitsOnlyStore: true) { run in
             try run.writers.beginLongStatement(on: run.leader, seconds: Int(run.lease) + 1)
             let members = try whom(run)
             try run.cut(members.map(\.name), leases: 3) { try run.cluster.cutFromStore(members, direction) }
@@ -64,7 +68,8 @@ extension Catalogue {
 
     /// These need no networks: proxies do.
     private static let fromStore: [Fault] = [
-        fromStore("primary-from-store", "The primary cut from the store only") { [$0.leader] },
+        fromStore("primary-from-store", "The primary cut from the store only") { [$0.leader] }
+            .without(.failsafeMode, because: "the primary must be fenced while its standbys still reach it"),
         fromStore("replica-from-store", "A replica cut from the store only") { [try $0.replica(0)] },
         fromStore("replicas-from-store", "Both replicas cut from the store only") { $0.replicas },
         fromStore("all-from-store", "Every member cut from the store") { $0.cluster.members },
@@ -73,7 +78,8 @@ extension Catalogue {
         ) { [$0.leader] },
         fromStore(
             "store-deaf-to-primary", "The store does not hear the primary, the primary hears it", .toStore
-        ) { [$0.leader] },
+        ) { [$0.leader] }
+        .without(.failsafeMode, because: "the primary must be fenced although it still hears the store"),
     ]
 
     // MARK: Parts of the network against others
@@ -115,14 +121,14 @@ extension Catalogue {
         },
         cut(
             "store-leader-alone", "The store's leader cut from its followers, not from the members",
-            victims: { _ in [] }, needsStore: true
+            victims: { _ in [] }, needsStore: true, hitsOnlyStore: true
         ) { run, network in
             let leader = try run.server("leader")
             try network.part([leader.host], from: run.storeHosts.filter { $0 !== leader.host })
         },
         cut(
             "store-scattered", "The store's servers cut from each other, not from the members", victims: { _ in [] },
-            needsStore: true
+            needsStore: true, hitsOnlyStore: true
         ) { run, network in
             for host in run.storeHosts { try network.cut([host], from: run.storeHosts) }
         },
@@ -152,7 +158,7 @@ extension Catalogue {
         },
         cut(
             "store-followers-deaf", "The store's followers do not hear its leader, it hears them", victims: { _ in [] },
-            needsStore: true
+            needsStore: true, hitsOnlyStore: true
         ) { run, network in
             let leader = try run.server("leader").host
             try network.cut(run.storeHosts.filter { $0 !== leader }, from: [leader])

@@ -140,7 +140,7 @@ extension Catalogue {
             try startStore(run)
             run.end()
             try run.waitForService(after: clockNow(), within: 90)
-        },
+        }.without(.failsafeMode, because: "the primary must stop before its lease expires"),
         Fault(
             name: "store-lost-member-missing-failsafe",
             title: "The store lost for 3 leases, failsafe_mode on and one member missing", group: .outage,
@@ -256,7 +256,7 @@ extension Catalogue {
             try startStore(run)
             run.end()
             try run.waitForService(after: clockNow() + 1, within: 90)
-        },
+        }.without(.failsafeMode, because: "the members must elect a leader in an empty store"),
         Fault(
             name: "store-set-back-failsafe",
             title: "The store set back to before a switchover and a change of the configuration, failsafe_mode on",
@@ -283,7 +283,7 @@ extension Catalogue {
             try run.cluster.waitUntilHealthy()
             try putBack(copies, run)
             try run.waitForService(after: clockNow() + 1, within: 120)
-        },
+        }.without(.failsafeMode, because: "the members must elect a leader in a store with old keys"),
     ]
 
     // MARK: Only some without it, and slow
@@ -324,6 +324,6 @@ extension Catalogue {
         ) { run in
             try run.cut([], leases: 5) { try run.cluster.slowStore(by: 2) }
             try run.waitForService(after: clockNow(), within: 90)
-        },
+        }.without(.failsafeMode, because: "the primary must depend on its late renewals"),
     ]
 }

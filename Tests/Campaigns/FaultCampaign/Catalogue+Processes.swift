@@ -138,12 +138,15 @@ extension Catalogue {
         try $0.everything($1)
     }
 
+    private static let secondWriter = "only then can the old primary acknowledge the writes that are measured"
+
     static let residual: [Fault] =
         [
             frozen(guardAndPostmaster, 1.1, promise: .nothing, group: .residual),
-            frozen(guardAndPostmaster, 3, promise: .nothing, group: .residual),
+            frozen(guardAndPostmaster, 3, promise: .nothing, group: .residual)
+                .without(.synchronousMode, because: secondWriter),
             frozen(wholeHost, 1.1, promise: .nothing, group: .residual, isShort: true),
-            frozen(wholeHost, 3, promise: .nothing, group: .residual),
+            frozen(wholeHost, 3, promise: .nothing, group: .residual).without(.synchronousMode, because: secondWriter),
             Fault(
                 name: "stop-all-hosts-3.0", title: "SIGSTOP of everything on all three hosts for 3 leases",
                 group: .residual, promise: .nothing

@@ -60,8 +60,9 @@ extension Catalogue {
         name: "repeated-crash", title: "Five crashes of whichever server leads, with primary_start_timeout 0",
         group: .recovery, kills: 1
     ) { run in
+        let usual = try run.cluster.configuration()["primary_start_timeout"] ?? .null
         try run.cluster.set(["primary_start_timeout": .integer(0)])
-        defer { try? run.cluster.set(["primary_start_timeout": .null]) }
+        defer { try? run.cluster.set(["primary_start_timeout": usual]) }
         run.begin(run.leader)
         for _ in 1...5 {
             let backend = try waitUntil("the leader has a backend", within: 60) {
@@ -79,8 +80,9 @@ extension Catalogue {
         title: "The primary's host lost while the standbys replay slowly for 25 s, with primary_start_timeout 0",
         group: .recovery, setting: .bigLog, patience: 180
     ) { run in
+        let usual = try run.cluster.configuration()["primary_start_timeout"] ?? .null
         try run.cluster.set(["primary_start_timeout": .integer(0)])
-        defer { try? run.cluster.set(["primary_start_timeout": .null]) }
+        defer { try? run.cluster.set(["primary_start_timeout": usual]) }
         let startups = try run.replicas.map { try run.cluster.postgresProcess($0, "startup") }
         func send(_ signal: Int32) { for pid in startups where isAlive(pid) { kill(pid, signal) } }
         defer { send(SIGCONT) }

@@ -102,7 +102,7 @@ extension Catalogue {
         isShort: Bool = false,
         _ changes: [@Sendable (inout StoreSettings) -> Void]
     ) -> Fault {
-        Fault(
+        let fault = Fault(
             name: "store-\(name)", title: title, group: .settings, needs: [.storeServers], stores: stores,
             setting: setting, promise: .keepsAll, isShort: isShort
         ) { run in
@@ -121,6 +121,8 @@ extension Catalogue {
             run.end()
             try steady.require(run)
         }
+        if name == "restarted" { return fault }
+        return fault.without(.failsafeMode, because: "the agent must keep its lease under the servers' new settings")
     }
 
     /// A host is lost with the primary and the store's leader on it, after something has changed how long sessions live.

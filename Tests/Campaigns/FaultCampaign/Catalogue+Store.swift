@@ -7,7 +7,7 @@ extension Catalogue {
     private static func frozen(_ mode: String, _ leases: Double, isShort: Bool = false) -> Fault {
         Fault(
             name: "stop-store-\(mode)-\(leases)", title: "SIGSTOP of the store's \(mode) for \(leases) leases",
-            group: .ensemble, needs: [.storeServers], isShort: isShort
+            group: .ensemble, needs: [.storeServers], isShort: isShort, hitsOnlyStore: true
         ) { run in
             guard let pid = try run.server(mode).pid else { throw SystemFailure("the server does not run") }
             try run.freeze([pid], of: [], leases: leases)
@@ -18,7 +18,7 @@ extension Catalogue {
     private static func outage(_ leases: Double) -> Fault {
         Fault(
             name: "stop-store-\(leases)", title: "SIGSTOP of every server of the store for \(leases) leases",
-            group: .ensemble, needs: [.storeServers]
+            group: .ensemble, needs: [.storeServers], hitsOnlyStore: true
         ) { run in
             try run.freeze(run.cluster.storeServers.compactMap(\.pid), of: [], leases: leases)
             try run.waitForService(after: clockNow(), within: 90)
@@ -28,7 +28,7 @@ extension Catalogue {
     private static func killed(_ mode: String) -> Fault {
         Fault(
             name: "kill-store-\(mode)", title: "SIGKILL of the store's \(mode), started again after 3 leases",
-            group: .ensemble, needs: [.storeServers]
+            group: .ensemble, needs: [.storeServers], hitsOnlyStore: true
         ) { run in
             let server = try run.server(mode)
             run.begin([])
@@ -72,10 +72,10 @@ extension Catalogue {
                     try run.cluster.waitUntilHealthy()
                 }
                 run.end()
-            },
+            }.without(.failsafeMode, because: "the agent must reach another server before its lease expires"),
             Fault(
                 name: "kill-store", title: "SIGKILL of every server of the store, started again after 3 leases",
-                group: .ensemble, needs: [.storeServers], isShort: true
+                group: .ensemble, needs: [.storeServers], isShort: true, hitsOnlyStore: true
             ) { run in
                 try run.writers.beginLongStatement(on: run.leader, seconds: Int(run.lease) + 1)
                 run.begin([])
@@ -87,7 +87,7 @@ extension Catalogue {
             },
             Fault(
                 name: "kill-store-in-turn", title: "SIGKILL of each server of the store, one after another came back",
-                group: .ensemble, needs: [.storeServers]
+                group: .ensemble, needs: [.storeServers], hitsOnlyStore: true
             ) { run in
                 run.begin([])
                 for server in run.cluster.storeServers {

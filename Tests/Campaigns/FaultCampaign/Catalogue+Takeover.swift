@@ -28,16 +28,9 @@ extension Catalogue {
         }
     }
 
-    /// Each end of a term makes its members more patient for ten minutes, and each round is a case of its own.
     private static func forgetTakeovers(_ run: FaultRun) throws {
-        for member in run.cluster.members {
-            try run.cluster.killAgent(member)
-            try run.cluster.start(member)
-        }
-        try run.cluster.waitUntilHealthy()
-        try waitUntil("a standby is synchronous", within: 30) {
-            try run.cluster.list().contains { ["sync_standby", "quorum_standby"].contains($0["role"]?.string) }
-        }
+        try run.cluster.forgetTakeovers()
+        try run.cluster.waitForSynchronousStandbys()
         try run.waitForService(after: clockNow() + 1, within: 20)
     }
 
@@ -54,7 +47,7 @@ extension Catalogue {
         Fault(
             name: "takeover-" + name, title: title + " for 10 s, with a lease of 30 s", group: .takeover,
             needs: [.networks, .storeServers],
-            setting: .takeover, promise: .keepsAll
+            setting: .takeover, promise: .keepsAll, hitsOnlyStore: !stopsPrimary
         ) { run in
             try forgetTakeovers(run)
             let began = wallNow()
@@ -71,12 +64,13 @@ extension Catalogue {
         }
     }
 
-    /// Stops hosts for half a second again and again: one, some, or all at once. Such a pause is no reason to replace a leader.
+    /// Stops hosts briefly again and again: one, some, or all at once. Such a pause is no reason to replace a leader.
     private static let shortPauses = Fault(
         name: "takeover-short-pauses",
-        title: "All hosts stopped for half a second again and again, for a minute, with a lease of 30 s",
+        title: "All hosts stopped for half of takeover_after again and again, for a minute, with a lease of 30 s",
         group: .takeover, setting: .takeover, promise: .keepsAll
     ) { run in
+        guard let delay = run.settings.takeoverAfter else { throw SystemFailure("takeover_after is not set") }
         let hosts = try run.cluster.members.map { ($0.name, try run.cluster.everything($0)) }
         run.begin(hosts.map(\.0))
         let began = wallNow()
@@ -87,7 +81,7 @@ extension Catalogue {
             let chosen = hosts.indices.filter { (number % ((1 << hosts.count) - 1) + 1) >> $0 & 1 == 1 }
             let pids = chosen.flatMap { hosts[$0].1 }
             for pid in pids { kill(pid, SIGSTOP) }
-            pauseFor(0.5)
+            pauseFor(Double(delay) / 2)
             for pid in pids { kill(pid, SIGCONT) }
             number += 1
             pauseFor(0.1 * Double(1 + number % 10))

@@ -20,16 +20,22 @@ struct Cost: Sendable {
         "stall.ordered": .kill,
     ]
 
-    static func all(in marks: [RunRecord.Mark], of fault: Fault) -> [Cost] {
+    /// - Parameter startTimeout: `primary_start_timeout` in seconds, if the cluster has set it.
+    static func all(in marks: [RunRecord.Mark], of fault: Fault, startTimeout: Int? = nil) -> [Cost] {
         var kills = 0
         return marks.compactMap { mark in
             guard let kind = rules[mark.rule] else { return nil }
             if fault.breaksPromotion, mark.facts.contains("PostgreSQL exited during the promotion") { return nil }
             if kind == .kill { kills += 1 }
+            // That setting asks for a failover in place of a long crash recovery.
+            let isOverdue =
+                fault.setting == .bigLog && mark.rule == "primary.giveWay"
+                && startTimeout.map { mark.at >= Double($0) } == true
             // Any failover may leave a standby that has seen a lost commit.
             let isJustified =
                 kind == .kill
-                ? kills <= fault.allowedKills : fault.needsCopy || mark.text.hasSuffix("could leave wrong hint bits")
+                ? kills <= fault.allowedKills + (isOverdue ? 1 : 0)
+                : fault.needsCopy || mark.text.hasSuffix("could leave wrong hint bits")
             return Cost(kind: kind, member: mark.member, cause: "\(mark.text) [\(mark.rule)]", isJustified: isJustified)
         }
     }

@@ -47,7 +47,22 @@ struct Fault: Sendable {
         case storeServers = "a store with servers of its own"
     }
 
-    /// The cluster that it is done to.
+    /// A setting of the playbook's cluster that can hide what a fault is for.
+    enum Feature: String, Sendable {
+        case synchronousMode = "synchronous_mode"
+        case failsafeMode = "failsafe_mode"
+        case takeover = "takeover_after"
+    }
+
+    /// A setting that the cluster must not have.
+    struct Omission: Sendable {
+        var feature: Feature
+        var reason: String
+
+        var text: String { "without \(feature.rawValue), because \(reason)" }
+    }
+
+    /// How its cluster differs from the campaign's.
     enum Setting: String, CaseIterable, Sendable {
         case usual, smallDisk, archive, bigLog
         /// The lease is longer than an agent or a server of the store needs to start on a busy machine.
@@ -62,7 +77,7 @@ struct Fault: Sendable {
         case majority
         /// The members know only the followers among the store's servers, and the lease lasts 5 s or more.
         case followers
-        /// The lease lasts 30 s, and the standbys replace a leader that has been silent for a second.
+        /// The lease lasts 30 s, and `takeover_after` is set: to the playbook's value, or else to 1 s.
         case takeover
         /// `primary_stall_timeout` is 3 s, and the lease is much longer.
         case stall
@@ -89,7 +104,7 @@ struct Fault: Sendable {
 
     /// What becomes of writes that were acknowledged, where the leadership moves.
     enum Promise: Sendable {
-        /// One writer at every instant; asynchronous replication may lose the last writes.
+        /// One writer at every instant. Only asynchronous replication may lose the last writes.
         case oneWriter
         /// One writer, and every acknowledged write is kept.
         case keepsAll
@@ -119,7 +134,17 @@ struct Fault: Sendable {
     var breaksPromotion = false
     /// Whether it leaves a member with data that cannot be rewound, or without the WAL that it needs.
     var needsCopy = false
+    /// Whether it hits only the store or the way to it. In failsafe mode, no client may then notice it.
+    var hitsOnlyStore = false
+    var omission: Omission?
     var act: @Sendable (FaultRun) throws -> Void
+
+    /// The same fault on a cluster that lacks one of the playbook's settings.
+    func without(_ feature: Feature, because reason: String) -> Fault {
+        var fault = self
+        fault.omission = Omission(feature: feature, reason: reason)
+        return fault
+    }
 
     /// In a stall, one server does nothing. With a full disk, none can start.
     var allowedKills: Int { group == .disk ? .max : group == .stall ? 1 : kills }

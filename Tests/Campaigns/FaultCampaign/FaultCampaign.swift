@@ -34,14 +34,21 @@ struct FaultCampaign: AsyncParsableCommand {
     @Option(help: "The lease's length in seconds.")
     var ttl = 4
 
-    @Option(help: "synchronous_mode of the clusters: true or quorum. Then no fault may lose an acknowledged write.")
+    @Option(help: "The clusters' settings: those of the Ansible playbook (the default), or Patroni's defaults.")
+    var cluster: ClusterChoice.Kind?
+
+    @Option(help: "synchronous_mode of all clusters: true or quorum. Then no fault may lose an acknowledged write.")
     var synchronous: String?
 
     @Flag(help: "ZooKeeper requires a Kerberos ticket.")
     var kerberos = false
 
-    @Option(help: "plain, or production for the settings, the archiver and the clients of Tests/Support/Profile.")
-    var profile = "plain"
+    @Option(
+        help: """
+            plain, or production for the settings, the archiver and the clients of Tests/Support/Profile. Default: \
+            production, with --cluster patroni plain.
+            """)
+    var profile: String?
 
     @Option(help: "The report's directory.")
     var report = "fault-report"
@@ -55,6 +62,13 @@ struct FaultCampaign: AsyncParsableCommand {
     @OptionGroup(title: "With a subscriber")
     var subscriber: SubscriberOptions
 
+    var choice: ClusterChoice {
+        let kind = cluster ?? .playbook
+        return ClusterChoice(
+            kind: kind, synchronousMode: synchronous,
+            hasProfile: profile.map { $0 == "production" } ?? (kind == .playbook))
+    }
+
     func validate() throws {
         if part != nil, full || !names.isEmpty {
             throw ValidationError("--part cannot be combined with --full or --fault")
@@ -65,11 +79,14 @@ struct FaultCampaign: AsyncParsableCommand {
                 throw ValidationError("--subscriber requires network namespaces and one store that has servers")
             }
         }
-        if !["plain", "production"].contains(profile) {
+        if let profile, !["plain", "production"].contains(profile) {
             throw ValidationError("--profile must be plain or production")
         }
         if profile == "production", subscriber.changes != nil {
             throw ValidationError("--subscriber cannot be combined with --profile production")
+        }
+        if cluster == .playbook, subscriber.changes != nil {
+            throw ValidationError("--subscriber cannot be combined with --cluster playbook")
         }
         if let synchronous, !["true", "quorum"].contains(synchronous) {
             throw ValidationError("--synchronous must be true or quorum")
@@ -82,6 +99,7 @@ struct FaultCampaign: AsyncParsableCommand {
         if list {
             for fault in chosen ?? Catalogue.all {
                 print("\(fault.isShort ? "*" : " ") \(fault.name): \(fault.title)")
+                if choice.kind == .playbook, let omission = fault.omission { print("      \(omission.text)") }
             }
             print("* in the short list")
             return
@@ -98,6 +116,12 @@ struct FaultCampaign: AsyncParsableCommand {
             if !passed { throw ExitCode(1) }
             return
         }
+        let (fileSystem, version) = try await onThread { (try Self.fileSystem(), try Self.version()) }
+        if choice.kind == .playbook, ["tmpfs", "ramfs"].contains(fileSystem) {
+            throw ValidationError(
+                "the playbook's cluster needs a real disk, but \(SystemEnvironment.workPlace) is on \(fileSystem); "
+                    + "set TMPDIR to a directory on a disk, such as /var/tmp")
+        }
         var missing: [Fault.Need: String] = [:]
         if loopback {
             missing[.networks] = "--loopback was given"
@@ -112,18 +136,18 @@ struct FaultCampaign: AsyncParsableCommand {
         for (need, why) in missing { tell("Not available here, its faults are left out: \(need.rawValue) (\(why))") }
 
         let hasNetwork = missing[.networks] == nil
-        let environment = describe(stores, networks: hasNetwork)
-        let (ttl, rounds, reasons, mode) = (ttl, rounds, missing, synchronous)
-        let hasProfile = profile == "production"
+        let environment = describe(stores, networks: hasNetwork) + [("file system", fileSystem), ("agent", version)]
+        let (ttl, rounds, reasons) = (ttl, rounds, missing)
         let (failed, line) = try await onThread {
             let report = try Report(directory: directory, environment: environment)
             for store in stores {
                 let campaign = Campaign(
-                    store: store, ttl: ttl, hasNetwork: hasNetwork, synchronousMode: mode, hasKerberos: kerberos,
-                    hasProfile: hasProfile, hasFinalChecks: !noFinalChecks, report: report)
+                    store: store, ttl: ttl, hasNetwork: hasNetwork, choice: choice, hasKerberos: kerberos,
+                    hasFinalChecks: !noFinalChecks, report: report)
                 try campaign.run(faults, rounds: rounds, missing: reasons)
             }
             for summary in report.gaps { tell(summary.line) }
+            tell(report.synchronousLine)
             return (report.failed, report.closingLine)
         }
         tell(line)
@@ -145,7 +169,7 @@ struct FaultCampaign: AsyncParsableCommand {
     private func describe(_ stores: [StoreKind], networks: Bool) -> [(String, String)] {
         [
             ("stores", stores.map(\.rawValue).joined(separator: ", ")), ("lease", "\(ttl) s"),
-            ("profile", profile),
+            ("cluster", choice.kind.rawValue), ("profile", choice.hasProfile ? "production" : "plain"),
             (
                 "network",
                 networks
@@ -156,7 +180,23 @@ struct FaultCampaign: AsyncParsableCommand {
         ]
     }
 
+    /// The type of the file system on which the clusters are made.
+    private static func fileSystem() throws -> String {
+        try lastLine(of: ["df", "--output=fstype", SystemEnvironment.workPlace])
+    }
+
+    private static func version() throws -> String {
+        try lastLine(of: ["\(try SystemEnvironment.read().programs)/matriarch", "--version"])
+    }
+
+    private static func lastLine(of command: [String]) throws -> String {
+        let result = try CommandResult.run(command, directory: SystemEnvironment.workPlace)
+        try check(result.status == 0, "\(command.joined(separator: " ")): \(result.output)")
+        return String(result.output.split(separator: "\n").last ?? "")
+    }
+
     private func currentDirectory() -> String { linkTarget("/proc/self/cwd") ?? "." }
 }
 
 extension Fault.Part: ExpressibleByArgument {}
+extension ClusterChoice.Kind: ExpressibleByArgument {}

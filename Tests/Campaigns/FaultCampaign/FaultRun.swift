@@ -6,6 +6,7 @@ import TestServers
 /// The run of a fault on a cluster. The catalogue's faults are written with these functions.
 final class FaultRun {
     let cluster: TestCluster
+    let settings: RunSettings
     let writers: Writers
     /// The primary at the beginning.
     let leader: TestCluster.Member
@@ -20,7 +21,8 @@ final class FaultRun {
     /// Servers that the operator promoted past the agent, and when they may write.
     private var promoted: [(member: String, times: ClosedRange<Double>)] = []
 
-    init(_ cluster: TestCluster, round: Int, of rounds: Int) throws {
+    init(_ cluster: TestCluster, _ settings: RunSettings, round: Int, of rounds: Int) throws {
+        self.settings = settings
         self.cluster = cluster
         self.round = round
         self.rounds = rounds

@@ -44,6 +44,12 @@ final class Report {
 
     var gaps: [GapSummary] { GapSummary.all(of: records) }
 
+    /// Like the closing line, it counts each round on each store.
+    var synchronousLine: String {
+        let runs = records.filter { $0.outcome != .notRun }
+        return "\(runs.count { $0.settings.isSynchronous }) of \(runs.count) faults ran in a synchronous mode"
+    }
+
     var closingLine: String {
         let passed = records.count { $0.outcome == .passed }
         let measured = records.count { $0.outcome == .measured }
@@ -109,7 +115,8 @@ final class Report {
             <h1>Matriarch: faults on real clusters</h1>
 
             """
-        text += "<p><b class=\"\(failed > 0 ? "failed" : "passed")\">\(xml(closingLine))</b></p>\n<p>"
+        text += "<p><b class=\"\(failed > 0 ? "failed" : "passed")\">\(xml(closingLine))</b></p>\n"
+        text += "<p>\(synchronousLine)</p>\n<p>"
         text += environment.map { "\(xml($0.0)): \(xml($0.1))" }.joined(separator: " · ") + "</p>\n"
         for complaint in complaints { text += "<p class=\"failed\">\(xml(complaint))</p>\n" }
         text += Self.legend
@@ -127,8 +134,8 @@ final class Report {
         <p><b>Without writes</b>: the longest time in which no client outside the members' hosts had a write acknowledged,
         from the last acknowledgement before it to the first after it. <b>Double</b>: acknowledgements given although
         another member had already acknowledged on a later timeline. <b>Lost</b>: acknowledged writes that the primary at
-        the end does not have; replication is asynchronous, so a move that nobody planned may lose what had not left the
-        old primary. <b>Stale reads</b>: how long a server answered as the primary although it lacked an acknowledged write.
+        the end does not have. In a synchronous mode, any such write fails the run. With asynchronous replication, a move
+        that nobody planned may lose what had not left the old primary. <b>Stale reads</b>: how long a server answered as the primary although it lacked an acknowledged write.
         <b>Whole after</b>: from the fault's beginning until every member was back, the primary writable and
         the others fed by it. In the pictures blue is acknowledged to clients outside, green to clients on the member's
         own host, red is double, a circle is the end of a statement that was running when the fault began.</p>
@@ -145,6 +152,10 @@ final class Report {
             let ran = record.outcome != .notRun
             text += "<tr><td>" + (ran ? "<a href=\"#\(record.fileName)\">" : "") + xml(record.fault.title)
             text += (ran ? "</a>" : "") + (record.round > 1 ? " (\(record.round))" : "")
+            if ran { text += "<br><small>lease \(n(record.leaseLength)) s, \(xml(record.settings.text))</small>" }
+            if ran, record.settings.cluster == .playbook, let omission = record.fault.omission {
+                text += "<br><small>The fault asks for a cluster \(xml(omission.text)).</small>"
+            }
             for failure in record.failures { text += "<br><span class=\"failed\">\(xml(failure))</span>" }
             for note in record.notes { text += "<br>\(xml(note))" }
             let style = record.outcome == .notRun ? "notrun" : record.outcome.rawValue

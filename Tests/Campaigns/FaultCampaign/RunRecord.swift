@@ -30,6 +30,7 @@ struct RunRecord: Sendable {
     }
 
     var fault: Fault
+    var settings: RunSettings
     var store: StoreKind
     var round: Int
     var outcome = Outcome.passed
@@ -60,10 +61,27 @@ struct RunRecord: Sendable {
     var marks: [Mark] = []
     var costs: [Cost] = []
 
-    init(_ fault: Fault, store: StoreKind, round: Int) {
+    init(_ fault: Fault, _ settings: RunSettings, store: StoreKind, round: Int) {
+        self.settings = settings
         self.fault = fault
         self.store = store
         self.round = round
+    }
+
+    /// When the standbys last deposed a leader; nil if they did not.
+    var lastTakeover: Double? { marks.last { $0.rule == "takeover.end" }?.at }
+
+    /// Only asynchronous replication may lose acknowledged writes, and only in a change of leader that nobody planned.
+    var mayLoseWrites: Bool {
+        guard !settings.isSynchronous, fault.promise != .keepsAll else { return false }
+        // A server that crashed and was recovered, or never went, has every write that it acknowledged.
+        return Set(acknowledgements.map(\.member)).count > 1 || leaderAfter != leaderBefore
+    }
+
+    /// Whether a primary may miss an acknowledged write at this instant. A deposed one may, until its lease expires.
+    func mayReadStale(at instant: Double) -> Bool {
+        if fault.promise == .nothing || fault.setting == .takeover { return true }
+        return marks.contains { $0.rule == "takeover.end" && ($0.at...$0.at + leaseLength).contains(instant) }
     }
 
     /// The name of its files.
@@ -92,6 +110,8 @@ struct RunRecord: Sendable {
         object["failures"] = .array(failures.map { .string($0) })
         object["notes"] = .array(notes.map { .string($0) })
         guard outcome != .notRun else { return .object(object) }
+        object["settings"] = settings.json
+        object["synchronous"] = .bool(settings.isSynchronous)
         object["victims"] = .array(victims.map { .string($0) })
         object["leader_before"] = .string(leaderBefore)
         object["leader_after"] = .string(leaderAfter)
@@ -132,7 +152,7 @@ struct RunRecord: Sendable {
             parts.append("\(judgement.doubles.count) double")
             parts.append("\(lost.count) lost of \(acknowledgements.count)")
             parts.append("stale reads for \(milliseconds(staleWindow)) ms")
-            parts.append(leadership)
+            parts.append(leadership + (lastTakeover == nil ? "" : " with a takeover"))
             parts.append(wholeAfter.map { "whole after \(milliseconds($0) / 100 * 100) ms" } ?? "not whole again")
         }
         return parts.joined(separator: ", ")

@@ -85,6 +85,14 @@ extension TestCluster {
         }
     }
 
+    /// Cancels the report on a standby, which may hold up replay. The next one begins a second later.
+    package func cancelReport(on standby: Member) throws {
+        _ = try query(
+            standby,
+            "select count(pg_cancel_backend(pid)) from pg_stat_activity "
+                + "where application_name = 'profile client' and pg_is_in_recovery()")
+    }
+
     /// Requires that the profile has been at work, ends its writes, and audits the members and the repository.
     package func auditWithProfile() throws {
         defer { stopProfileClients() }
