@@ -60,7 +60,7 @@ jobs:
           echo "names=$names" >>"$GITHUB_OUTPUT"
 
   # One job for each step of `Tests/run.sh evidence`, because a job may take six hours at most. Without the cache, it also
-  # tests the newest releases of the dependencies.
+  # tests the newest releases of the dependencies. The simulator takes new seeds each night, which the step's log names.
   long:
     needs: list
     runs-on: ubuntu-24.04

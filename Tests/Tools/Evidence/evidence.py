@@ -1,7 +1,8 @@
-"""Runs the steps that have not passed with their present inputs, and writes docs/reference/evidence.md.
+"""Runs the steps that are due, and writes docs/reference/evidence.md.
 
-The whole run takes many hours. You can interrupt it, and continue with the same command. Start it twice to run two
-steps side by side where that is safe. Commit the page and Tests/Tools/Evidence/results.jsonl as results come.
+The core takes a night, and all steps take much longer. You can interrupt a run, and continue with the same command.
+Start it twice to run two steps side by side where that is safe. Commit the page and Tests/Tools/Evidence/*.jsonl once
+when you stop, not after each step.
 Status: 0 the selected steps have passed, 1 one has not, 2 the set-up failed.
 """
 
@@ -21,8 +22,9 @@ import sys
 import time
 
 import results
-from inputs import PAGE, RESULTS, GitError, digest, git, head, uncommitted
-from page import page, verdict
+from gate import Gate
+from inputs import PAGE, PRODUCT, REPAIRS, RESULTS, GitError, digest, git, head, uncommitted
+from page import page, state, verdict
 from results import CANNOT_RUN, FAILED, PASSED
 from steps import BUILD_PACKAGES, STEPS, figures
 
@@ -77,17 +79,20 @@ class Evidence:
                 return None
             return locks.pop_all()
 
-    def result(self, step):
+    def gate(self):
         with self.lock("results"):
-            attempts = results.read(self.root / RESULTS)
-        return results.result_of(step, digest(self.root, head(self.root), step.inputs), attempts)
+            return Gate(self.root, self.steps)
+
+    def result(self, step):
+        return self.gate().result(step)
 
     def has_passed(self, step, since=None):
-        """With `since`, a pass at that commit or a later one counts although the inputs have changed."""
-        result = self.result(step)
+        """With `since`, a pass at that commit or a later one counts although the step is due."""
+        gate = self.gate()
+        result = gate.result(step)
         if not result or result.attempt.outcome != PASSED:
             return False
-        if result.is_current:
+        if not gate.is_due(step):
             return True
         if not since or step.name == "short" or result.attempt.command != step.command:
             return False
@@ -131,6 +136,14 @@ class Evidence:
                 unfinished.rename(folder)
         return next(folder.glob("*.deb"), None)
 
+    def seeds_to_repeat(self, step):
+        """The variables that make the simulator repeat a failed run. New seeds would hide its fault."""
+        result = self.result(step)
+        if result and result.is_current and result.attempt.outcome == FAILED:
+            if seeds := result.attempt.figures.get("new seeds"):
+                return {"MATRIARCH_FIRST_SEED": seeds.split()[0]}
+        return {}
+
     def run(self, step):
         """Runs a step, records the attempt, and returns whether it has passed."""
         if changes := uncommitted(self.root, step.inputs):
@@ -142,7 +155,7 @@ class Evidence:
         print(f"{step.name}: {step.command}\n    output: {log}", flush=True)
         began = time.monotonic()
         if not step.needs_packages:
-            has_passed = self.execute(step.command, log)
+            has_passed = self.execute(step.command, log, **self.seeds_to_repeat(step))
         elif package := self.package(step, inputs, log):
             has_passed = self.execute(step.command, log, MATRIARCH_PACKAGE=package, PACKAGES=package.parent)
         else:
@@ -195,23 +208,41 @@ class Evidence:
             results.append(self.root / RESULTS, attempt)
         self.write_page()
 
+    def name_repair(self, commit, steps, guards_data):
+        """Returns False if the commit does not change the product."""
+        commit = git(self.root, "rev-parse", "--verify", "--short=12", f"{commit}^{{commit}}").strip()
+        if digest(self.root, commit, PRODUCT) == digest(self.root, f"{commit}^", PRODUCT):
+            return False
+        with self.lock("results"):
+            results.append(self.root / REPAIRS, results.Repair(commit, [step.name for step in steps], guards_data))
+        self.write_page()
+        return True
+
     def write_page(self):
         with self.lock("page"):
-            (self.root / PAGE).write_text(page(self.steps, {step.name: self.result(step) for step in self.steps}))
+            (self.root / PAGE).write_text(page(self.gate()))
 
 
 def parse():
     parser = argparse.ArgumentParser(
         prog="Tests/run.sh evidence", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", action="append", metavar="STEP", help="this step; may be repeated, and end in *")
+    add = parser.add_mutually_exclusive_group().add_argument
+    add("--core", action="store_true", help="the steps that every release must pass on one product")
+    add("--only", action="append", metavar="STEP", help="this step; may be repeated, and end in *")
     add = parser.add_mutually_exclusive_group().add_argument
     add("--again", action="store_true", help="also run the steps that have passed, or could not run")
     add("--since", metavar="COMMIT", help="accept a pass at this commit or a later one, except for the short suite")
     add("--cannot-run", metavar="REASON", help="record that this machine cannot run the steps of --only")
+    add("--repair", metavar="COMMIT", help="record a late repair, which can affect the steps of --only; run nothing")
     add("--list", action="store_true", help="print the steps with their results, and run nothing")
     add("--names", action="store_true", help="print the names of the steps as JSON, and run nothing")
     add("--page", action="store_true", help="write the page from the recorded results, and run nothing")
+    parser.add_argument("--guards-data", action="store_true", help="with --repair: it changes a rule that guards data")
     options = parser.parse_args()
+    if options.guards_data and not options.repair:
+        parser.error("--guards-data needs --repair")
+    if options.repair and options.core:
+        parser.error("--repair takes its steps from --only")
     if options.cannot_run is not None and not (options.cannot_run and options.only):
         parser.error("--cannot-run needs a reason and --only")
     return options
@@ -239,25 +270,38 @@ def run_due(evidence, chosen, options):
     unpassed = evidence.run_all(due)
     evidence.write_page()
     print(f"Wrote {PAGE}. {'Not passed: ' + ', '.join(unpassed) if unpassed else 'No step has failed.'}")
-    return 1 if unpassed else 0
+    gate = evidence.gate()
+    print(plain(gate.summary()))
+    return 1 if unpassed or (options.core and gate.missing()) else 0
+
+
+def plain(markdown):
+    return markdown.replace("*", "").replace("`", "")
+
+
+def print_list(gate, chosen):
+    for step in chosen:
+        result = gate.result(step)
+        marks = {"core": step.is_core, "time": step.measures_time, "hosts": step.needs_hosts}
+        commit = result.attempt.commit[:8] if result else ""
+        print(f"{step.name:26}", *(mark if applies else " " * len(mark) for mark, applies in marks.items()),
+              f"{commit:8} {plain(state(gate, step)):20}", step.title)
+    print(plain(gate.summary()))
 
 
 def main():
     options = parse()
-    chosen = select(options.only or ["*"])
+    chosen = Gate(ROOT, STEPS).required if options.core else select(options.only or ["*"])
     if options.names:
         print(json.dumps([step.name for step in chosen]))
         return 0
     evidence = Evidence(ROOT, STEPS)
     if options.list:
-        for step in chosen:
-            result = evidence.result(step)
-            time_mark, hosts_mark = "time" if step.measures_time else "", "hosts" if step.needs_hosts else ""
-            commit = result.attempt.commit[:8] if result else ""
-            state = verdict(result).replace("*", "")
-            if result and not result.is_current:
-                state += "; inputs changed since"
-            print(f"{step.name:17} {time_mark:4} {hosts_mark:5} {commit:8} {state:20}", step.title)
+        print_list(evidence.gate(), chosen)
+    elif options.repair:
+        if not evidence.name_repair(options.repair, chosen if options.only else [], options.guards_data):
+            fail(f"{options.repair} does not change the product", "Only such a commit needs to be named.")
+        print("Recorded. Tests/run.sh evidence --core runs the steps that are due.")
     elif options.page:
         evidence.write_page()
     elif options.cannot_run:

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import fnmatch
 import io
 import json
 import os
@@ -13,8 +14,24 @@ import unittest
 
 import results
 from evidence import ROOT, Evidence
-from inputs import PAGE, RESULTS, VERSION_FILES, git, head, without_version
-from steps import ANSIBLE, CORE, CORE_MODULES, FAULT_PARTS, HOSTS, RECIPES, SOAK, STEPS, TASKS, Step, figures
+from inputs import PAGE, PRODUCT, RESULTS, VERSION_FILES, git, head, without_version
+from steps import (
+    AFTER_A_REPAIR_THAT_GUARDS_DATA,
+    AFTER_ANY_REPAIR,
+    ANSIBLE,
+    CORE_MINUTES,
+    FAULT_PARTS,
+    HOSTS,
+    OWN_FILES,
+    RECIPES,
+    RULE_MODULES,
+    RULES,
+    SOAK,
+    STEPS,
+    TASKS,
+    Step,
+    figures,
+)
 
 OUTPUT = """PostgreSQL 17.6 (/opt/17/bin)
 Tested: few-faults
@@ -31,7 +48,7 @@ TUTORIAL = "docs/tutorial/first-cluster.md"
 BUILD = "echo >>.build/builds; cp Sources/a.swift $PACKAGES/a.deb"
 
 
-class EvidenceTests(unittest.TestCase):
+class RepositoryTests(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
@@ -61,11 +78,14 @@ class EvidenceTests(unittest.TestCase):
     def recorded(self):
         return [attempt.step for attempt in results.read(self.root / RESULTS)]
 
+
+class EvidenceTests(RepositoryTests):
     def test_only_what_has_run_is_claimed(self):
         self.evidence.run(GOOD)
         page = self.page()
-        for text in (rf"| Seventeen (17.6) | `cat Tests/output \| cat` | passed | `{head(self.root)[:8]}` |", "1 of 2",
-                     "ran them: 57", "real clusters: 1", "checked: 2,119", "simulator: 100", "once` | not run |"):
+        for text in (rf"| Seventeen (17.6) | `cat Tests/output \| cat` | passed | `{head(self.root)[:8]}` |",
+                     "Steps: 2", "present product: 1", "real clusters: 1", "any mode: 2,119",
+                     "simulator: 100", "once` | not run |"):
             self.assertIn(text, page)
         self.assertEqual(page.count("\n| ---"), 1)
 
@@ -123,7 +143,7 @@ class EvidenceTests(unittest.TestCase):
             self.write({name: "changed"})
             self.assertFalse(self.evidence.run(GOOD))
             self.commit({})
-            self.assertIn(f"| passed | `{tested[:8]}`† |", self.page())
+            self.assertIn(f"| passed; **due again** | `{tested[:8]}`{'' if name == TUTORIAL else '†'} |", self.page())
             self.assertFalse(self.evidence.has_passed(GOOD))
             self.assertTrue(self.evidence.has_passed(GOOD, since=tested))
             self.assertFalse(self.evidence.has_passed(GOOD, since="HEAD"))
@@ -172,16 +192,206 @@ class EvidenceTests(unittest.TestCase):
         self.assertEqual((self.root / ".build/builds").read_text(), "\n\n")
 
 
+class GateTests(RepositoryTests):
+    def setUp(self):
+        super().setUp()
+        names = (*AFTER_ANY_REPAIR, *AFTER_A_REPAIR_THAT_GUARDS_DATA, "sites")
+        self.core = {name: Step(name, name, "true", is_core=True, own_files=()) for name in names}
+        self.other = Step("fuzz", "Fuzz", "true", own_files=("Plugins/*",))
+        self.evidence = Evidence(self.root, [*self.core.values(), self.other])
+
+    def passes(self, *names):
+        for step in self.evidence.steps:
+            if step.name in names:
+                self.evidence.record(step, results.PASSED, head(self.root))
+
+    def due(self):
+        gate = self.evidence.gate()
+        return [step.name for step in gate.steps if gate.is_due(step)]
+
+    def repair(self, text, *steps, guards_data=False):
+        self.commit({"Sources/a.swift": text})
+        self.assertTrue(self.evidence.name_repair("HEAD", steps, guards_data))
+        return head(self.root)[:8]
+
+    def test_the_core_passes_on_one_product_in_several_commits(self):
+        product = head(self.root)[:8]
+        for number, name in enumerate(self.core):
+            self.assertIn(f"has not passed** on the product of commit `{product}`: {number} of 10", self.page())
+            self.passes(name)
+            self.commit({"Tests/a.py": name, "README.md": name})
+        self.assertIn(f"has passed on one product commit**, `{product}`.", self.page())
+        self.assertEqual(self.due(), ["fuzz"])
+        self.assertNotIn("`†", self.page())
+
+    def test_passes_on_two_products_do_not_add_up(self):
+        self.passes("sites")
+        self.commit({"examples/ansible/a.yml": ""})
+        self.passes(*self.core.keys() - {"sites"})
+        self.assertIn("has not passed**", self.page())
+        self.assertEqual(self.due(), ["sites", "fuzz"])
+
+    def test_a_failure_or_another_command_is_no_pass(self):
+        self.passes(*self.core)
+        self.evidence.record(self.core["sites"], results.FAILED, head(self.root))
+        self.evidence.steps[0] = self.core["short"]._replace(command="false")
+        self.assertEqual([step.name for step in self.evidence.gate().missing()], ["short", "sites"])
+
+    def test_a_commit_that_the_clone_lacks_is_no_pass(self):
+        self.passes("sites")
+        attempt = results.read(self.root / RESULTS)[0]._replace(commit="0123456789ab")
+        self.write({RESULTS: json.dumps(attempt._asdict()) + "\n"})
+        self.assertIn("| passed; **due again** | `01234567`† |", self.page())
+
+    def test_only_its_own_files_make_another_step_due(self):
+        self.passes("fuzz")
+        tested = head(self.root)[:8]
+        self.commit({"Sources/a.swift": "2"})
+        self.assertNotIn("fuzz", self.due())
+        self.assertIn(f"| passed | `{tested}`† |", self.page())
+        self.commit({"Plugins/a.swift": ""})
+        self.assertIn(f"| passed; **due again** | `{tested}`† |", self.page())
+
+    def test_a_late_repair_is_named_with_its_steps(self):
+        frozen = head(self.root)[:8]
+        self.passes(*self.core, "fuzz")
+        repair = self.repair("2", self.other)
+        self.assertEqual(self.due(), [*AFTER_ANY_REPAIR, "fuzz"])
+        self.passes(*AFTER_ANY_REPAIR)
+        self.assertIn("has not passed**", self.page())
+        self.assertIn(f"| `{repair}` | t | no | `short`, `planted`, `seeds-first` | `fuzz` |", self.page())
+        self.passes("fuzz")
+        self.assertIn(f"has passed on the product of commit `{frozen}` and one late repair.**", self.page())
+        self.passes(*self.core)
+        self.assertIn(f"has passed on one product commit**, `{repair}`", self.page())
+
+    def test_a_repair_that_guards_data_needs_the_faults_and_a_soak(self):
+        self.passes(*self.core, "fuzz")
+        self.repair("2", guards_data=True)
+        self.repair("3")
+        self.assertEqual(self.due(), [*AFTER_ANY_REPAIR, *AFTER_A_REPAIR_THAT_GUARDS_DATA])
+        self.passes(*self.due())
+        self.assertIn(" and 2 late repairs.**", self.page())
+
+    def test_a_repair_does_not_cover_a_change_without_a_name(self):
+        self.passes(*self.core, "fuzz")
+        self.commit({"Sources/b.swift": ""})
+        self.repair("2")
+        self.assertEqual(self.due(), list(self.core))
+        self.passes(*self.core)
+        self.commit({"Sources/b.swift": "2"})
+        self.assertEqual(self.due(), list(self.core))
+        self.assertNotIn("Late repairs", self.page())
+
+    def test_a_change_of_a_test_is_no_repair(self):
+        self.commit({"Tests/a.py": ""})
+        self.assertFalse(self.evidence.name_repair("HEAD", [], False))
+
+    def test_failed_seeds_are_repeated_until_an_input_changes(self):
+        command = 'first=${MATRIARCH_FIRST_SEED:-$SRANDOM}; echo "Seeds $first to $((first + 9)). To repeat"; false'
+        step = self.other._replace(command=command)
+        self.evidence.steps = [step]
+        for source in "112":
+            self.commit({"Sources/a.swift": source, "Tests/a.py": ""})
+            self.evidence.run(step)
+        first, second, third = (attempt.figures["new seeds"] for attempt in results.read(self.root / RESULTS))
+        self.assertEqual(first, second)
+        self.assertNotEqual(second, third)
+        self.assertIn(f"| Fuzz (seeds {third}) |", self.page())
+
+    def test_tests_and_faults_count_once(self):
+        tests = ('✔ Test "a" passed after 1 s.\n✔ Test "b" with 3 test cases passed after 1 s.\n' * 2
+                 + "✔ Test run with 2 tests passed after 1 s.\n✘ Test c() failed after 1 s.\n")
+        for name, output in (
+                ("short", tests), ("sites", tests),
+                ("faults-zookeeper-hosts", "PASSED a, 1 ms\nPASSED b-1.5, 1 ms\nPASSED c, 1 ms\nMEASURED d, 1 ms\n"
+                                           "3 of 4 faults ran in a synchronous mode\n"),
+                ("faults-zookeeper-store", "PASSED a, 1 ms\nFAILED c, 1 ms\nFAILED at the end: no, never\n"
+                                           "0 of 2 faults ran in a synchronous mode\n")):
+            self.evidence.record(self.core[name], results.PASSED, head(self.root), output=output)
+        for text in ("long suite: 2\n", "real clusters: 2\n", "faults that failed: 1\n", "only measured: 1\n",
+                     "all stores: 6\n", "synchronous mode: 3 of 6 (50%)\n"):
+            self.assertIn(text, self.page())
+        self.assertNotIn("whose result does not", self.page())
+
+    def test_old_results_get_no_figures_that_they_lack(self):
+        self.passes("short")
+        old = results.read(self.root / RESULTS)[0]._replace(figures={"tests": 57, "injected faults": 3})
+        self.write({RESULTS: json.dumps(old._asdict()) + "\n"})
+        for text in ("give its distinct tests: 1\n", "give the mode: 3\n", "name the fault: 3\n"):
+            self.assertIn(text, self.page())
+        for text in ("- Distinct", "in a synchronous mode:"):
+            self.assertNotIn(text, self.page())
+
+
+class SeedTests(unittest.TestCase):
+    def simulate(self, *options, **variables):
+        """What `run_simulation` of Tests/run.sh prints, with a simulator that prints its arguments."""
+        function = re.search(r"(?ms)^run_simulation\(\) .*?^}", (ROOT / "Tests/run.sh").read_text())[0]
+        script = f'say() {{ echo "$@"; }}; quiet_heartbeat() {{ :; }}; heartbeat() {{ echo "${{@:3}}"; }}\n{function}'
+        return subprocess.check_output(
+            ["bash", "-c", f'{script}\nrun_simulation "$@"', "bash", *options], text=True, env=variables)
+
+    def test_each_run_takes_new_seeds(self):
+        firsts = set()
+        for options, count in (((), 20000), (("--lasting", "--count", "7"), 7), (("seeds", "--count=5"), 5)):
+            output = self.simulate(*options)
+            first, last = map(int, figures(output)["new seeds"].split(" to "))
+            self.assertEqual(last - first + 1, count)
+            self.assertEqual(output.count(f" --from {first}\n"), 2)
+            firsts.add(first)
+        self.assertEqual(len(firsts), 3)
+
+    def test_chosen_seeds_stay(self):
+        for options in ("--seed 8 --count 1", "--from=8 --count 1", "--digest --count 1", "schedules --jobs 1"):
+            self.assertEqual(self.simulate(*options.split()), f"{options}\n")
+        self.assertEqual(figures(self.simulate("--count", "2", MATRIARCH_FIRST_SEED="8"))["new seeds"], "8 to 9")
+
+    def test_the_seed_of_a_soak_is_recorded(self):
+        line = re.search(r'print\(f"(Seed \{seed}.*)"', (ROOT / "Tests/Campaigns/Reference/soak.py").read_text())[1]
+        self.assertEqual(figures(line.format(seed=8))["new seeds"], "8")
+
+
 class StepTests(unittest.TestCase):
-    def test_the_core_is_that_of_the_package(self):
+    def test_the_core_takes_at_most_twelve_hours(self):
+        self.assertCountEqual([step.name for step in STEPS if step.is_core], CORE_MINUTES)
+        self.assertLessEqual(sum(CORE_MINUTES.values()), 12 * 60)
+        self.assertLessEqual({*AFTER_ANY_REPAIR, *AFTER_A_REPAIR_THAT_GUARDS_DATA}, set(CORE_MINUTES))
+
+    def test_the_plan_is_not_below_the_times_of_release_0_4(self):
+        # Later results do not count: a slow night would fail the short suite, although its inputs are the same.
+        minutes = {attempt.step: round(attempt.seconds / 60) for attempt in results.read(ROOT / RESULTS)
+                   if attempt.outcome == results.PASSED and attempt.date < "2027-01-04"}
+        planned = CORE_MINUTES | {"seeds": CORE_MINUTES["seeds"] + CORE_MINUTES["seeds-first"]}
+        self.assertIn("seeds", minutes)
+        for name in planned.keys() & minutes.keys():
+            self.assertGreaterEqual(planned[name], minutes[name], name)
+
+    def test_each_step_outside_the_core_has_own_files_that_exist(self):
+        files = [str(file.relative_to(ROOT)) for folder in ("Sources", "Plugins", "Tests", "docs", "examples")
+                 for file in (ROOT / folder).rglob("*")] + [".mkdocs.yml"]
+        self.assertLessEqual(set(OWN_FILES), {step.name for step in STEPS})
+        for step in STEPS:
+            self.assertTrue(step.is_core or step.own_files, step.name)
+            for pattern in step.own_files:
+                found = fnmatch.filter(files, pattern)
+                self.assertTrue(any(map(step.inputs.contain, found)), f"{step.name}: {pattern}")
+
+    def test_what_belongs_to_the_product(self):
+        for path in ("Package.swift", "Sources/A/a.swift", "examples/ansible/a.yml", "examples/packages/postinst"):
+            self.assertTrue(PRODUCT.contain(path), path)
+        for path in ("Sources/A/A.docc/A.md", "Tests/run.sh", "docs/a.svg", ".github/workflows/ci.yml", RESULTS):
+            self.assertFalse(PRODUCT.contain(path), path)
+
+    def test_the_rules_are_the_core_of_the_package(self):
         core = re.search(r"(?ms)^let core.*?^]", (ROOT / "Package.swift").read_text())[0]
         modules = {name for name in re.findall(r'"([\w-]+)"', core) if (ROOT / "Sources" / name).exists()}
-        self.assertEqual(modules, set(CORE_MODULES))
+        self.assertEqual(modules, set(RULE_MODULES))
         for folder in [f"Sources/{name}" for name in modules] + re.findall(r'path: "(.*?)"', core):
             for file in (ROOT / folder).rglob("[!.]*"):
                 if file.is_file() and ".docc/" not in str(file):
-                    self.assertTrue(CORE.contain(str(file.relative_to(ROOT))), file)
-        self.assertFalse(CORE.contain("Sources/AgentRuntime/Agent.swift"))
+                    self.assertTrue(RULES.contain(str(file.relative_to(ROOT))), file)
+        self.assertFalse(RULES.contain("Sources/AgentRuntime/Agent.swift"))
 
     def test_the_parts_are_those_of_the_fault_campaign(self):
         source = (ROOT / "Tests/Campaigns/FaultCampaign/Fault.swift").read_text()
@@ -222,7 +432,7 @@ class StepTests(unittest.TestCase):
                 ("7 commits, 0 lost, 0 double acknowledgements", "commits"), ("7 commits, none lost;", "commits"),
                 ("7 commits acknowledged and kept", "commits"), ("7 commits were acknowledged", "commits"),
                 ("7 of 8 planted faults found", "planted faults found"),
-                ("Sanitizer: a\n3 passed, 0 failed\nSanitizer: b\n4 passed, 0 failed", "tests")):
+                ("Sanitizer: a\n1 passed, 3 failed\nSanitizer: b\n1 passed, 4 failed", "failed tests")):
             self.assertEqual(figures(output)[name], 7, output)
 
 

@@ -8,6 +8,7 @@ import subprocess
 from typing import NamedTuple
 
 RESULTS = "Tests/Tools/Evidence/results.jsonl"
+REPAIRS = "Tests/Tools/Evidence/repairs.jsonl"
 PAGE = "docs/reference/evidence.md"
 VERSION_FILES = ("Sources/CVersion/include/CVersion.h", "examples/ansible/galaxy.yml")
 
@@ -29,6 +30,8 @@ class Inputs(NamedTuple):
     # Pages of which only the blocks of code and their headings count.
     code_of: tuple = ()
     has_version: bool = True
+    # No file outside of these counts.
+    within: tuple = ("*",)
 
     def without(self, *patterns):
         return self._replace(ignored=self.ignored + patterns)
@@ -37,7 +40,7 @@ class Inputs(NamedTuple):
         return self._replace(kept=self.kept + patterns, code_of=self.code_of + code_of)
 
     def contain(self, path):
-        if path in (RESULTS, PAGE):
+        if path in (RESULTS, REPAIRS, PAGE) or not matches(path, self.within):
             return False
         return not matches(path, self.ignored) or matches(path, self.kept + self.code_of)
 
@@ -48,6 +51,12 @@ class Inputs(NamedTuple):
         if matches(path, self.code_of) and not matches(path, self.kept):
             return code_and_headings
         return None
+
+
+# What users install: the programs, the packages, the Ansible collection and the examples.
+PRODUCT = Inputs().without(
+    "*.md", "docs/*", "Tests/*", ".ci/*", ".git*", ".mkdocs.yml", ".swift-format", "examples/packages/manual/*",
+    "examples/packages/manual.sh")
 
 
 def without_version(text):

@@ -1,15 +1,16 @@
 """Writes the results of the steps as a page of the manual."""
 
+from gate import steps_after
 from results import CANNOT_RUN, FAILED, PASSED
 
-TOTALS = {
-    "tests": "Tests and faults that passed, counted in each step that ran them",
+# Between them, these steps run each Swift test that needs nothing special. The others repeat some of them.
+SUITES = ("short", "long")
+SUMS = {
     "failed tests": "Tests and faults that failed in the last attempt of their step",
     "seeds": "Seeds of the simulator",
     "planted faults": "Planted faults",
     "planted faults found": "Planted faults that the simulator found",
-    "injected faults": "Faults that the fault campaign injected into real clusters",
-    "commits": "Acknowledged commits that the campaigns reported as checked",
+    "commits": "Acknowledged commits that the campaigns reported as checked, in any mode",
     "audits": "Audits of the data that the campaigns reported as passed",
 }
 
@@ -39,66 +40,148 @@ def verdict(result):
     return f"{text}; earlier failures: {result.earlier_failures}" if result.earlier_failures else text
 
 
-def totals(steps, results):
-    outcomes = [result.attempt.outcome for result in results]
+def tests_and_faults(attempts):
+    """Each test and each fault counts once. A result that lacks a figure is named, and adds nothing to it."""
+
+    def total(name, among=attempts):
+        return sum(attempt.figures.get(name, 0) for attempt in among)
+
+    def names(outcome):
+        return {name for attempt in attempts for name in attempt.figures.get(f"{outcome} faults", [])}
+
+    suites = [attempt for attempt in attempts if attempt.step in SUITES]
+    unnamed = [attempt for attempt in attempts if "injected faults" in attempt.figures and not any(
+        f"{outcome} faults" in attempt.figures for outcome in ("passed", "failed", "measured"))]
+    known, synchronous = total("faults with a known mode"), total("synchronous faults")
+    return {
+        "Distinct Swift tests that passed in the short and the long suite": total("distinct tests", suites),
+        "Suites whose result does not give its distinct tests":
+            sum("distinct tests" not in attempt.figures for attempt in suites),
+        "Distinct faults that passed on real clusters": len(names("passed") - names("failed")),
+        "Distinct faults that failed": len(names("failed")),
+        "Distinct faults that promise nothing, and were only measured":
+            len(names("measured") - names("passed") - names("failed")),
+        "Runs of faults, on all stores": total("injected faults"),
+        "Runs of faults in a synchronous mode": known and f"{synchronous:,} of {known:,} ({synchronous / known:.0%})",
+        "Runs of faults whose result does not give the mode": max(0, total("injected faults") - known),
+        "Runs of faults whose result does not name the fault": total("injected faults", unnamed),
+    }
+
+
+def totals(gate):
+    results = [result for step in gate.steps if (result := gate.result(step))]
+    attempts = [result.attempt for result in results]
+    outcomes = [attempt.outcome for attempt in attempts]
     passed = [result for result in results if result.attempt.outcome == PASSED]
     counts = {
+        "Steps": len(gate.steps),
+        "Steps that have passed on the present product":
+            sum(gate.has_passed_on(step, [gate.head]) for step in gate.steps),
+        "Steps that are due": sum(map(gate.is_due, gate.steps)),
         "Steps that passed only when repeated": sum(result.failures > 0 for result in passed),
         "Steps that passed after earlier failures": sum(result.earlier_failures > 0 for result in passed),
-        "Steps that passed, and whose inputs have changed since": sum(not result.is_current for result in passed),
         "Steps that failed": outcomes.count(FAILED),
         "Steps that their machine cannot run": outcomes.count(CANNOT_RUN),
-        "Steps that have not run": len(steps) - len(results),
+        "Steps that have not run": len(gate.steps) - len(results),
+        **tests_and_faults(attempts),
     }
-    for name, title in TOTALS.items():
-        counts[title] = sum(result.attempt.figures.get(name, 0) for result in results)
-    lines = [f"- {title}: {count:,}" for title, count in counts.items() if count]
-    return "\n".join([f"**{len(passed)} of {len(steps)} steps have passed.**", "", *lines])
+    for name, title in SUMS.items():
+        counts[title] = sum(attempt.figures.get(name, 0) for attempt in attempts)
+    return "\n".join(f"- {title}: {count if isinstance(count, str) else f'{count:,}'}"
+                     for title, count in counts.items() if count)
 
 
-def row(step, result, machines):
+def state(gate, step):
+    """The verdict, and whether a step that has passed must run again."""
+    result = gate.result(step)
+    is_outdated = result and result.attempt.outcome == PASSED and gate.is_due(step)
+    return verdict(result) + ("; **due again**" if is_outdated else "")
+
+
+def row(gate, step, machines):
+    result = gate.result(step)
     if result is None:
         return [step.title, f"`{step.command}`", verdict(None), "", "", "", ""]
-    attempt = result.attempt
-    release = attempt.figures.get("release") if step.name.startswith("version-") else None
-    commit = f"`{attempt.commit[:8]}`" + ("" if result.is_current else "†")
-    return [
-        f"{step.title} ({release})" if release else step.title, f"`{attempt.command}`", verdict(result),
-        commit, attempt.date[:10], f"{attempt.seconds / 60:.0f}", str(machines.index(attempt.machine) + 1)]
+    attempt, title = result.attempt, step.title
+    if step.name.startswith("version-") and "release" in attempt.figures:
+        title += f" ({attempt.figures['release']})"
+    if (seeds := attempt.figures.get("new seeds")) and "--seed" not in attempt.command:
+        title += f" ({'seeds' if ' to ' in seeds else 'seed'} {seeds})"
+    commit = f"`{attempt.commit[:8]}`" + ("" if gate.is_present_product(attempt.commit) else "†")
+    return [title, f"`{attempt.command}`", state(gate, step), commit, attempt.date[:10], f"{attempt.seconds / 60:.0f}",
+            str(machines.index(attempt.machine) + 1)]
 
 
-def table_of_steps(steps, results):
-    """The table names each step's machine only if the machines differ."""
-    machines = sorted({result.attempt.machine for result in results.values() if result})
+def tables_of_steps(gate):
+    """The tables name each step's machine only if the machines differ."""
+    machines = sorted({result.attempt.machine for step in gate.steps if (result := gate.result(step))})
     heading = ["Step", "Command", "Result", "Commit", "Date", "Minutes", "Machine"]
-    rows = [heading, *(row(step, results[step.name], machines) for step in steps)]
+    width = len(heading) - (len(machines) == 1)
+    parts = []
+    for title, steps in (("The core", gate.core), ("The other steps", [one for one in gate.steps if not one.is_core])):
+        if steps:
+            rows = [heading, *(row(gate, step, machines) for step in steps)]
+            minutes = sum(result.attempt.seconds for step in steps if (result := gate.result(step))) / 60
+            parts += [f"### {title}", table(*(cells[:width] for cells in rows)),
+                      f"These runs took {minutes / 60:.1f} hours together."]
     if len(machines) == 1:
-        return f"{table(*(cells[:-1] for cells in rows))}\n\nAll machines had {machines[0]}.\n"
-    legend = "".join(f"\nMachine {number} has {machine}.\n" for number, machine in enumerate(machines, 1))
-    return f"{table(*rows)}\n{legend}"
+        parts.append(f"All machines had {machines[0]}.")
+    else:
+        parts += [f"Machine {number} has {machine}." for number, machine in enumerate(machines, 1)]
+    return "\n\n".join(parts)
 
 
-def page(steps, results):
-    recorded = [result for result in results.values() if result]
+def late_repairs(gate):
+    if not gate.repairs:
+        return ""
+    rows = [["Commit", "Repair", "Changes a rule that guards data", "Steps that passed after it", "Still due"]]
+    for repair in gate.repairs:
+        passed = [step.name for step in gate.steps if gate.has_passed_after(step, repair)]
+        waiting = [step.name for step in gate.steps if step.name in steps_after(repair) and step.name not in passed]
+        rows.append([f"`{repair.commit[:8]}`", gate.subject(repair.commit), "yes" if repair.guards_data else "no",
+                     *(", ".join(f"`{name}`" for name in names) or "none" for names in (passed, waiting))])
+    return f"""
+## Late repairs
+
+These commits changed the product after the core had begun to run. `Tests/run.sh evidence --list` explains the names
+of the steps.
+
+{table(*rows)}
+"""
+
+
+def page(gate):
     return f"""# Test evidence
 
 <!-- Generated by Tests/run.sh evidence. -->
 
-This page shows the last result of each test step, and the commit that it tested. To repeat the steps, run
-`sudo Tests/run.sh evidence --again`. See also [Known limitations](limitations.md).
+{gate.summary()}
 
+The *core* is the set of test steps that every release must pass on one *product*: the same sources of the programs,
+the packages and the Ansible collection. To repeat it, run `sudo Tests/run.sh evidence --core --again`. See also
+[Known limitations](limitations.md).
+{late_repairs(gate)}
 ## Totals
 
-{totals(steps, recorded)}
+The totals cover the last result of each step, also if it is from an earlier product.
+
+{totals(gate)}
 
 The *simulator* runs the agent's rules against models of PostgreSQL, the store and the network. A *seed* determines one
 run with its random faults. A *planted fault* is a deliberate bug in the rules, which the simulator must report. An
-*audit* compares the rows of all members, and of a recovery from the WAL archive if there is one.
+*audit* compares the rows of all members, and of a recovery from the WAL archive if there is one. A test or a fault is
+counted as *distinct* once, whatever the number of stores, versions of PostgreSQL and sanitizers with which it ran.
+With asynchronous replication a failover may lose commits, so only the runs in a synchronous mode test the promise
+that it loses none.
 
 ## Steps
 
-† means that the step's *inputs* have changed after that commit: its command, or a file that it may depend on.
-"Earlier failures" counts the attempts that failed before a change of the product or of a test.
-A step that needs packages gets them from a build of its inputs.
+The tables show the last result of each step, and the commit that it tested. † means that the product has changed after
+that commit. A step of the core is *due again* after such a change. The other steps are due again only if their command
+or their own files have changed: their test, or the part of the product that they are about.
 
-{table_of_steps(steps, results)}"""
+"Earlier failures" counts the attempts that failed before a change of the product or of a test. To repeat a run that
+took new seeds, add `--from` with its first seed to the simulator's command, or `--seed` to the soak's.
+
+{tables_of_steps(gate)}
+"""

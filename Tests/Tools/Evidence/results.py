@@ -1,4 +1,4 @@
-"""The recorded attempts, one on each line of a file that only grows, and what they say about a step."""
+"""The recorded attempts and late repairs, one on each line of files that only grow, and what they say about a step."""
 
 import json
 from typing import NamedTuple
@@ -36,22 +36,45 @@ class Result(NamedTuple):
     earlier_failures: int
 
 
-def read(file):
-    """Oldest first. A merge can leave the lines in any order, and repeat some."""
-    attempts = []
+class Repair(NamedTuple):
+    """A change of the product after the core has begun to run."""
+
+    commit: str
+    # The names of the steps that it can affect.
+    steps: list
+    guards_data: bool
+
+
+def read_lines(file, kind):
+    """A merge can leave the lines in any order, and repeat some."""
+    records = []
     for number, line in enumerate(file.read_text().splitlines() if file.exists() else [], 1):
         try:
-            attempt = Attempt(**json.loads(line))
+            record = kind(**json.loads(line))
         except (ValueError, TypeError):
-            raise DamagedResults(f"line {number} of {file} is not a result") from None
-        if attempt not in attempts:
-            attempts.append(attempt)
-    return sorted(attempts, key=lambda attempt: attempt.date)
+            raise DamagedResults(f"line {number} of {file} is damaged") from None
+        if record not in records:
+            records.append(record)
+    return records
 
 
-def append(file, attempt):
+def read(file):
+    """Oldest first."""
+    return sorted(read_lines(file, Attempt), key=lambda attempt: attempt.date)
+
+
+def read_repairs(file):
+    """A commit that was named twice has the steps of both lines."""
+    repairs = {}
+    for new in read_lines(file, Repair):
+        old = repairs.get(new.commit, new)
+        repairs[new.commit] = Repair(new.commit, old.steps + new.steps, old.guards_data or new.guards_data)
+    return list(repairs.values())
+
+
+def append(file, record):
     with file.open("a") as output:
-        output.write(json.dumps(attempt._asdict()) + "\n")
+        output.write(json.dumps(record._asdict()) + "\n")
 
 
 def count_failures(attempts):

@@ -10,14 +10,33 @@ VERSIONS = range(13, 20)
 STORES = {"zooKeeper": "ZooKeeper", "etcd": "etcd", "consul": "Consul"}
 # `Fault.Part` of the fault campaign. evidence_test.py compares the two.
 FAULT_PARTS = ("operators", "processes", "store", "hosts", "stalls")
-SEEDS = 20000
+# The first step is the one that is repeated after a late repair.
+SEEDS = {"seeds-first": 2000, "seeds": 18000}
+SOAK_SEEDS = range(1, 5)
 # A run with two sites takes ten times as long as the others.
 SEEDS_OF_MODES = {
     "takeovers": 2000, "majorities": 2000, "handovers": 2000, "restores": 2000, "backups": 2000, "sites": 200,
-    "logical": 2000, "lasting": 2000}
+    "logical": 2000, "lasting": 2000, "residual": 2000}
 BUILD_PACKAGES = """ROOT=$PWD && source Tests/setup.sh && ensure_installed 'rpm|command -v rpmbuild' &&
 examples/packages/build.sh "$PACKAGES"
 """
+
+# The core: the steps that every release must pass on one product, and the minutes that are planned for each on two
+# processors. The plan follows the recorded times, with a margin for the faults in the playbook's cluster.
+CORE_MINUTES = {
+    "short": 20, "long": 26, "planted": 14,
+    "seeds-first": 11, "seeds": 93, "seeds-takeovers": 16, "seeds-majorities": 10, "seeds-handovers": 4,
+    "seeds-restores": 7, "seeds-backups": 13, "seeds-sites": 2, "seeds-logical": 9, "seeds-lasting": 5,
+    "seeds-residual": 11, "seeds-schedules": 3,
+    "faults-zookeeper-operators": 19, "faults-zookeeper-processes": 22, "faults-zookeeper-store": 40,
+    "faults-zookeeper-hosts": 23, "faults-zookeeper-stalls": 22, "faults-etcd-store": 40, "faults-consul-store": 44,
+    "async-zookeeper": 9, "async-etcd": 9, "async-consul": 9, "faults-3.9": 9,
+    "soak": 35, "crashes": 9, "restores": 9, "migration": 9, "sites": 10,
+    "version-13": 6, "version-18": 7, "version-19": 9, "version-upgrade": 2,
+    "upgrade": 13, "packages": 16, "package-life": 8, "manual": 10, "ansible-13": 20,
+}
+AFTER_ANY_REPAIR = ("short", "planted", "seeds-first")
+AFTER_A_REPAIR_THAT_GUARDS_DATA = (*(f"faults-zookeeper-{part}" for part in FAULT_PARTS), "soak")
 
 
 def pages(*names):
@@ -27,18 +46,21 @@ def pages(*names):
 # The inputs say what a step does not read, so a file that nobody has thought of repeats the step.
 COLLECTION = ("examples/ansible/*", "Tests/Campaigns/Reference/ansible_*")
 SIMULATOR, MUTATIONS = "Tests/Campaigns/Simulator/*", "Tests/Campaigns/Mutations/*"
-SWIFT_CAMPAIGNS = ("Tests/*Tests/*.swift", "Tests/Campaigns/FaultCampaign/*", "Tests/Campaigns/Fuzzing/*")
-CORE_MODULES = ("CLeaseGuard", "CVersion", "ClusterModel", "HighAvailability", "Simulation")
+FAULT_CAMPAIGN = "Tests/Campaigns/FaultCampaign/*"
+SWIFT_CAMPAIGNS = ("Tests/*Tests/*.swift", FAULT_CAMPAIGN, "Tests/Campaigns/Fuzzing/*")
+RULE_MODULES = ("CLeaseGuard", "CVersion", "ClusterModel", "HighAvailability", "Simulation")
 CODE = Inputs(has_version=False).without(
     "*.md", "docs/*", ".github/*", "Tests/Tools/Evidence/*", "Tests/Tools/Lint/*", *COLLECTION, SIMULATOR, MUTATIONS)
 LOCAL = CODE.without("Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*", "Tests/Campaigns/Containers/*",
                      "examples/packages/*", "examples/containers/*", ".mkdocs.yml")
 LOCAL_CAMPAIGN = LOCAL.without(*SWIFT_CAMPAIGNS)
-FAULTS = LOCAL.without("Tests/*Tests/*.swift", "Tests/Campaigns/Fuzzing/*")
+FAULTS = CODE.without(
+    "Tests/*Tests/*.swift", "Tests/Campaigns/Fuzzing/*", "Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*",
+    "Tests/Campaigns/Containers/*", "examples/containers/*", ".mkdocs.yml")
 # `core` of Package.swift without its tests. evidence_test.py compares the two.
-CORE = LOCAL_CAMPAIGN.without(
+RULES = LOCAL_CAMPAIGN.without(
     "Sources/*", "Plugins/*", "examples/*", "Tests/Campaigns/*", "Tests/Support/*", "Tests/Tools/*", "Tests/lanes.sh",
-).including(SIMULATOR, *(f"Sources/{name}/*.{suffix}" for name in CORE_MODULES for suffix in ("swift", "c", "h")))
+).including(SIMULATOR, *(f"Sources/{name}/*.{suffix}" for name in RULE_MODULES for suffix in ("swift", "c", "h")))
 # The tests on hosts take their commands and files from the manual.
 HOSTS = CODE.without(*SWIFT_CAMPAIGNS, "Tests/Campaigns/Sites/*").including(
     *pages("tls"),
@@ -50,6 +72,44 @@ TASKS = {name: HOSTS.including(code_of=pages(name.replace("_", "-")))
          for name in ("adopt", "standbys", "two_hosts", "firewall")}
 ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages("ansible", "patroni", "replace-host"))._replace(has_version=True)
 MANUAL = HOSTS.including("docs/*", "CHANGELOG.md")._replace(has_version=True)
+
+AUDIT, EXTRAS, REFERENCE = (f"Tests/Campaigns/{name}" for name in ("Audit", "Extras", "Reference"))
+# A step's own files: those of its inputs that are its test, or the part of the product that it is about. A change of
+# one makes the step due. A step of the core needs none, because every change of the product makes it due.
+OWN_FILES = {
+    "short": ("*",),
+    "manual": ("docs/*", f"{EXTRAS}/check_manual.py"),
+    **{f"version-{version}": ("Sources/PostgresControl/*", "Tests/Tools/Versions/*") for version in range(14, 18)},
+    "zookeeper-3.9": ("Plugins/ZooKeeperStore/*", "Tests/StoreTests/*ZooKeeper*"),
+    "archive": ("Plugins/WALArchive/*", "Sources/AgentRuntime/Archive/*", "Sources/PostgresControl/WAL/*",
+                f"{AUDIT}/archiv*"),
+    "bounded": ("Sources/HighAvailability/Replication/*", f"{AUDIT}/checkpoints.py", f"{AUDIT}/final_checks/*"),
+    "normal": (f"{AUDIT}/repairs.py", f"{AUDIT}/final_checks/*"),
+    **dict.fromkeys(("reverts", "reverts-async"), (
+        "Sources/PostgresControl/Rewind/*", f"{AUDIT}/reverts.py", f"{AUDIT}/final_checks/*")),
+    "backups": ("Sources/HighAvailability/Maintenance/Backups/*", "Sources/OperatorCLI/Backup/*", "examples/backups/*",
+                f"{AUDIT}/backups.py"),
+    "recipes": (*pages("members", "passwords", "security", "restart", "tls"), f"{EXTRAS}/check_recipes.py"),
+    **{name.replace("_", "-"): (*pages(name.replace("_", "-")), f"{EXTRAS}/check_{name}.py") for name in TASKS},
+    "kerberos": ("Plugins/ZooKeeperStore/*Kerberos*", "Plugins/ZooKeeperStore/*/SASL/*", "examples/*kerberos*",
+                 f"{EXTRAS}/check_kerberos.py", f"{EXTRAS}/realm.py"),
+    "page": ("Sources/*/Page/*", f"{EXTRAS}/check_page.py", f"{EXTRAS}/chromium.py"),
+    "site": ("docs/*", ".mkdocs.yml", "examples/packages/manual*", f"{EXTRAS}/manual_site.py", f"{EXTRAS}/chromium.py"),
+    "release": ("examples/packages/*", f"{EXTRAS}/release.sh"),
+    "plugins": ("Sources/PluginInterfaces/*", "examples/custom-plugins/*", "*/plugins.sh"),
+    "containers": (*pages("containers"), "examples/containers/*", "*/Containerfile", "Tests/Campaigns/Containers/*"),
+    "hosts": (*pages("first-cluster", "zookeeper", "load-balancers"), f"{REFERENCE}/check.py"),
+    "hosts-restore": (*pages("restore"), "Sources/PostgresControl/Restore/*", f"{REFERENCE}/restore.py"),
+    "hosts-diagnose": ("Sources/ClusterReports/*", f"{REFERENCE}/diagnosis.py"),
+    "hosts-patch-day": (*pages("minor-upgrade"), f"{REFERENCE}/patch_day.py"),
+    "ansible": (*COLLECTION, *pages("ansible", "patroni", "replace-host")),
+    **{f"soak-{seed}": (f"{REFERENCE}/soak.py", f"{REFERENCE}/acts.py") for seed in SOAK_SEEDS},
+    "planned": ("examples/callbacks/*", f"{REFERENCE}/planned.py"),
+    **{f"faults-{store.lower()}-{part}": (f"Plugins/{store.capitalize()}Store/*", FAULT_CAMPAIGN)
+       for store in ("etcd", "consul") for part in FAULT_PARTS if part != "store"},
+    "fuzz": ("Tests/Campaigns/Fuzzing/*", "Sources/ConfigurationTree/*", "Sources/NetworkClients/*"),
+    **dict.fromkeys(("sanitize-thread", "sanitize-address"), ("Tests/Tools/Sanitizers/*", "*.c", "*.h")),
+}
 
 
 class Step(NamedTuple):
@@ -64,6 +124,17 @@ class Step(NamedTuple):
     needs_hosts: bool = False
     # The command gets a directory with the packages of its inputs in PACKAGES, and the .deb in MATRIARCH_PACKAGE.
     needs_packages: bool = False
+    is_core: bool = False
+    own_files: tuple = ("*",)
+
+    @property
+    def own_inputs(self):
+        return self.inputs._replace(within=self.own_files)
+
+
+def faults(name, title, options):
+    """The campaign takes the agent and its guard from the package."""
+    return Step(name, title, f"Tests/run.sh faults {options}", FAULTS, measures_time=True, needs_packages=True)
 
 
 def on_hosts(name, title, arguments, inputs=HOSTS, measures_time=True):
@@ -72,15 +143,16 @@ def on_hosts(name, title, arguments, inputs=HOSTS, measures_time=True):
 
 
 # The most important ones come first.
-STEPS = [
+CATALOGUE = [
     Step("short", "The short suite", ".ci/run", measures_time=True),
     Step("long", "The other system tests, and faults on real clusters", "Tests/run.sh long", LOCAL, measures_time=True),
-    Step("planted", "Planted faults in the rules", "Tests/run.sh planted", CORE.including(MUTATIONS)),
-    Step("seeds", "Simulated clusters with random faults", f"Tests/run.sh simulate --count {SEEDS}", CORE),
-    *(Step(f"seeds-{mode}", f"Simulated clusters: {mode}", f"Tests/run.sh simulate --{mode} --count {count}", CORE)
+    Step("planted", "Planted faults in the rules", "Tests/run.sh planted", RULES.including(MUTATIONS)),
+    *(Step(name, "Simulated clusters with random faults", f"Tests/run.sh simulate --count {count}", RULES)
+      for name, count in SEEDS.items()),
+    *(Step(f"seeds-{mode}", f"Simulated clusters: {mode}", f"Tests/run.sh simulate --{mode} --count {count}", RULES)
       for mode, count in SEEDS_OF_MODES.items()),
     Step("seeds-schedules", "Simulated clusters: fixed sequences of faults",
-         "Tests/run.sh simulate schedules && Tests/run.sh simulate explore --faults 1 --slots 3", CORE),
+         "Tests/run.sh simulate schedules && Tests/run.sh simulate explore --faults 1 --slots 3", RULES),
     *(Step(f"version-{version}", f"PostgreSQL {version}", f"MATRIARCH_STORES=one Tests/run.sh versions {version}",
            LOCAL) for version in VERSIONS),
     Step("version-upgrade", "A major upgrade to PostgreSQL 17",
@@ -88,8 +160,10 @@ STEPS = [
          "MATRIARCH_PG_BIN_NEW=$PWD/.build/postgresql/17/bin Tests/run.sh system --filter MajorVersionTests", LOCAL),
     Step("zookeeper-3.9", "ZooKeeper 3.9", "Tests/run.sh all --zookeeper 3.9 --filter 'ZooKeeper|SharedEnsemble'",
          LOCAL, measures_time=True),
-    Step("faults-3.9", "The short list of faults on ZooKeeper 3.9", "Tests/run.sh faults --zookeeper 3.9", FAULTS,
-         measures_time=True),
+    *(faults(f"async-{store.lower()}", f"The short list of faults with Patroni's defaults, on {title}",
+             f"--cluster patroni --store {store}") for store, title in STORES.items()),
+    faults("faults-3.9", "The short list of faults with Patroni's defaults, on ZooKeeper 3.9",
+           "--cluster patroni --zookeeper 3.9"),
     Step("migration", "Moving a cluster to another store", "Tests/run.sh system --filter MigrationTests", LOCAL,
          measures_time=True),
     Step("restores", "Random restores in place", "Tests/run.sh audit", LOCAL_CAMPAIGN),
@@ -133,12 +207,13 @@ STEPS = [
     Step("ansible-13", "A new cluster with Ansible on Debian 13",
          "MATRIARCH_SUITE=trixie Tests/run.sh extras hosts --ansible --only create --only again", ANSIBLE,
          needs_hosts=True, needs_packages=True),
+    on_hosts("soak", "30 minutes of random faults with the production profile",
+             "hosts --soak 1800 --profile production", SOAK),
     *(on_hosts(f"soak-{seed}", f"30 minutes of random faults with the production profile, seed {seed}",
-               f"hosts --soak 1800 --profile production --seed {seed}", SOAK) for seed in range(1, 5)),
+               f"hosts --soak 1800 --profile production --seed {seed}", SOAK) for seed in SOAK_SEEDS),
     on_hosts("planned", "100 planned operations behind pgbouncer", "hosts --planned 100"),
-    on_hosts("benchmark", "Seconds without a write, beside Patroni", "hosts --benchmark"),
-    *(Step(f"faults-{store.lower()}-{part}", f"Faults on {title}: {part}",
-           f"Tests/run.sh faults --part {part} --store {store}", FAULTS, measures_time=True)
+    *(faults(f"faults-{store.lower()}-{part}", f"Faults on {title}: {part}",
+             f"--cluster playbook --part {part} --store {store}")
       for store, title in STORES.items() for part in FAULT_PARTS),
     Step("fuzz", "Fuzzing of every decoder", "Tests/run.sh fuzz --seconds 60", LOCAL.without("Tests/*Tests/*.swift")),
     # Some of these tests compare the manual with the code. The short suite repeats them when the manual changes.
@@ -146,6 +221,12 @@ STEPS = [
            f"Tests/run.sh sanitize {kind}", LOCAL.including(SIMULATOR), measures_time=True)
       for kind, left_out in (("thread", "real or simulated clusters"), ("address", "real clusters"))),
 ]
+STEPS = [step._replace(is_core=step.name in CORE_MINUTES, own_files=OWN_FILES.get(step.name, ())) for step in CATALOGUE]
+
+
+def distinct_tests(output):
+    """The names of the Swift tests that have passed."""
+    return set(re.findall(r"(?m)^\S+ +Test (?!run with |case )(.*?)(?: with \d+ test cases?)? passed after ", output))
 
 
 def figures(output):
@@ -164,13 +245,20 @@ def figures(output):
     # The summary repeats the lines of the faults that have failed.
     output = output.rpartition("\nWhat failed:")[0] or output
     planted = find(r"^(\d+) of (\d+) planted faults found")[-1:]
+    injected = find(r"^ *(PASSED|FAILED|MEASURED) ([^\s,]+),")
+    modes = find(r"(\d+) of (\d+) faults ran in a synchronous mode")
     return {
-        "tests": sum(int(passed) for passed, _ in closing),
+        "distinct tests": len(distinct_tests(output)),
         "failed tests": sum(int(failed) for _, failed in closing),
         "seeds": total(r"^(\d+) runs in "),
+        "new seeds": "".join(find(r"^Seeds? (\d+(?: to \d+)?)\. ")[:1]),
         "planted faults found": sum(int(found) for found, _ in planted),
         "planted faults": sum(int(count) for _, count in planted),
-        "injected faults": len(find(r"^ *(?:PASSED|FAILED|MEASURED) ")),
+        "injected faults": len(injected),
+        **{f"{outcome.lower()} faults": sorted({name for found, name in injected if found == outcome})
+           for outcome in ("PASSED", "FAILED", "MEASURED")},
+        "synchronous faults": sum(int(synchronous) for synchronous, _ in modes),
+        "faults with a known mode": sum(int(count) for _, count in modes),
         "faults not run": total(r" measured only, (\d+) not run"),
         "commits": total(
             r" \d+ lost of (\d+),", r"(\d+) commits, (?:\d+|none) lost", r"(\d+) commits (?:were )?acknowledged"),
