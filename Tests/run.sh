@@ -33,7 +33,7 @@
 #            such as --lasting for runs in which one fault is never repaired. It prints the range of the seeds, which
 #            --from N or MATRIARCH_FIRST_SEED=N repeats. With --digest, the seeds begin at 1
 #   upgrade  a living cluster of the previous release becomes one of this release, member by member, and goes back. REF is
-#            that release in git (the last tagged one, else 0bad75f9; 5e4165d is the first). It is built into
+#            that release in git (the last tagged one, else 7524e291; 5e4165d is the first). It is built into
 #            .build-previous, which takes as long as a first build here. So this is not part of `all`.
 #            MATRIARCH_PREVIOUS_BIN names a directory with its programs instead.
 #
@@ -81,7 +81,7 @@ source "$ROOT/Tests/lanes.sh"
 STORES=(StoreTests PluginTests PostgresControlTests LeaseGuardTests AgentRuntimeTests)
 SYSTEM=(SystemTests)
 # What `upgrade` begins with while no release is tagged.
-LAST_RELEASE=0bad75f9
+LAST_RELEASE=7524e291
 # Every other target with tests needs no server. Those that only compute keep every thread of Swift's for a minute, and
 # have a process of their own: the rest have clocks and connections, and would be late through no fault of theirs. For
 # the same reason those run one at a time.
