@@ -22,9 +22,15 @@ import Testing
             // The first release keeps no replication slots.
             let hasSlots =
                 try cluster.query(try cluster.leader(), "select count(*) from pg_replication_slots") != "0"
+            // From 0.4.0 on, the leader has a slot of its own.
+            let ownSlots = try cluster.query(
+                try cluster.leader(), "select slot_name from pg_replication_slots where slot_name = 'matriarch_rewind'")
             try change.replaceAll("this release", ownSlots: ["matriarch_rewind"]) { try cluster.start($0) }
             if !hasSlots { try dropSlots(cluster) }
-            try change.replaceAll("the previous release", slots: hasSlots) { try cluster.start($0, of: previous) }
+            try change.replaceAll("the previous release", slots: hasSlots, ownSlots: ownSlots.isEmpty ? [] : [ownSlots])
+            {
+                try cluster.start($0, of: previous)
+            }
             try change.finish()
             try cluster.audit()
         }
