@@ -89,7 +89,7 @@ extension Agent {
     }
 
     /// A primary that was found running may have the files of another program, or those from before the agent's own file
-    /// was edited. A standby's files are written anyway, when it is told whom to follow.
+    /// was edited. A standby's files are written anyway, when the agent sets its upstream.
     func compareInheritedFiles(after event: Event) {
         if case .started = event { hasInheritedFiles = machine.duties.isServerUp }
         guard hasInheritedFiles else { return }
