@@ -131,6 +131,52 @@ import Testing
         }
     }
 
+    /// While the new leader is idle, the standby's receiver may wait on the new timeline. Otherwise it gets WAL that it cannot use.
+    @Test(.timeLimit(.minutes(30)), arguments: [false, true])
+    func `a standby that restores the old primary's WAL beyond the switchpoint rejoins`(isLeaderBusy: Bool) async throws
+    {
+        var plan = Self.plan(members: 3, archive: "../../../archive")
+        // The old primary's last segment reaches the archive only after the standby has chosen the new timeline.
+        plan.postgresqlLines = [
+            "  recovery_conf: {restore_command: 'test -e pg_wal/00000002.history && cp ../../../archive/%f %p'}"
+        ]
+        try await TestCluster.with(plan, starts: false) { cluster in
+            let archive = "\(cluster.directory)/archive"
+            try makeDirectory(archive, account: cluster.environment.account)
+            let standby = cluster.members[2]
+            try cluster.edit(standby, [("scope: demo\n", "scope: demo\ntags: {nofailover: true}\n")])
+            try cluster.startAll(within: 180)
+            let old = try cluster.leader()
+            let new = try #require(cluster.members.first { $0 !== old && $0 !== standby })
+            try Self.wait(for: [try cluster.completeSegment(on: old)], in: archive)
+            _ = try cluster.query(old, "create table accounts (number int)")
+            for member in [new, standby] { try cluster.waitUntilReplayed(from: old, by: member) }
+
+            // The standby is frozen first, so that it cannot receive more than the new leader.
+            for member in [standby, new] {
+                let sender = "select pid from pg_stat_replication where application_name = '\(member.name)'"
+                kill(try #require(pid_t(try cluster.query(old, sender))), SIGSTOP)
+            }
+            _ = try cluster.query(old, "insert into accounts values (1)")
+            let last = try cluster.completeSegment(on: old)
+            try Self.wait(for: [last], in: archive)
+            let began = wallNow()
+            try cluster.killAll(old)
+            try waitUntil("\(standby.name) has the row that is lost", within: 180, every: 0.05) {
+                (try? cluster.query(standby, "select count(*) from accounts")) == "1"
+            }
+            _ = try cluster.query(new, "insert into accounts values (2)")
+            if isLeaderBusy { for _ in 0..<2 { _ = try cluster.completeSegment(on: new) } }
+            try waitUntil("\(standby.name) has only the leader's row", within: 120, every: 0.2) {
+                (try? cluster.query(standby, "select string_agg(number::text, ' ') from accounts")) == "2"
+            }
+            try cluster.requireExplained(standby, ["follow.diverged", "rejoin.rewind"], since: began)
+            try cluster.start(old)
+            try cluster.waitUntilStreams(old)
+            try cluster.audit()
+        }
+    }
+
     @Test(.timeLimit(.minutes(30)))
     func `a standby that reads only the archive is not taken for diverged`() async throws {
         var plan = Self.plan(members: 2, archive: "../../../archive")

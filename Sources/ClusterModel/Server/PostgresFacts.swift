@@ -171,6 +171,9 @@ public struct PostgresSample: Hashable, Sendable {
     public var checkpoint: Checkpoint?
     /// Whether this is a standby whose `recovery_target_timeline` is not `latest`. Only a restart changes that.
     public var hasFixedTimeline = false
+    /// Whether this standby has chosen a later timeline, but has replayed `timeline` beyond the switchpoint. Earlier samples may have
+    /// shown that later timeline.
+    package var hasMissedSwitchpoint = false
     /// Whether it is a primary that has completed no checkpoint since its promotion.
     package var lacksFirstCheckpoint = false
     public var hasRestoreCommand: Bool

@@ -114,7 +114,12 @@ extension PostgresMonitor {
         if let own = result["own_timeline"].flatMap({ UInt32($0, radix: 16) }) { return Timeline(own) }
         let received = sample.receiver?.receivedTimeline ?? Timeline(0)
         if sample.receiver?.status == "streaming", received.number > 0 { return received }
+        return max(received, recordedTimeline(result))
+    }
+
+    /// The highest timeline in the control file.
+    static func recordedTimeline(_ result: QueryResult) -> Timeline {
         let known = ["checkpoint_timeline", "recovery_timeline"].compactMap { result[$0].flatMap { UInt32($0) } }
-        return max(received, Timeline(known.max() ?? 0))
+        return Timeline(known.max() ?? 0)
     }
 }

@@ -30,10 +30,7 @@ package actor PostgresMonitor {
     package private(set) var listening: (addresses: String, port: Int)?
     /// Until when the server is not asked again to accept the configured login; nil if it does.
     private var olderLoginUntil: Instant?
-    /// The highest timeline seen since the server started.
-    private var furthest: (start: String, timeline: Timeline)?
-    /// The start time of the last server that was seen streaming.
-    private var streamingStart: String?
+    private var timeline = StandbyTimeline(postmasterStartTime: "")
 
     /// - Parameter executor: where to wait for the server; if nil, its own Dispatch queue.
     package init(
@@ -103,17 +100,15 @@ package actor PostgresMonitor {
                     }
                     if var sample = last?.sample, last?.version == version, last?.answer == result {
                         sample.takenAt = takenAt
-                        return .success(sample)
+                        return .success(await withTimeline(sample, result, until: until))
                     }
                     var sample = try Self.read(result, takenAt: takenAt, serverVersion: version)
                     sample.pendingRestart = pendingRestart(
                         sample.pendingRestart, result["controlled"], isInRecovery: sample.isInRecovery)
                     if sample.isReplayPaused { sample.lowSettings = lowSettings(result["controlled"]) }
                     listening = Self.listening(result["controlled"])
-                    await askTimeline(&sample, until: until)
-                    keepTimeline(&sample)
                     self.last = (result, version, sample)
-                    return .success(sample)
+                    return .success(await withTimeline(sample, result, until: until))
                 } catch {
                     failure = error
                     if await !connection.isOpen { await disconnect() }
@@ -153,35 +148,44 @@ package actor PostgresMonitor {
         return (made, true)
     }
 
-    /// In SQL, a standby without a WAL receiver shows its timeline only in its control file, which is updated at the next
-    /// restartpoint. Elections compare timelines, so the server is asked with the replication protocol whenever its replay has
-    /// moved. If it does not answer that, the sample keeps the timeline of the control file.
-    private func askTimeline(_ sample: inout PostgresSample, until: Instant) async {
-        if sample.receiver?.status == "streaming" { streamingStart = sample.postmasterStartTime }
-        guard sample.isInRecovery, sample.receiver == nil, var target,
-            last?.sample.replayLSN != sample.replayLSN || furthest?.start != sample.postmasterStartTime
-        else { return }
-        target.isDatabaseReplication = true
-        // The receiver has shown the timeline, so a slow login must not delay a failover. After a start, nothing else shows it.
-        let end =
-            streamingStart == sample.postmasterStartTime ? min(until, SystemClock.now() + .milliseconds(500)) : until
-        let identity = try? await PostgresConnection.with(target, within: end - SystemClock.now()) {
-            connection throws(PostgresError) in
-            try await connection.simpleQuery("IDENTIFY_SYSTEM", within: end - SystemClock.now())
+    /// Completes a sample with what ``StandbyTimeline`` knows, or has to ask.
+    private func withTimeline(_ sample: PostgresSample, _ row: QueryResult, until: Instant) async -> PostgresSample {
+        if timeline.postmasterStartTime != sample.postmasterStartTime {
+            timeline = StandbyTimeline(postmasterStartTime: sample.postmasterStartTime)
         }
-        // A promotion may have ended in between, so the answer must be about a position that the sample has too.
-        guard let number = identity?["timeline"].flatMap({ UInt32($0) }),
-            let position = identity?["xlogpos"].flatMap({ LSN(text: $0) }), position <= sample.position
-        else { return }
-        sample.timeline = max(sample.timeline, Timeline(number))
+        timeline.note(sample, recorded: Self.recordedTimeline(row))
+        if timeline.needsAnswer(for: sample) {
+            // The receiver has shown the timeline, so a slow login must not delay a failover. After a start, nothing else shows it.
+            let end = timeline.hasStreamed ? min(until, SystemClock.now() + .milliseconds(500)) : until
+            let highest = timeline.highest
+            let answer = await askReplay(about: highest, until: end)
+            // Another sample may have found a new server in the meantime.
+            guard timeline.postmasterStartTime == sample.postmasterStartTime else { return sample }
+            timeline.take(answer, about: highest, after: sample)
+        }
+        var sample = sample
+        timeline.apply(to: &sample)
+        return sample
     }
 
-    /// A running server never goes back to an older timeline.
-    private func keepTimeline(_ sample: inout PostgresSample) {
-        if let furthest, furthest.start == sample.postmasterStartTime, furthest.timeline > sample.timeline {
-            sample.timeline = furthest.timeline
-        } else {
-            furthest = (sample.postmasterStartTime, sample.timeline)
+    private func askReplay(about highest: Timeline, until: Instant) async -> StandbyTimeline.Answer? {
+        guard var target else { return nil }
+        target.isDatabaseReplication = true
+        return try? await PostgresConnection.with(target, within: until - SystemClock.now()) {
+            connection throws(PostgresError) -> StandbyTimeline.Answer? in
+            let identity = try await connection.simpleQuery("IDENTIFY_SYSTEM", within: until - SystemClock.now())
+            guard let number = identity["timeline"].flatMap({ UInt32($0) }),
+                let position = identity["xlogpos"].flatMap({ LSN(text: $0) })
+            else { return nil }
+            var answer = StandbyTimeline.Answer(replayed: Timeline(number), position: position)
+            if answer.replayed < highest {
+                let history = try await connection.simpleQuery(
+                    "TIMELINE_HISTORY \(highest)", within: until - SystemClock.now())
+                answer.ancestry = history["content"].flatMap {
+                    TimelineAncestry(timeline: highest, text: RemoteServer.plainText($0))
+                }
+            }
+            return answer
         }
     }
 

@@ -40,6 +40,15 @@ extension SimulatedCluster {
         }
     }
 
+    /// A standby that has chosen the leader's timeline restores a former primary's last segment, because the archive lacks the leader's.
+    package func restoreBeyondSwitchpoint(on node: SimulatedMember, from former: SimulatedMember, hiddenFor: Duration) {
+        guard let leader = leader.flatMap(member) else { return }
+        node.postgres.lsn = former.postgres.lsn
+        node.postgres.content = former.postgres.content
+        node.postgres.isStreaming = false
+        node.postgres.run?.missed = .init(chosen: leader.postgres.branch.timeline, hiddenUntil: now + hiddenFor)
+    }
+
     /// The server reads the settings of its recovery that the running job has written.
     func takeUpRecoverySettings(_ node: SimulatedMember, isStart: Bool = false) {
         guard let inputs = node.jobInputs else { return }

@@ -317,7 +317,8 @@ extension SimulatedCluster {
                     status.isInRecovery = sample.isInRecovery
                     status.position = sample.position
                     // The monitor remembers the highest timeline of the running server.
-                    status.timeline = max(sample.timeline, other.machine?.world.sample?.timeline ?? sample.timeline)
+                    let highest = sample.hasMissedSwitchpoint ? nil : other.machine?.world.sample?.timeline
+                    status.timeline = max(sample.timeline, highest ?? sample.timeline)
                     status.receivedPosition = sample.receiveLSN
                     status.replayBacklog = sample.replayBacklog
                     status.replayWait = sample.replayWait

@@ -45,6 +45,7 @@ package struct ModelPostgres {
         package var isPromoting = false
         /// Whether it was started to stay on its timeline.
         var hasFixedTimeline = false
+        var missed: MissedSwitchpoint?
         /// Whether clients have taken all connections, so that the agent gets none.
         package var isFull = false
         /// Whether the cost of killing it has been counted.
@@ -77,6 +78,13 @@ package struct ModelPostgres {
             login = target?.login
             return true
         }
+    }
+
+    /// A standby has chosen a later timeline, and has then replayed its own beyond the switchpoint.
+    struct MissedSwitchpoint: Hashable {
+        var chosen: Timeline
+        /// Until then its samples show only the receiver on the chosen timeline, because the monitor's question fails.
+        var hiddenUntil: Instant
     }
 
     /// How every promotion on a host fails.
@@ -222,6 +230,11 @@ package struct ModelPostgres {
             if isStreaming {
                 sample.receiver = .init(
                     status: "streaming", receivedTimeline: branch.timeline, latestEndLSN: upstream?.lsn)
+            } else if let missed = run.missed, now < missed.hiddenUntil {
+                sample.timeline = missed.chosen
+                sample.receiver = .init(status: "streaming", receivedTimeline: missed.chosen)
+            } else {
+                sample.hasMissedSwitchpoint = run.missed != nil
             }
         }
         return sample

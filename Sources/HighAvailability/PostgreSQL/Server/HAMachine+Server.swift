@@ -159,7 +159,9 @@ extension HAMachine {
         guard world.server.samples.counts(sample) else { return world.server.samples.due(at: world.now) }
         let before = world.sample
         var sample = sample
-        if sample.isInRecovery, let known = before.map({ $0.isInRecovery ? $0.timeline : nil }) ?? startTimeline {
+        if sample.isInRecovery, !sample.hasMissedSwitchpoint,
+            let known = before.map({ $0.isInRecovery ? $0.timeline : nil }) ?? startTimeline
+        {
             // Without a WAL receiver, PostgreSQL reports the timeline of its last restartpoint. A standby never goes
             // back, and answers only after it has reached its minimum recovery point.
             sample.timeline = max(sample.timeline, known)

@@ -52,14 +52,15 @@ extension HAMachine {
     /// A standby that streams a timeline gets the marker of its promotion, like the member that created it. A second
     /// timeline with the same number is then told apart.
     mutating func noteLineage(ofStandby sample: PostgresSample) {
-        guard sample.receiver?.status == "streaming", world.promotion.phase == .none else { return }
+        let isStreaming = sample.receiver?.status == "streaming"
+        guard isStreaming || sample.hasMissedSwitchpoint, world.promotion.phase == .none else { return }
         if let marker = world.lineage.marker, sample.timeline < marker.timeline, !world.server.isPromoteSignalled,
             world.election.candidacy?.attempt == nil
         {
-            // It streams an earlier timeline, so the promotion of the marker has not happened.
+            // It is on an earlier timeline for certain, so the marker is not about its data.
             clearMarker()
         }
-        guard (world.lineage.marker?.timeline ?? Timeline(0)) < sample.timeline else { return }
+        guard isStreaming, (world.lineage.marker?.timeline ?? Timeline(0)) < sample.timeline else { return }
         if world.isStandbyCluster {
             if world.streamsRemoteWAL(on: sample.timeline) { markRemote(sample.timeline) }
             return

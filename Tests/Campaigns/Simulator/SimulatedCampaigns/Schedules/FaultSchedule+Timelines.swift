@@ -2,9 +2,46 @@ import ClusterModel
 import HighAvailability
 import Simulation
 
-/// Schedules in which the control file of a standby still names the timeline before its own.
+/// Schedules in which the control file or the WAL receiver of a standby names another timeline than that of its data.
 extension FaultSchedule {
-    static let timelines = [powerCutAfterSwitchover]
+    static let timelines = [powerCutAfterSwitchover, missedSwitchpoint]
+
+    /// In odd placings the new leader is lost too, and that standby has the highest position.
+    private static let missedSwitchpoint = FaultSchedule(
+        name: "timeline: a standby replays the old primary's last segment beyond the switchpoint", members: 4,
+        mode: .off, writeEvery: .seconds(1), placings: 4
+    ) { stage in
+        let cluster = stage.cluster
+        let standby = stage.others[0]
+        standby.postgres.isCutOff = true
+        stage.wait(3000)
+        for member in stage.others { member.postgres.isReplicationHeld = true }
+        cluster.clientsWrite(512 << 10)
+        cluster.killHost(stage.old)
+        for member in stage.others { member.postgres.isReplicationHeld = false }
+        stage.waitForService(otherThan: stage.old, within: 60_000)
+        stage.wait(3000)
+        guard let new = cluster.leader.map({ cluster[$0] }) else { return }
+        let chosen = new.postgres.branch.timeline
+        cluster.restoreBeyondSwitchpoint(on: standby, from: stage.old, hiddenFor: .seconds(stage.placing < 2 ? 0 : 12))
+        standby.postgres.isCutOff = false
+        if stage.placing >= 2 {
+            stage.wait("the agent sees the new timeline", within: .seconds(12)) { _ in
+                standby.machine?.world.sample?.timeline == chosen
+            }
+        }
+        if stage.placing % 2 == 0 {
+            stage.wait("the standby drops the old primary's WAL", within: .seconds(60)) { _ in
+                standby.postgres.branch == new.postgres.branch
+            }
+            return
+        }
+        cluster.killHost(new)
+        stage.wait("a standby leads", within: .seconds(90)) { $0.leader != nil && $0.leader != new.name }
+        if cluster.leader == standby.name {
+            cluster.complain("\(standby.name) leads without timeline \(chosen), which another standby has")
+        }
+    }
 
     private static let powerCutAfterSwitchover = FaultSchedule(
         name: "timeline: a power cut follows a switchover, and only the standbys return", placings: 6
