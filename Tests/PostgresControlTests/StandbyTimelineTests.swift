@@ -9,6 +9,7 @@ struct StandbyTimelineTests {
         private var timeline = StandbyTimeline(postmasterStartTime: "")
         private var now = Instant.distantPast
         private(set) var questions = 0
+        var patience: Duration? { timeline.patience }
 
         /// - Parameters:
         ///   - receiver: the timeline that it streams; nil if it has no receiver.
@@ -76,11 +77,13 @@ struct StandbyTimelineTests {
         #expect(sample.timeline == Timeline(6) && !sample.hasMissedSwitchpoint)
     }
 
-    @Test func `a refused question is repeated after a pause`() {
+    @Test func `a refused question is repeated after a pause, with more time`() {
         var server = Server()
+        _ = server.sample(replayed: 900, receiver: 5, answer: 5)
+        #expect(server.patience == .milliseconds(500))
         #expect(server.sample(replayed: 2000, receiver: 6, answer: nil).timeline == Timeline(6))
         #expect(server.sample(replayed: 2000, receiver: 6, answer: 5).timeline == Timeline(6))
-        #expect(server.questions == 1)
+        #expect(server.questions == 1 && server.patience == .milliseconds(1500))
         let sample = server.sample(replayed: 2000, receiver: 6, answer: 5, after: StandbyTimeline.retryInterval)
         #expect(sample.timeline == Timeline(5))
     }

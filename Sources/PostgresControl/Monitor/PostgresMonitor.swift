@@ -155,8 +155,7 @@ package actor PostgresMonitor {
         }
         timeline.note(sample, recorded: Self.recordedTimeline(row))
         if timeline.needsAnswer(for: sample) {
-            // The receiver has shown the timeline, so a slow login must not delay a failover. After a start, nothing else shows it.
-            let end = timeline.hasStreamed ? min(until, SystemClock.now() + .milliseconds(500)) : until
+            let end = timeline.patience.map { min(until, SystemClock.now() + $0) } ?? until
             let highest = timeline.highest
             let answer = await askReplay(about: highest, until: end)
             // Another sample may have found a new server in the meantime.

@@ -27,7 +27,7 @@ struct StandbyTimeline {
     private var replayed = Timeline(0)
     /// Whether replay has gone beyond the end of ``replayed``, as the history of ``highest`` has it.
     private var hasMissedSwitchpoint = false
-    private(set) var hasStreamed = false
+    private var hasStreamed = false
     /// Where replay was when its timeline was last checked, and ``highest`` at that time.
     private var checked: (position: LSN?, highest: Timeline)?
     /// When to repeat the last question; nil if it was answered.
@@ -54,6 +54,14 @@ struct StandbyTimeline {
         if sample.receiver == nil, hasMoved { return true }
         guard replayed < highest else { return false }
         return retryAt.map { sample.takenAt >= $0 } ?? (hasMoved || checked?.highest != highest)
+    }
+
+    /// How long the question may take; nil: as long as the sample, because nothing else shows the timeline after a start.
+    ///
+    /// A slow login must not delay a failover. A repetition gets more time, or such a server would never be checked.
+    var patience: Duration? {
+        guard hasStreamed else { return nil }
+        return retryAt != nil && replayed < highest ? .milliseconds(1500) : .milliseconds(500)
     }
 
     /// Takes the answer to a question about a timeline, asked after the sample; nil if there was none.
