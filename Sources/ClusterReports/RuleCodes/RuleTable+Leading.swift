@@ -204,6 +204,9 @@ extension RuleTable {
         promote.prepare promote.preparing promote.arming promote.names promote.leaseTooShort
         The new leader prepares its promotion: it records the promotion, arms the guard and sets `synchronous_standby_names`.
 
+        promote.ownTimeline
+        This standby has WAL that the last leader never received, and lacks that leader's timeline. PostgreSQL may have chosen that timeline nevertheless, and would write a false history. The agent restarts it once before the promotion.
+
         promote.hook
         The agent runs the `pre_promote` script.
 

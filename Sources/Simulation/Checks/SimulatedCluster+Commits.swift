@@ -108,6 +108,9 @@ extension SimulatedCluster {
         // A server that was frozen after the signal, and replaced meanwhile, is judged by what it completes.
         if isExcused(.replacedPromotion, if: isReplaced(member)) { return }
         let postgres = member.postgres
+        if let missed = postgres.run?.missed {
+            complain("\(member.name): is promoted with a false history, which claims timeline \(missed.chosen)")
+        }
         for (branch, write) in clients.highest.sorted(by: { $0.key < $1.key }) {
             let end = postgres.end(ofBranch: branch)
             guard write.lsn > end else { continue }

@@ -46,6 +46,8 @@ package struct ModelPostgres {
         /// Whether it was started to stay on its timeline.
         var hasFixedTimeline = false
         var missed: MissedSwitchpoint?
+        /// Whether it has replayed nothing of the timeline that it has received. Only a running receiver then shows that timeline.
+        package var isReplayPausedAtSwitchpoint = false
         /// Whether clients have taken all connections, so that the agent gets none.
         package var isFull = false
         /// Whether the cost of killing it has been counted.
@@ -227,6 +229,10 @@ package struct ModelPostgres {
             sample.hasRestoreCommand = hasRestoreCommand
             sample.isWaitingForWAL = !isStreaming && !run.isPromoting
             sample.hasFixedTimeline = run.hasFixedTimeline
+            if !isStreaming, run.isReplayPausedAtSwitchpoint, let last = past.last {
+                sample.timeline = last.branch.timeline
+                sample.replayLSN = last.end
+            }
             if isStreaming {
                 sample.receiver = .init(
                     status: "streaming", receivedTimeline: branch.timeline, latestEndLSN: upstream?.lsn)

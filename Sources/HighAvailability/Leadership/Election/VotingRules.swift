@@ -120,8 +120,15 @@ extension World {
     var hasLetGo: Bool {
         guard isRunningStandby, view?.leader == nil, let sample, sample.receiver == nil, sample.hasReadOwnWAL,
             server.receiving.upstream == .some(nil), !rejoin.isIncomplete, !hasLostConfirmedWAL,
-            unprovenTimelineEnd == nil
+            unprovenTimelineEnd == nil, !hidesReceivedTimeline(sample)
         else { return false }
         return sample.takenAt >= server.receiving.upstreamSince
+    }
+
+    /// Whether replay stands before WAL of a later timeline, which only an earlier instance of the agent has seen arrive. The
+    /// sample's timeline would make that WAL pass for less than any on the later one.
+    private func hidesReceivedTimeline(_ sample: PostgresSample) -> Bool {
+        guard let marker = lineage.marker, marker.timeline > sample.timeline, isStreamed(marker) else { return false }
+        return sample.replayBacklog > 0 && sample.replayLSN ?? .zero <= end(of: sample.timeline) ?? .last
     }
 }

@@ -33,6 +33,21 @@ enum PromotionRules {
             .repeatPromotion)
     }
 
+    /// PostgreSQL takes the timeline that it has chosen as the parent of the new one, even if it has missed the switchpoint. Rewinds
+    /// and recoveries would then trust a false history. A start keeps such a standby on its own timeline, so one is enough.
+    private static func ownTimeline(_ world: World, _ term: Term, _ facts: [Fact]) -> Verdict? {
+        guard let sample = world.sample, !sample.hasFixedTimeline, world.server.servesSince ?? world.now <= term.since,
+            world.missedRestore == nil, world.revokedRestore == nil
+        else { return nil }
+        // The miss shows only in a sample that has caught the receiver on the later timeline.
+        let isBeyondEnd = world.end(of: sample.timeline).map { sample.replayLSN ?? .zero > $0 } == true
+        guard sample.hasMissedSwitchpoint || sample.hasRestoreCommand && isBeyondEnd else { return nil }
+        return Verdict(
+            "promote.ownTimeline", .action,
+            "restarting PostgreSQL before the promotion, because it has replayed beyond the end of timeline \(sample.timeline)",
+            facts, .startJob(.restart(.standby(nil))))
+    }
+
     /// The next step of the promotion.
     static func steps(_ world: World, _ term: Term, _ timeline: Timeline) -> Verdict? {
         if world.isStandbyCluster {
@@ -57,7 +72,8 @@ enum PromotionRules {
         }
         switch world.promotion.phase {
         case .none:
-            if let verdict = RestartRules.raised(world) ?? standbyNames(world, facts) { return verdict }
+            if let verdict = RestartRules.raised(world) ?? ownTimeline(world, term, facts) { return verdict }
+            if let verdict = standbyNames(world, facts) { return verdict }
             if world.settings.hasPrePromote, world.promotion.agreedTerm != term.fence {
                 return Verdict("promote.hook", .action, "running pre_promote", facts, .runPrePromote(term.fence))
             }

@@ -4,12 +4,33 @@ import Simulation
 
 /// Schedules in which the control file or the WAL receiver of a standby names another timeline than that of its data.
 extension FaultSchedule {
-    static let timelines = [powerCutAfterSwitchover, missedSwitchpoint]
+    static let timelines = [powerCutAfterSwitchover, missedSwitchpoint, pausedAtSwitchpoint]
 
-    /// In odd placings the new leader is lost too, and that standby has the highest position.
+    private static let pausedAtSwitchpoint = FaultSchedule(
+        name: "timeline: replay is paused at the switchpoint, and the agent restarts after the leader is lost",
+        isStrict: true, placings: 2
+    ) { stage in
+        let cluster = stage.cluster
+        let (new, paused) = (stage.others[0], stage.others[1])
+        cluster.ask(stage.old.name, .switchover(leader: stage.old.name, candidate: new.name, scheduledAt: nil))
+        stage.waitForService(otherThan: stage.old, within: 15_000)
+        stage.wait(15_000)
+        paused.postgres.run?.isReplayPausedAtSwitchpoint = true
+        // It alone confirms the last commits.
+        stage.old.postgres.isReplicationHeld = true
+        stage.wait(stage.placing == 0 ? 50 : 300)
+        cluster.killHost(new)
+        cluster.restartAgent(paused)
+        stage.old.postgres.isReplicationHeld = false
+        stage.wait(60_000)
+        paused.postgres.run?.isReplayPausedAtSwitchpoint = false
+        stage.waitForService(otherThan: new, within: 40_000)
+    }
+
+    /// In odd placings the new leader is lost too, and that standby has the highest position. In the last one, only it is left.
     private static let missedSwitchpoint = FaultSchedule(
         name: "timeline: a standby replays the old primary's last segment beyond the switchpoint", members: 4,
-        mode: .off, writeEvery: .seconds(1), placings: 4
+        mode: .off, writeEvery: .seconds(1), placings: 5
     ) { stage in
         let cluster = stage.cluster
         let standby = stage.others[0]
@@ -29,6 +50,19 @@ extension FaultSchedule {
             stage.wait("the agent sees the new timeline", within: .seconds(12)) { _ in
                 standby.machine?.world.sample?.timeline == chosen
             }
+        }
+        if stage.placing == 4 {
+            // Its agent is away until the leader key has expired, or it would stop the standby for a rewind.
+            standby.isSupervised = false
+            cluster.killAgent(standby)
+            for member in stage.others where member !== standby {
+                member.postgres.updateControlFile()
+                cluster.killHost(member)
+            }
+            stage.wait(40_000)
+            cluster.start(standby)
+            stage.waitForService(otherThan: new, within: 90_000)
+            return
         }
         if stage.placing % 2 == 0 {
             stage.wait("the standby drops the old primary's WAL", within: .seconds(60)) { _ in
