@@ -50,6 +50,7 @@ run_part() {
     audit) python3 -B "$ROOT/Tests/Campaigns/Audit/audit_test.py" ;;
     evidence) python3 -B "$ROOT/Tests/Tools/Evidence/evidence_test.py" ;;
     judge) python3 -B "$ROOT/Tests/Support/Python/judge_test.py" ;;
+    peer) PYTHONPATH=$ROOT/Tests/Campaigns/Audit:$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Peer/peer_test.py" ;;
     ansible-filters) python3 -B "$ROOT/Tests/Campaigns/Reference/ansible_filters_test.py" ;;
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;
     demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
@@ -134,7 +135,7 @@ run_in_lanes() {
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
-        names+=(audit final-checks judge evidence ansible-filters demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
+        names+=(audit final-checks judge peer evidence ansible-filters demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
     fi
     for name in "${names[@]}"; do
         kind=short

@@ -1,0 +1,34 @@
+#!/usr/bin/env bash
+# peer.sh [OPTION...]
+# Compares Matriarch with Patroni's recorded outcomes, or records these.
+set -uo pipefail
+HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+ROOT=$(cd "$HERE/../../.." && pwd)
+# shellcheck source=../Audit/prepare.sh
+source "$HERE/../Audit/prepare.sh"
+
+if [[ " $* " == *' --list '* ]]; then exec python3 -B "$HERE/peer.py" "$@"; fi
+begin_campaign "$HERE/peer.py" "$@"
+export PATH=$PATH:/usr/sbin
+ensure_installed "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_ETCD[@]}" "${NEEDS_CONSUL[@]}" "${NEEDS_TO_CUT[@]}" \
+    'iproute2|command -v ip' 'e2fsprogs|command -v mkfs.ext4'
+if [[ " $* " == *' --record '* ]]; then
+    ensure_installed 'python3-venv|python3 -c "import venv, ensurepip"'
+    stage=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-programs.XXXXXX")
+    trap 'rm -rf "$stage"' EXIT
+    chmod 755 "$stage"
+    ensure_patroni "$stage" || fail_setup 'Patroni could not be installed (see above)' 'It needs the Python package index.'
+    agent=(--patroni "$venv/bin/patroni")
+elif [[ -n ${MATRIARCH_PACKAGE:-} ]]; then
+    package=$(mktemp -d "${TMPDIR:-/tmp}/matriarch-package.XXXXXX")
+    trap 'rm -rf "$package"' EXIT
+    dpkg-deb --extract "$MATRIARCH_PACKAGE" "$package" ||
+        fail_setup "$MATRIARCH_PACKAGE is not a package" 'Set MATRIARCH_PACKAGE to a .deb of examples/packages/build.sh.'
+    prepare_programs "$package/usr/bin"
+    rm -rf "$package"
+    agent=(--bin "$stage")
+else
+    prepare_programs "${MATRIARCH_BIN:-}"
+    agent=(--bin "$stage")
+fi
+/usr/bin/python3 -B "$HERE/peer.py" "${agent[@]}" --pg-bin "$(postgres_bin)" --account "$MATRIARCH_ACCOUNT" "$@"
