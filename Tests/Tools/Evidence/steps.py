@@ -31,6 +31,7 @@ CORE_MINUTES = {
     "faults-zookeeper-operators": 19, "faults-zookeeper-processes": 22, "faults-zookeeper-store": 40,
     "faults-zookeeper-hosts": 23, "faults-zookeeper-stalls": 22, "faults-etcd-store": 40, "faults-consul-store": 44,
     "async-zookeeper": 9, "async-etcd": 9, "async-consul": 9, "faults-3.9": 9,
+    "peer": 35,
     "soak": 35, "crashes": 9, "restores": 9, "migration": 9, "sites": 10,
     "version-13": 6, "version-18": 7, "version-19": 9, "version-upgrade": 2,
     "upgrade": 13, "packages": 16, "package-life": 8, "manual": 10, "ansible-13": 20,
@@ -57,6 +58,8 @@ LOCAL_CAMPAIGN = LOCAL.without(*SWIFT_CAMPAIGNS)
 FAULTS = CODE.without(
     "Tests/*Tests/*.swift", "Tests/Campaigns/Fuzzing/*", "Tests/Campaigns/Reference/*", "Tests/Campaigns/Extras/*",
     "Tests/Campaigns/Containers/*", "examples/containers/*", ".mkdocs.yml")
+# The comparison with Patroni reads the table of intentional differences.
+PEER_FILES = ("Tests/Campaigns/Peer/*.py", "Tests/Campaigns/Peer/*.jsonl", *pages("features"))
 # `core` of Package.swift without its tests. evidence_test.py compares the two.
 RULES = LOCAL_CAMPAIGN.without(
     "Sources/*", "Plugins/*", "examples/*", "Tests/Campaigns/*", "Tests/Support/*", "Tests/Tools/*", "Tests/lanes.sh",
@@ -78,6 +81,7 @@ AUDIT, EXTRAS, REFERENCE = (f"Tests/Campaigns/{name}" for name in ("Audit", "Ext
 # one makes the step due. A step of the core needs none, because every change of the product makes it due.
 OWN_FILES = {
     "short": ("*",),
+    "peer": PEER_FILES,
     "manual": ("docs/*", f"{EXTRAS}/check_manual.py"),
     **{f"version-{version}": ("Sources/PostgresControl/*", "Tests/Tools/Versions/*") for version in range(14, 18)},
     "zookeeper-3.9": ("Plugins/ZooKeeperStore/*", "Tests/StoreTests/*ZooKeeper*"),
@@ -164,6 +168,8 @@ CATALOGUE = [
              f"--cluster patroni --store {store}") for store, title in STORES.items()),
     faults("faults-3.9", "The short list of faults with Patroni's defaults, on ZooKeeper 3.9",
            "--cluster patroni --zookeeper 3.9"),
+    Step("peer", "Never worse than Patroni: the same faults with its defaults", "Tests/run.sh peer",
+         FAULTS.without(FAULT_CAMPAIGN).including(*PEER_FILES), measures_time=True, needs_packages=True),
     Step("migration", "Moving a cluster to another store", "Tests/run.sh system --filter MigrationTests", LOCAL,
          measures_time=True),
     Step("restores", "Random restores in place", "Tests/run.sh audit", LOCAL_CAMPAIGN),
