@@ -11,7 +11,7 @@ from time import sleep
 from clients import Session
 from hosts import shell
 from local_cluster import merge
-from machine import Failure, wait
+from machine import Failure
 
 ALL_STORES = ("zookeeper", "etcd", "consul")
 # Seconds: below retry_timeout, between that and ttl, and well above ttl.
@@ -104,8 +104,12 @@ def stop_agent(trial, role):
 
 
 def pause(trial):
-    trial.configure(pause=True)
-    wait("all members are paused", lambda: all((host.get("/patroni") or {}).get("pause") for host in trial.members))
+    """Only this command tells when the pause is in effect. GET /patroni reports it before the guard is suspended."""
+    program, file = trial.cluster.agent_command[0], trial.primary.file
+    if program.name == "patroni":
+        trial.primary.require(program.with_name("patronictl"), "-c", file, "pause", "--wait")
+    else:
+        trial.primary.operate("pause", "--wait")
 
 
 @fault("paused-agents-stopped", stores=ALL_STORES)
