@@ -28,6 +28,23 @@ struct UnfencedStories {
         #expect(cluster.storeCopy.status?.value.unfenced == nil)
     }
 
+    @Test(arguments: [true, false])
+    func `the log says whether the primary outlives its lease in a pause`(isRecorded: Bool) throws {
+        let (cluster, leader, _) = try calmCluster(ttl: .seconds(10))
+        if isRecorded { pause(cluster, true) }
+        cluster.fault = { node, effect in
+            guard node.name == leader else { return nil }
+            if case .store(_, .commit) = effect { return .notSent }
+            if case .store(_, .renew) = effect { return .lost }
+            return nil
+        }
+        pause(cluster, true)
+        cluster.run(for: .seconds(12))
+        let said = try #require(cluster.decisions(leader, "lease.expiredInPause").first, "\(cluster.story())")
+        #expect(said.line.contains("PostgreSQL keeps running") == isRecorded)
+        #expect(cluster[leader].postgres.isWritable == isRecorded, "\(cluster.story())")
+    }
+
     enum Delay: CaseIterable { case nothing, recovery, promotion, stalledGuard }
 
     /// `patronictl pause --wait` returns when the members' keys report the pause.

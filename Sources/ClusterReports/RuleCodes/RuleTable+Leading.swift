@@ -133,7 +133,7 @@ extension RuleTable {
         Check the store and the network. To keep the primary running during such an outage, raise `ttl` or turn on `failsafe_mode`.
 
         lease.expiredInPause
-        The lease has expired while the cluster is paused. PostgreSQL keeps running.
+        The lease has expired while the cluster is paused. PostgreSQL keeps running, unless the store failed before `matriarch pause --wait` could succeed. The guard then stops it.
         Restore the connection to the store before you run `matriarch resume`.
 
         lease.lost

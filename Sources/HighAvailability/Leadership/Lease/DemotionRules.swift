@@ -21,10 +21,14 @@ enum DemotionRules {
             facts.append(Fact("failsafe_\(name)", why))
         }
         if world.isPaused {
+            let outcome =
+                world.awaitsUnfencedRecord && world.guardian.isReady
+                ? "the guard stops PostgreSQL, because the store has not recorded that fencing is off"
+                : "PostgreSQL keeps running"
             // If the leader key is still ours when the store answers again, the term goes on.
             return Verdict(
-                "lease.expiredInPause", .warning,
-                "PAUSE: the lease was not renewed in time; PostgreSQL keeps running", facts, .suspendTerm)
+                "lease.expiredInPause", .warning, "PAUSE: the lease was not renewed in time; \(outcome)", facts,
+                .suspendTerm)
         }
         // After a long sleep of the host, Q has passed as well, and another member may lead already.
         return Verdict(
