@@ -138,7 +138,7 @@ final class DemoPlace: Sendable {
     @discardableResult
     func endProcesses() -> Int {
         var found: Set<pid_t> = []
-        _ = try? waitUntil("nothing is left", within: 10) {
+        let _: Void? = try? waitUntil("nothing is left", within: 10) {
             let left = processes()
             for pid in left { kill(pid, SIGKILL) }
             found.formUnion(left)

@@ -20,7 +20,7 @@ package enum Leftovers {
     static func clean(_ directory: String, disks: [String], keeps: Bool) {
         let loops: [LoopDisk] = loopDisks.withLock { $0[directory] } ?? []
         for disk in loops { disk.release() }
-        _ = try? waitUntil("nothing is left", within: 10) {
+        let _: Void? = try? waitUntil("nothing is left", within: 10) {
             let left = localProcesses(in: directory)
             for pid in left { kill(pid, SIGKILL) }
             return left.isEmpty
