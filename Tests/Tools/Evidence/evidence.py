@@ -160,13 +160,15 @@ class Evidence:
             has_passed = self.execute(step.command, log, MATRIARCH_PACKAGE=package, PACKAGES=package.parent)
         else:
             has_passed = False
+        output = log.read_text(errors="replace")
+        has_passed = has_passed and not figures(output)["faults not run"]
         outcome, seconds = PASSED if has_passed else FAILED, round(time.monotonic() - began)
         if not has_passed:
             self.keep_fault_report(log, since=time.time() - seconds - 1)
         if not self.is_unchanged(step, inputs):
             print(f"    {outcome}, but not recorded, because its inputs changed while it ran", flush=True)
             return False
-        self.record(step, outcome, commit, seconds, output=log.read_text(errors="replace"))
+        self.record(step, outcome, commit, seconds, output)
         print(f"    {verdict(self.result(step)).replace('*', '')} after {seconds} s", flush=True)
         return has_passed
 

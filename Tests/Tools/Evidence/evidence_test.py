@@ -237,6 +237,15 @@ class GateTests(RepositoryTests):
         self.evidence.steps[0] = self.core["short"]._replace(command="false")
         self.assertEqual([step.name for step in self.evidence.gate().missing()], ["short", "sites"])
 
+    def test_a_campaign_that_left_out_faults_is_no_pass(self):
+        self.passes(*self.core)
+        step = self.core["sites"]._replace(command="echo '0 passed, 0 failed, 0 measured only, 7 not run; 0 copies'")
+        self.evidence.steps = [step]
+        self.assertFalse(self.evidence.run(step))
+        self.assertEqual(self.due(), ["sites"])
+        self.assertIn("has not passed**", self.page())
+        self.assertIn("| **failed**: 7 faults could not run |", self.page())
+
     def test_a_commit_that_the_clone_lacks_is_no_pass(self):
         self.passes("sites")
         attempt = results.read(self.root / RESULTS)[0]._replace(commit="0123456789ab")

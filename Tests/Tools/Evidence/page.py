@@ -33,10 +33,10 @@ def verdict(result):
             text += f"; failed attempts: {failures}"
     elif attempt.outcome == FAILED:
         text = f"**failed** {failures} times" if failures > 1 else "**failed**"
+        if omitted := attempt.figures.get("faults not run"):
+            text += f": {omitted} faults could not run"
     else:
         text = f"passed **in attempt {failures + 1}**" if failures else "passed"
-        if omitted := attempt.figures.get("faults not run"):
-            text += f", without {omitted} faults"
     return f"{text}; earlier failures: {result.earlier_failures}" if result.earlier_failures else text
 
 
