@@ -125,9 +125,10 @@ class Evidence:
             sys.exit(130)
         return status == 0
 
-    def package(self, step, inputs, log):
-        """The .deb of exactly these inputs, which is built if necessary. None if that fails."""
-        folder, unfinished = self.place / "packages" / inputs, self.place / "packages" / "unfinished"
+    def package(self, step, commit, log):
+        """The .deb of this commit's product and inputs, which is built if necessary. None if that fails."""
+        inputs, packages = digest(self.root, commit, step.inputs), self.place / "packages"
+        folder, unfinished = packages / f"{digest(self.root, commit, PRODUCT)}-{inputs}", packages / "unfinished"
         if not any(folder.glob("*.deb")):
             for old in (folder, unfinished):
                 shutil.rmtree(old, ignore_errors=True)
@@ -156,7 +157,7 @@ class Evidence:
         began = time.monotonic()
         if not step.needs_packages:
             has_passed = self.execute(step.command, log, **self.seeds_to_repeat(step))
-        elif package := self.package(step, inputs, log):
+        elif package := self.package(step, commit, log):
             has_passed = self.execute(step.command, log, MATRIARCH_PACKAGE=package, PACKAGES=package.parent)
         else:
             has_passed = False

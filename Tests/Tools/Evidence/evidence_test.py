@@ -191,6 +191,13 @@ class EvidenceTests(RepositoryTests):
             self.assertTrue(self.evidence.run(step))
         self.assertEqual((self.root / ".build/builds").read_text(), "\n\n")
 
+    def test_a_step_gets_the_package_of_the_present_version(self):
+        evidence = Evidence(self.root, [], f"cp {VERSION_FILES[0]} $PACKAGES/a.deb")
+        step = Step("hosts", "", f"cmp $MATRIARCH_PACKAGE {VERSION_FILES[0]}", HOSTS, needs_packages=True)
+        self.assertTrue(evidence.run(step))
+        self.commit({VERSION_FILES[0]: '#define MATRIARCH_VERSION "2.0.0"\n'})
+        self.assertTrue(evidence.run(step))
+
 
 class GateTests(RepositoryTests):
     def setUp(self):
