@@ -57,8 +57,12 @@ class Evidence:
         for folder in ("locks", "logs", "packages"):
             (self.place / folder).mkdir(parents=True, exist_ok=True)
         self.is_interrupted = False
+        is_under_nohup = signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, lambda *_: setattr(self, "is_interrupted", True))
+        if is_under_nohup:
+            # The steps would inherit SIG_IGN, and their servers use this signal.
+            signal.signal(signal.SIGHUP, lambda *_: None)
 
     @contextlib.contextmanager
     def lock(self, name, mode=fcntl.LOCK_EX):

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -114,6 +115,12 @@ class EvidenceTests(RepositoryTests):
         with self.assertRaises(SystemExit):
             self.evidence.run_all([GOOD, Step("slow", "", f"kill -INT {os.getpid()}; sleep 600")])
         self.assertEqual(self.recorded(), [GOOD.name])
+
+    def test_a_run_under_nohup_outlasts_its_terminal(self):
+        self.addCleanup(signal.signal, signal.SIGHUP, signal.signal(signal.SIGHUP, signal.SIG_IGN))
+        # The steps must still be able to use the signal.
+        step = Step("hangup", "", f"kill -HUP {os.getpid()}; ! bash -c 'kill -HUP $$'")
+        self.assertEqual(Evidence(self.root, [step, GOOD]).run_all([step, GOOD]), [])
 
     def test_runs_side_by_side_share_the_steps(self):
         steps = [Step(name, "", "sleep 0.2") for name in "abcd"]
