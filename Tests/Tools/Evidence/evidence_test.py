@@ -105,6 +105,15 @@ class EvidenceTests(RepositoryTests):
             self.assertIn("| passed; earlier failures: 1 |", self.page())
             self.assertIn("passed after earlier failures: 1", self.page())
 
+    def test_a_reverted_change_does_not_hide_a_failure(self):
+        step = Step("strict", "", "grep Tested Tests/output")
+        self.evidence.steps = [step]
+        for text, passes in ((OUTPUT, True), ("", False)):
+            self.commit({"Tests/output": text, PAGE: "old"})
+            self.assertEqual(self.evidence.run(step), passes)
+        self.commit({"Tests/output": OUTPUT})
+        self.assertIn("| passed; earlier failures: 1 |", self.page())
+
     def test_the_fault_report_of_a_failed_step_is_kept(self):
         command = "mkdir .build/fault-report && echo why >.build/fault-report/cut.log && false"
         self.assertFalse(self.evidence.run(FLAKY._replace(command=command)))

@@ -32,7 +32,7 @@ class Result(NamedTuple):
     failures: int
     # Whether the step still has these inputs and this command.
     is_current: bool
-    # How many attempts with other inputs or another command had failed before this one.
+    # How many attempts with other inputs or another command have failed.
     earlier_failures: int
 
 
@@ -91,5 +91,4 @@ def result_of(step, inputs, attempts):
     # That one machine cannot run a step does not replace what another has found.
     ran = [one for one in alike if one.outcome != CANNOT_RUN]
     last = ran[-1] if ran and ran[-1].outcome == PASSED else alike[-1]
-    earlier = [one for one in own if one not in alike and one.date < last.date]
-    return Result(last, count_failures(alike), bool(current), count_failures(earlier))
+    return Result(last, count_failures(alike), bool(current), count_failures(own) - count_failures(alike))
