@@ -149,10 +149,14 @@ class Evidence:
                 return {"MATRIARCH_FIRST_SEED": seeds.split()[0]}
         return {}
 
-    def run(self, step):
-        """Runs a step, records the attempt, and returns whether it has passed."""
+    def may_start(self, step):
         if changes := uncommitted(self.root, step.inputs):
             print(f"{step.name}: not run, because these inputs are not committed: {', '.join(changes[:10])}")
+        return not changes
+
+    def run(self, step):
+        """Runs a step, records the attempt, and returns whether it has passed."""
+        if not self.may_start(step):
             return False
         commit = head(self.root)
         inputs = digest(self.root, commit, step.inputs)
@@ -183,9 +187,16 @@ class Evidence:
         if report.exists() and report.stat().st_mtime >= since:
             print(f"    report: {shutil.copytree(report, log.with_suffix('.report'))}", flush=True)
 
+    def was_done_meanwhile(self, step, known):
+        """Whether another process or a merge has added a result to the known ones that still holds."""
+        result = self.result(step)
+        if not result or result.attempt in known:
+            return False
+        return self.has_passed(step) if result.attempt.outcome == PASSED else result.is_current
+
     def run_all(self, steps):
         """Runs each step once, unless another process does. Returns the names of those that have not passed."""
-        began, waiting, unpassed, has_said = now().isoformat(), list(steps), [], False
+        known, waiting, unpassed, has_said = self.gate().attempts, list(steps), [], False
         while waiting:
             if self.is_interrupted:
                 sys.exit(130)
@@ -199,9 +210,7 @@ class Evidence:
                 time.sleep(1)
                 continue
             with reservation:
-                result = self.result(step)
-                has_just_run = result and result.is_current and result.attempt.date > began
-                if not (self.has_passed(step) if has_just_run else self.run(step)):
+                if not (self.has_passed(step) if self.was_done_meanwhile(step, known) else self.run(step)):
                     unpassed.append(step.name)
             waiting.remove(step)
             has_said = False
@@ -268,18 +277,25 @@ def run_due(evidence, chosen, options):
         git(ROOT, "rev-list", "-1", options.since, "--")
     if os.geteuid():
         fail("the tests create namespaces and mount file systems", "Run this as root.")
-    due = []
+    due, unpassed = [], []
     for step in chosen:
         if not options.again and evidence.cannot_run(step):
             print(f"{step.name}: this machine cannot run it: {evidence.result(step).attempt.reason}")
-        elif options.again or not evidence.has_passed(step, options.since) or uncommitted(ROOT, step.inputs):
+        elif options.again or not evidence.has_passed(step, options.since):
             due.append(step)
-    unpassed = evidence.run_all(due)
+        elif not evidence.may_start(step):
+            unpassed.append(step.name)
+    print(f"Due: {names(due)}", flush=True)
+    unpassed += evidence.run_all(due)
     evidence.write_page()
     print(f"Wrote {PAGE}. {'Not passed: ' + ', '.join(unpassed) if unpassed else 'No step has failed.'}")
     gate = evidence.gate()
     print(plain(gate.summary()))
     return 1 if unpassed or (options.core and gate.missing()) else 0
+
+
+def names(steps):
+    return ", ".join(step.name for step in steps) or "no step"
 
 
 def plain(markdown):
@@ -308,7 +324,8 @@ def main():
     elif options.repair:
         if not evidence.name_repair(options.repair, chosen if options.only else [], options.guards_data):
             fail(f"{options.repair} does not change the product", "Only such a commit needs to be named.")
-        print("Recorded. Tests/run.sh evidence --core runs the steps that are due.")
+        gate = evidence.gate()
+        print(f"Recorded. Tests/run.sh evidence --core will run: {names(filter(gate.is_due, gate.required))}")
     elif options.page:
         evidence.write_page()
     elif options.cannot_run:

@@ -247,6 +247,19 @@ class GateTests(RepositoryTests):
         self.assertEqual(self.due(), ["fuzz"])
         self.assertNotIn("`†", self.page())
 
+    def test_a_waiting_run_does_not_repeat_a_step_after_a_change_of_documents(self):
+        first, second = self.core["short"], self.core["sites"]
+        run = self.evidence.run
+
+        def run_beside_another(step):
+            run(second)
+            self.commit({"README.md": step.name})
+            return run(step)
+
+        self.evidence.run = run_beside_another
+        self.assertEqual(self.evidence.run_all([first, second]), [])
+        self.assertEqual(self.recorded(), ["sites", "short"])
+
     def test_passes_on_two_products_do_not_add_up(self):
         self.passes("sites")
         self.commit({"examples/ansible/a.yml": ""})
