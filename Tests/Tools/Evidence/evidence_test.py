@@ -425,7 +425,8 @@ class StepTests(unittest.TestCase):
     def test_what_belongs_to_the_product(self):
         for path in ("Package.swift", "Sources/A/a.swift", "examples/ansible/a.yml", "examples/packages/postinst"):
             self.assertTrue(PRODUCT.contain(path), path)
-        for path in ("Sources/A/A.docc/A.md", "Tests/run.sh", "docs/a.svg", ".github/workflows/ci.yml", RESULTS):
+        for path in ("Sources/A/A.docc/A.md", "Tests/run.sh", "docs/a.svg", ".github/workflows/ci.yml", RESULTS,
+                     "examples/packages/check.sh", "examples/custom-plugins/check.sh"):
             self.assertFalse(PRODUCT.contain(path), path)
 
     def test_the_rules_are_the_core_of_the_package(self):

@@ -56,7 +56,7 @@ class Inputs(NamedTuple):
 # What users install: the programs, the packages, the Ansible collection and the examples.
 PRODUCT = Inputs().without(
     "*.md", "docs/*", "Tests/*", ".ci/*", ".git*", ".mkdocs.yml", ".swift-format", "examples/packages/manual/*",
-    "examples/packages/manual.sh")
+    "examples/packages/manual.sh", "examples/packages/check.sh", "examples/custom-plugins/check.sh")
 
 
 def without_version(text):
