@@ -26,7 +26,7 @@ from gate import Gate
 from inputs import PAGE, PRODUCT, REPAIRS, RESULTS, GitError, digest, git, head, uncommitted
 from page import page, state, verdict
 from results import CANNOT_RUN, FAILED, PASSED
-from steps import BUILD_PACKAGES, STEPS, figures
+from steps import AFTER_ANY_REPAIR, BUILD_PACKAGES, STEPS, figures
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 # The other variables of Matriarch could select other programs or fewer tests.
@@ -141,13 +141,14 @@ class Evidence:
                 unfinished.rename(folder)
         return next(folder.glob("*.deb"), None)
 
-    def seeds_to_repeat(self, step):
-        """The variables that make the simulator repeat a failed run. New seeds would hide its fault."""
-        result = self.result(step)
-        if result and result.is_current and result.attempt.outcome == FAILED:
-            if seeds := result.attempt.figures.get("new seeds"):
-                return {"MATRIARCH_FIRST_SEED": seeds.split()[0]}
-        return {}
+    def seeds_to_repeat(self, step, inputs):
+        """The variables that make the simulator repeat a failed run. New seeds would not show that it is repaired."""
+        tried = [one for one in self.gate().attempts if one.step == step.name and "new seeds" in one.figures]
+        if not tried or tried[-1].outcome != FAILED:
+            return {}
+        if step.name in AFTER_ANY_REPAIR and tried[-1].inputs != inputs:
+            return {}
+        return {"MATRIARCH_FIRST_SEED": tried[-1].figures["new seeds"].split()[0]}
 
     def may_start(self, step):
         if changes := uncommitted(self.root, step.inputs):
@@ -164,7 +165,7 @@ class Evidence:
         print(f"{step.name}: {step.command}\n    output: {log}", flush=True)
         began = time.monotonic()
         if not step.needs_packages:
-            has_passed = self.execute(step.command, log, **self.seeds_to_repeat(step))
+            has_passed = self.execute(step.command, log, **self.seeds_to_repeat(step, inputs))
         elif package := self.package(step, commit, log):
             has_passed = self.execute(step.command, log, MATRIARCH_PACKAGE=package, PACKAGES=package.parent)
         else:

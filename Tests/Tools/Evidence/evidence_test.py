@@ -332,17 +332,26 @@ class GateTests(RepositoryTests):
         self.commit({"Tests/a.py": ""})
         self.assertFalse(self.evidence.name_repair("HEAD", [], False))
 
-    def test_failed_seeds_are_repeated_until_an_input_changes(self):
-        command = 'first=${MATRIARCH_FIRST_SEED:-$SRANDOM}; echo "Seeds $first to $((first + 9)). To repeat"; false'
-        step = self.other._replace(command=command)
+    def seeds(self, step, sources):
+        """The seeds of an attempt with each source, or None if it does not compile."""
+        step = step._replace(command='! grep typo Sources/a.swift && first=${MATRIARCH_FIRST_SEED:-$SRANDOM} && '
+                                     'echo "Seeds $first to $((first + 9)). To repeat" && grep good Sources/a.swift')
         self.evidence.steps = [step]
-        for source in "112":
-            self.commit({"Sources/a.swift": source, "Tests/a.py": ""})
+        for source in sources:
+            self.commit({"Sources/a.swift": source})
             self.evidence.run(step)
-        first, second, third = (attempt.figures["new seeds"] for attempt in results.read(self.root / RESULTS))
-        self.assertEqual(first, second)
-        self.assertNotEqual(second, third)
-        self.assertIn(f"| Fuzz (seeds {third}) |", self.page())
+        return [attempt.figures.get("new seeds") for attempt in results.read(self.root / RESULTS)]
+
+    def test_failed_seeds_are_repeated_until_they_pass(self):
+        failed, again, none, repaired, later = self.seeds(self.other, ["bad", "bad", "typo", "good", "good"])
+        self.assertEqual([again, none, repaired], [failed, None, failed])
+        self.assertNotEqual(later, failed)
+        self.assertIn(f"| Fuzz (seeds {later}) |", self.page())
+
+    def test_the_first_seeds_are_new_after_each_repair(self):
+        failed, again, repaired = self.seeds(self.core["seeds-first"], ["bad", "bad", "good"])
+        self.assertEqual(again, failed)
+        self.assertNotEqual(repaired, failed)
 
     def test_tests_and_faults_count_once(self):
         tests = ('✔ Test "a" passed after 1 s.\n✔ Test "b" with 3 test cases passed after 1 s.\n' * 2
