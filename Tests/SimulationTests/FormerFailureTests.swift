@@ -77,6 +77,13 @@ struct FormerFailureTests {
         }
     }
 
+    /// With all kinds of faults, the leader's agent was killed while `ttl` was far too high, and its key stayed that long.
+    @Test func `runs with the residual risks draw no fault that needs a scenario of its own`() {
+        var limits = Scenario.Limits()
+        limits.kinds = FaultKind.usualAndResidual
+        #expect(violations(.make(seed: 20_007_011, limits: limits)) == [])
+    }
+
     /// 14 and 66: a guard is replaced while its PostgreSQL is frozen. 61: two changes of the settings within a moment.
     @Test(arguments: [14, 61, 66] as [UInt64])
     func `runs with the residual risks keep the promises`(seed: UInt64) {

@@ -134,7 +134,7 @@ struct Seeds: ParsableCommand {
         if majorities { return .majorities(seed: seed, store: store) }
         if takeovers { return .takeovers(seed: seed, store: store) }
         var limits = Scenario.Limits()
-        limits.kinds = faults.isEmpty ? (residual ? FaultKind.allCases : FaultKind.usual) : faults
+        limits.kinds = faults.isEmpty ? (residual ? FaultKind.usualAndResidual : FaultKind.usual) : faults
         limits.members = members
         limits.store = store
         limits.steps = steps

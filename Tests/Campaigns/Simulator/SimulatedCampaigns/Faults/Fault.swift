@@ -81,6 +81,9 @@ package enum FaultKind: String, CaseIterable, Sendable {
             && !$0.isOfSessions && $0 != .changeSynchrony && $0 != .restoreInPlace && !ofHosts.contains($0)
             && !$0.isLongWork && !ofIdentities.contains($0)
     }
+
+    /// The kinds of `--residual`. The others have promises only in the combinations in which a `Scenario` adds them.
+    package static let usualAndResidual = usual + allCases.filter(\.isResidual)
 }
 
 /// A planned fault: its kind, its member, when it begins and how long it lasts.
