@@ -365,7 +365,7 @@ else
     left_out="($left_out|LogicalSlotTests/idleClient)"
 fi
 
-passed=0 failed=0 skipped=0 broken=0
+passed=0 failed=0 skipped=0 broken=0 measured=0
 log=$(mktemp "${TMPDIR:-/tmp}/matriarch-tests.XXXXXX")
 failures=$(mktemp "${TMPDIR:-/tmp}/matriarch-failures.XXXXXX")
 
@@ -452,12 +452,12 @@ account_command() {
     { grep -a -E '^✘|^seed |error:|warning:' "$log" || tail -n 10 "$log"; } | head -n 20 | sed 's/^/  /' >>"$failures"
 }
 
-# The result of the faults, whose closing line is counted.
+# The result of the faults, whose closing line is counted. A fault that promises nothing is only measured: it has not passed.
 account_faults() {
     local status=$1 closing
     closing=$(grep -a -E '^ *[0-9]+ passed, [0-9]+ failed, ' "$log" | tail -n 1)
     if [[ $closing =~ ([0-9]+)\ passed,\ ([0-9]+)\ failed,\ ([0-9]+)\ measured ]]; then
-        passed=$((passed + BASH_REMATCH[1] + BASH_REMATCH[3])) failed=$((failed + BASH_REMATCH[2]))
+        passed=$((passed + BASH_REMATCH[1])) failed=$((failed + BASH_REMATCH[2])) measured=$((measured + BASH_REMATCH[3]))
         if (($1 && !BASH_REMATCH[2])); then
             broken=1
             echo "The faults ended with status $1." >>"$failures"
@@ -508,7 +508,7 @@ fi
 what_failed=$(cut -c1-1100 "$failures")
 rm -f "$log" "$failures"
 
-if ((passed + failed + skipped == 0)); then
+if ((passed + failed + skipped + measured == 0)); then
     fail_setup 'no test ran' "Nothing matches${narrowed:+ --filter $narrowed} in '$extent'."
 fi
 status=0
@@ -524,5 +524,6 @@ if [[ -n $what_failed ]]; then
     say 'What failed:'
     printf '%s\n' "$what_failed"
 fi
+if ((measured)); then say "Faults that were only measured, and are not counted below: $measured"; fi
 say "$passed passed, $((failed + broken)) failed, $skipped skipped"
 exit $status
