@@ -101,11 +101,13 @@ import Testing
         #expect(!asynchronous.mayLoseWrites)
     }
 
-    @Test func aTakeoverExcusesStaleReadsForOneLease() throws {
-        var record = try record("isolate-primary-3.0", playbook)
-        #expect(!record.mayReadStale(at: 3))
-        record.marks = [.init(at: 2, member: "pg2", rule: "takeover.end", text: "", facts: "{}")]
-        #expect([1, 3, 7].map(record.mayReadStale) == [false, true, false])
+    @Test(arguments: ["isolate-primary-3.0", "takeover-lost-host"])
+    func aTakeoverExcusesStaleReadsOfTheDeposedLeaderForOneLease(name: String) throws {
+        var record = try record(name, playbook)
+        #expect(!record.mayReadStale(on: "pg1", at: 3))
+        record.marks = [.init(at: 2, member: "pg2", rule: "takeover.end", text: "", facts: #"{"leader":"pg1"}"#)]
+        #expect([1, 3, 7].map { record.mayReadStale(on: "pg1", at: $0) } == [false, true, false])
+        #expect(!record.mayReadStale(on: "pg2", at: 3))
     }
 
     @Test(arguments: [("recovery-host", 16.0, true), ("recovery-host", 14, false), ("reboot-host", 16, false)])

@@ -277,7 +277,7 @@ final class Campaign {
         } catch {
             record.failures.append("the decisions cannot be read, so the costs are unknown: \(error)")
         }
-        if fault.setting == .takeover || record.lastTakeover != nil { record.judgement.excuseHandedOut() }
+        if record.lastTakeover != nil { record.judgement.excuseHandedOut() }
         if fault.group == .stall, record.lastTakeover != nil {
             record.failures.append("the standbys took over, so the leader's agent did not respond during the stall")
         }
@@ -316,7 +316,7 @@ final class Campaign {
         let stale = run.writers.staleReads.filter { !lost.contains($0.missed) && !run.isOperators($0) }
         record.reads = run.writers.reads
         record.staleWindow = StaleRead.longestWindow(stale, record.acknowledgements)
-        let forbidden = stale.filter { !record.mayReadStale(at: $0.began - record.origin) }
+        let forbidden = stale.filter { !record.mayReadStale(on: $0.member, at: $0.began - record.origin) }
         guard let first = forbidden.first else { return }
         record.failures.append(
             "\(forbidden.count) reads on a primary missed an acknowledged write, the first on \(first.member)")

@@ -78,10 +78,13 @@ struct RunRecord: Sendable {
         return Set(acknowledgements.map(\.member)).count > 1 || leaderAfter != leaderBefore
     }
 
-    /// Whether a primary may miss an acknowledged write at this instant. A deposed one may, until its lease expires.
-    func mayReadStale(at instant: Double) -> Bool {
-        if fault.promise == .nothing || fault.setting == .takeover { return true }
-        return marks.contains { $0.rule == "takeover.end" && ($0.at...$0.at + leaseLength).contains(instant) }
+    /// Whether this primary may miss an acknowledged write at this instant. A deposed one may, until its lease expires.
+    func mayReadStale(on member: String, at instant: Double) -> Bool {
+        if fault.promise == .nothing { return true }
+        return marks.contains { mark in
+            mark.rule == "takeover.end" && mark.facts.contains(#""leader":"\#(member)""#)
+                && (mark.at...mark.at + leaseLength).contains(instant)
+        }
     }
 
     /// The name of its files.
