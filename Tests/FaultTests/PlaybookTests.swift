@@ -110,7 +110,10 @@ import Testing
         #expect(!record.mayReadStale(on: "pg2", at: 3))
     }
 
-    @Test(arguments: [("recovery-host", 16.0, true), ("recovery-host", 14, false), ("reboot-host", 16, false)])
+    @Test(arguments: [
+        ("recovery-host", 16.0, true), ("recovery-host", 14, false), ("reboot-host", 16, false),
+        ("slow-promotion", 16, false),
+    ])
     func onlyALongRecoveryMayBeEnded(name: String, at: Double, isJustified: Bool) throws {
         let mark = RunRecord.Mark(at: at, member: "pg1", rule: "primary.giveWay", text: "", facts: "{}")
         #expect(Cost.all(in: [mark], of: try fault(name), startTimeout: 15).map(\.isJustified) == [isJustified])

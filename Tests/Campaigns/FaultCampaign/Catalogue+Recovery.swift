@@ -26,7 +26,7 @@ extension Catalogue {
     private static func recovering(
         _ name: String, _ title: String, _ body: @escaping @Sendable (FaultRun) throws -> Void
     ) -> Fault {
-        Fault(name: name, title: title, group: .recovery, setting: .bigLog, patience: 180) { run in
+        Fault(name: name, title: title, group: .recovery, setting: .bigLog, patience: 180, recoversLong: true) { run in
             try writeMuch(run)
             try waitUntilReplayed(run)
             run.begin(run.leader)

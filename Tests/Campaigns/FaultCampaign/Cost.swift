@@ -29,7 +29,7 @@ struct Cost: Sendable {
             if kind == .kill { kills += 1 }
             // That setting asks for a failover in place of a long crash recovery.
             let isOverdue =
-                fault.setting == .bigLog && mark.rule == "primary.giveWay"
+                fault.recoversLong && mark.rule == "primary.giveWay"
                 && startTimeout.map { mark.at >= Double($0) } == true
             // Any failover may leave a standby that has seen a lost commit.
             let isJustified =

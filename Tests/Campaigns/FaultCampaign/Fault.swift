@@ -132,6 +132,8 @@ struct Fault: Sendable {
     var kills = 0
     /// Whether it can cut off the first segment of a new timeline. PostgreSQL then exits when that standby is promoted.
     var breaksPromotion = false
+    /// Whether the primary's crash recovery may exceed `primary_start_timeout`, which then asks for a failover.
+    var recoversLong = false
     /// Whether it leaves a member with data that cannot be rewound, or without the WAL that it needs.
     var needsCopy = false
     /// Whether it hits only the store or the way to it. In failsafe mode, no client may then notice it.
