@@ -198,6 +198,7 @@ extension Catalogue {
         }
         // On a slow machine the requested member may have lost its first lease again.
         let leader = try run.cluster.leader()
+        let usual = try run.cluster.configuration()["maximum_lag_on_failover"] ?? .null
         let mark = Int64(7_654_321)
         _ = try LocalHTTP.call(
             "PATCH", host: leader.host, port: leader.restPort, "/config",
@@ -226,6 +227,7 @@ extension Catalogue {
         }
         try check(
             try run.cluster.pid(leader, .postmaster) == postmaster, "the primary's PostgreSQL was started anew")
+        try run.cluster.set(["maximum_lag_on_failover": usual])
     }
 
     private static let exchanged: [Fault] = [
