@@ -35,7 +35,8 @@ struct Footprint {
         }
         // Something that is just ending is not a leak. Something that is still there after a while is.
         var left = strays
-        _ = try? waitUntil("leftover processes end", within: 5, every: 0.2) {
+        // Without the type, `try?` selects the function that waits for a value, and `false` is one.
+        let _: Void? = try? waitUntil("leftover processes end", within: 5, every: 0.2) {
             left = Footprint(cluster).strays.filter(strays.contains)
             return left.isEmpty
         }
