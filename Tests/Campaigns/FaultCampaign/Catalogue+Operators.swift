@@ -92,6 +92,16 @@ extension Catalogue {
         }
     }
 
+    /// Returns when the server has left recovery. A `pg_promote()` that waited would hold up replay with its own snapshot.
+    private static func promote(_ member: TestCluster.Member, _ cluster: TestCluster) throws {
+        let postmaster = try cluster.pid(member, .postmaster)
+        // The server may be stopped before it can answer.
+        _ = try? cluster.query(member, "select pg_promote(wait => false)")
+        try waitUntil("\(member.name) is promoted", within: 60, every: 0.02) { () throws -> Bool in
+            try !isAlive(postmaster) || cluster.query(member, "select pg_is_in_recovery()") == "f"
+        }
+    }
+
     /// The promoted server writes until it is stopped. These writes are the operator's, for a second and the time that
     /// a busy machine needs.
     private static func promoted(isPaused: Bool) -> Fault {
@@ -106,8 +116,7 @@ extension Catalogue {
             if isPaused { try pause(run) }
             run.begin(member)
             let from = clockNow()
-            // The server may be stopped before it can answer.
-            _ = try? run.cluster.query(member, "select pg_promote()")
+            try promote(member, run.cluster)
             if isPaused {
                 pauseFor(1)
                 try resume(run)
