@@ -226,4 +226,21 @@ import Testing
             try site.waitUntilReceived(from: standby, by: old)
         }
     }
+
+    @Test("A standby starts although it has fetched such a timeline's history", .timeLimit(.minutes(30)))
+    func fetchedStrayTimeline() async throws {
+        try await Site.with(readsBack: true) { site in
+            let (cluster, leader) = (site.cluster, try site.cluster.leader())
+            let standby = try #require(cluster.members.first { $0 !== leader })
+            let history = "1\t0/100000\tno recovery target specified\n"
+            try cluster.stop(standby)
+            try site.put("00000002.history", history)
+            try writePrivate(
+                history, to: "\(standby.dataDirectory)/pg_wal/00000002.history", account: cluster.environment.account)
+            try cluster.start(standby)
+            try cluster.waitUntilHealthy()
+            try check(standby.logText.contains("removed the history file of timeline 2"), "the file was not removed")
+            try site.waitUntilReceived(from: leader, by: standby)
+        }
+    }
 }

@@ -33,6 +33,7 @@ extension JobRunner {
             tell(
                 try await files.prepareStart(
                     as: .standby(try standbySettings(upstream)), synchronousStandbyNames: standbyNames))
+            try await removeForeignHistory()
             try await TimelineNumbers.takeBack(dataDirectory: layout.dataDirectory)
             try await removeUnreachedSegments()
             await copyLogicalSlots()

@@ -50,6 +50,28 @@ extension JobRunner {
         }
     }
 
+    /// A running standby keeps each history file that it finds in the archive, even one of a timeline that it cannot follow.
+    /// PostgreSQL would exit because of that copy, although `restore_command` no longer finds the file.
+    func removeForeignHistory() async throws(PostgresError) {
+        guard let foreign = inputs.strayTimeline ?? inputs.foreignTimeline else { return }
+        let directory = layout.dataDirectory
+        let path = "\(directory)/pg_wal/\(TimelineAncestry.fileName(foreign))"
+        let isRemoved = try await blocking { () throws(PostgresError) -> Bool in
+            // The control file of a base backup does not say where its recovery begins.
+            guard TimelineNumbers.isHistory(at: path), !Files.exists(directory + "/backup_label"),
+                let control = try ControlFile.read(dataDirectory: directory)?.data,
+                max(control.timeline, control.minimumRecoveryTimeline) < foreign,
+                let text = try Files.readText(path), let history = TimelineAncestry(timeline: foreign, text: text),
+                try !history.continues(dataDirectory: directory)
+            else { return false }
+            return try Files.remove(path)
+        }
+        if isRemoved {
+            logger.warning(
+                "removed the history file of timeline \(foreign), which the cluster has not reached, from pg_wal")
+        }
+    }
+
     /// Fetches what the WAL receiver would fetch a moment too late.
     private func fetchHistories(of leader: UpstreamTarget, after own: Timeline, through last: Timeline)
         async throws(PostgresError)
