@@ -56,23 +56,35 @@ extension Catalogue {
     ]
 
     /// An application retries a query that crashes its backend. Only the first crash may cause a failover.
+    ///
+    /// It does not share a cluster with the kills, because a failover for one of those would count as the first.
     private static let repeatedCrash = Fault(
         name: "repeated-crash", title: "Five crashes of whichever server leads, with primary_start_timeout 0",
-        group: .recovery, kills: 1
+        group: .recovery, setting: .longLease, kills: 1
     ) { run in
         let usual = try run.cluster.configuration()["primary_start_timeout"] ?? .null
         try run.cluster.set(["primary_start_timeout": .integer(0)])
         defer { try? run.cluster.set(["primary_start_timeout": usual]) }
         run.begin(run.leader)
+        var rules: [String] = []
         for _ in 1...5 {
-            let backend = try waitUntil("the leader has a backend", within: 60) {
-                try run.cluster.backend(try run.cluster.leader())
-            }
-            kill(backend, SIGKILL)
-            // A session may get its last answer before the postmaster has noticed the crash.
-            try run.waitForService(after: clockNow() + 1, within: 60)
+            rules.append(try crashLeader(run))
+            try run.waitForService(after: clockNow(), within: 60)
         }
         run.end()
+        // Later rounds may still be within ten minutes of the first one's failover.
+        try check(run.round > 1 || rules.first == "primary.giveWay", "the first crash caused no failover: \(rules)")
+    }
+
+    /// Crashes the leader's PostgreSQL, and returns the rule that its agent applies. The recovery is held until then,
+    /// because it would otherwise end before the agent notices it.
+    private static func crashLeader(_ run: FaultRun) throws -> String {
+        let leader = try waitUntil("one member leads", within: 60) { try run.cluster.leader() }
+        let since = wallNow()
+        let startup = try hangRecovery(of: leader, run)
+        defer { if isAlive(startup) { kill(startup, SIGCONT) } }
+        let rules = ["primary.giveWay", "primary.recoversInPlace"]
+        return try run.cluster.requireExplained(leader, rules, facts: ["primary_start_timeout_ms"], since: since).rule
     }
 
     private static let slowPromotion = Fault(

@@ -121,13 +121,15 @@ extension Catalogue {
     }
 
     /// Kills a backend and stops the startup process, which it returns. A recovery may be over before it is seen.
-    private static func hangRecovery(_ run: FaultRun) throws -> pid_t {
-        let parent = try run.cluster.pid(run.leader, .postmaster)
+    static func hangRecovery(of member: TestCluster.Member, _ run: FaultRun, beforeKill: () -> Void = {}) throws
+        -> pid_t
+    {
+        let parent = try run.cluster.pid(member, .postmaster)
         for _ in 1...3 {
             let victim: pid_t = try waitUntil("a client has a session", within: 10) { () throws -> pid_t? in
-                try run.cluster.backend(run.leader)
+                try run.cluster.backend(member)
             }
-            run.begin(run.leader)
+            beforeKill()
             kill(victim, SIGKILL)
             let deadline = clockNow() + 3
             while clockNow() < deadline {
@@ -145,7 +147,7 @@ extension Catalogue {
     private static let hangingRecovery: Fault = stalled(
         "recovery", "SIGKILL of a server process on the primary, and SIGSTOP of the recovery that follows"
     ) { run in
-        let startup = try hangRecovery(run)
+        let startup = try hangRecovery(of: run.leader, run) { run.begin(run.leader) }
         defer { if isAlive(startup) { kill(startup, SIGCONT) } }
         try awaitSuccessor(run)
     }
