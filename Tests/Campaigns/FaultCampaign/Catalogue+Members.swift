@@ -169,7 +169,7 @@ extension Catalogue {
             run.end()
             for member in members { try run.cluster.replaceAgent(member) }
             try steady.require(run)
-        }
+        }.without(.failsafeMode, because: "the agent must keep its lease when its clock jumps")
     }
 
     static let members: [Fault] =

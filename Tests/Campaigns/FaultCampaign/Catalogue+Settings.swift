@@ -77,10 +77,12 @@ extension Catalogue {
         try check(accepted.isEmpty, "accepted: \(accepted.joined(separator: ", "))")
     }
 
+    private static let newTimes = "the agent must keep its lease under the new times"
+
     static let settings: [Fault] = [
-        changed("ttl", [["ttl": 20], ["ttl": 7]]),
-        changed("loop_wait", [["loop_wait": 2]]),
-        changed("retry_timeout", [["ttl": 14, "retry_timeout": 3]]),
+        changed("ttl", [["ttl": 20], ["ttl": 7]]).without(.failsafeMode, because: newTimes),
+        changed("loop_wait", [["loop_wait": 2]]).without(.failsafeMode, because: newTimes),
+        changed("retry_timeout", [["ttl": 14, "retry_timeout": 3]]).without(.failsafeMode, because: newTimes),
         changed(
             "synchronous_mode",
             [["synchronous_mode": true], ["synchronous_mode": "quorum"], ["synchronous_mode": false]]),
