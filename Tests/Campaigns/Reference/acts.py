@@ -9,6 +9,7 @@ import application
 import bounds
 import ensemble
 import manual
+import outages
 import production_site
 import reference
 from cluster import document, others
@@ -229,6 +230,12 @@ class Act:
     # How many servers the agents may end for taking too long.
     kills: int = 0
     needs_subscriber: bool = False
+    # For at least so many seconds, it takes the store away and nothing else.
+    outage: float = 0
+
+
+def outage(name, target, fault, seconds):
+    return Act(name, target, outages.act(fault, seconds), bounds.STORE_LOST, outage=seconds)
 
 
 ACTS = [
@@ -259,6 +266,12 @@ ACTS = [
     Act("restart-standby", "standby", restart_postgresql, bounds.REPLICA_RESTART),
     Act("restart-zookeeper-leader", "store", restart_zookeeper, bounds.STORE_LEADER_LOST),
     Act("restart-zookeeper", "any", restart_zookeeper, bounds.STORE_LEADER_LOST),
+    outage("store-stopped", "any", outages.all_stopped, outages.SHORT),
+    outage("store-stopped-long", "any", outages.all_stopped, outages.LONG),
+    outage("store-frozen", "any", outages.all_frozen, outages.SHORT),
+    outage("store-frozen-long", "any", outages.all_frozen, outages.LONG),
+    outage("store-majority-long", "any", outages.majority_stopped, outages.LONG),
+    outage("store-cut-off-long", "leader", outages.leader_cut_off, outages.LONG),
     Act("switchover", "any", switchover, bounds.SWITCHOVER),
     Act("switchover-frozen", "any", switchover_with_frozen_subscriber, bounds.HELD_SWITCHOVER, needs_subscriber=True),
     Act("freeze-subscriber", "any", freeze_subscriber, bounds.ROUTINE, needs_subscriber=True),

@@ -7,6 +7,7 @@ Where the agents wait for a setting, the bound has that time as the manual gives
 import dataclasses
 
 import manual
+import playbook
 from hosts import ROOT
 
 
@@ -32,6 +33,7 @@ SLOW_PROMOTION = Bound(SLOW_REPLAY + 5, "the leader's host is down, and the stan
                        is_silent=True)
 REPLICA_LOST = Bound(NOTHING, "a standby's host is down or unreachable")
 STORE_LEADER_LOST = Bound(NOTHING, "the store's own leader is down")
+STORE_LOST = Bound(NOTHING, "the whole store is down, with `failsafe_mode`")
 LEADER_REBOOT = Bound(2, "the leader's host reboots")
 SERVER_RESTART = Bound(4, "PostgreSQL is restarted on the leader")
 HELD_SWITCHOVER = Bound(3, "a switchover while a logical subscriber does not confirm the WAL that it was sent")
@@ -79,7 +81,8 @@ def limits(bound, with_store_leader, takeovers, stalls):
     if bound is ALL_HOSTS_LOST:
         return {path: seconds + GIVING_UP[path] + FINDING[path] for path in FINDING}
     if bound.is_silent:
-        seconds += min(2 ** takeovers, manual.TTL) + (STORE_SILENCE.seconds if with_store_leader else 0)
+        seconds += min(playbook.TAKEOVER_AFTER * 2 ** takeovers, manual.TTL)
+        seconds += STORE_SILENCE.seconds if with_store_leader else 0
         return {path: max(seconds + (2 if path == "libpq" else 0), GIVING_UP[path]) + FINDING[path] for path in FINDING}
     if bound is LEADER_REBOOT and with_store_leader:
         seconds += STORE_ELECTION.seconds

@@ -8,6 +8,7 @@ import json
 
 import ensemble
 import manual
+import playbook
 import stores
 import yaml
 from database import sql, value
@@ -27,6 +28,8 @@ class Variant:
     settings: str = "{}"
     # Whether it has the production profile, and no subscriber
     has_profile: bool = False
+    # Whether it has the cluster settings of the Ansible collection, such as failsafe mode
+    is_like_playbook: bool = False
 
 
 def merge(old, new):
@@ -92,6 +95,8 @@ class Cluster:
         file = manual.member_file(host)
         dynamic = file["bootstrap"]["dcs"]
         dynamic["takeover_after"] = "1s"
+        if self.variant.is_like_playbook:
+            merge(dynamic, playbook.SETTINGS)
         dynamic["postgresql"]["parameters"] |= {"wal_level": "logical", **dict(self.variant.parameters)}
         file["postgresql"]["bin_dir"] = self.variant.bin_dir
         if not self.variant.archive:

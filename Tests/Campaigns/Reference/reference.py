@@ -1,5 +1,6 @@
 """The reference cluster in use: steps 2 to 5 of the manual, the application, and the judgement at the end."""
 
+import dataclasses
 import json
 import re
 import shlex
@@ -13,9 +14,10 @@ from database import sql, value
 from hosts import APPLICATION, MEMBERS, ROOT, Failure, wait
 
 
-def build(has_profile=False, before_reports=lambda: None):
+def build(has_profile=False, is_like_playbook=False, before_reports=lambda: None):
     """Returns the cluster, and the ledger of its writers. `before_reports` is called while nothing holds up replay."""
-    cluster = Cluster(production_site.VARIANT if has_profile else Variant())
+    variant = production_site.VARIANT if has_profile else Variant()
+    cluster = Cluster(dataclasses.replace(variant, is_like_playbook=is_like_playbook))
     if has_profile:
         production_site.install()
     cluster.write_files()

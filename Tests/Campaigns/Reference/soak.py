@@ -36,12 +36,15 @@ class Soak:
         self.traces = options.trace
         self.undisturbed = {}
         self.cluster, self.ledger = reference.build(
-            has_profile=options.profile != "plain", before_reports=lambda: self.undisturbed.update(ending.record()))
+            has_profile=options.profile != "plain", is_like_playbook=True,
+            before_reports=lambda: self.undisturbed.update(ending.record()))
         self.leader = application.settle(self.cluster, self.ledger)
         reference.make_ready(self.cluster, self.leader)
         self.began = self.watched_until = time.monotonic()
         self.takeovers, self.stalls = [], []
         self.counts = collections.Counter()
+        # For each outage of the store, its act and whether that has passed.
+        self.outages = []
 
     def perform(self, number, act, chance):
         keeper = ensemble.leader()
@@ -89,11 +92,19 @@ class Soak:
             print(f"{'':14}{finding}")
         if self.traces:
             print(*self.cluster.decisions(wall), sep="\n")
+        if act.outage:
+            self.outages.append((act, not findings))
         if findings:
             self.counts.update(findings.keys())
             directory = save_logs(f"{number}-{act.name}", since=wall - 5)
             (directory / "decisions.log").write_text("\n".join(self.cluster.decisions(wall)) + "\n")
         self.leader = successor
+
+    def describe_outages(self):
+        long = sum(act.outage > manual.TTL for act, _ in self.outages)
+        passed = sum(has_passed for _, has_passed in self.outages)
+        return (f"{len(self.outages)} outages of the store, {long} of them longer than the lease; "
+                f"{passed} passed with the same primary, its sessions, and no error for a client")
 
     def has_no_findings(self):
         """Prints and returns whether `list` soon has nothing to say below its table."""
@@ -137,6 +148,7 @@ def run(acts, options):
             break
     for row in bounds.rows_not_in_manual():
         print(f"note: docs/concepts/failures.md has no row '{row}'")
+    print(soak.describe_outages())
     verdicts = [reference.verdict(soak.counts[what], what) for what in (BY_HAND, FAILED_ACTS, LONG_GAPS, UNJUSTIFIED)]
     # The reports hold up replay, which `list` rightly says.
     application.stop_reports()
