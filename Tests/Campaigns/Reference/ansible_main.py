@@ -11,6 +11,7 @@ import ansible_patroni as patroni
 import ansible_plugins as plugins
 import ansible_pools as pools
 import ansible_proxies as proxies
+import ansible_release as release
 import ansible_sessions as sessions
 import ansible_site as site
 import ansible_starts as starts
@@ -76,16 +77,31 @@ PLUGIN_STEPS = [
     Step("plugin-failover", plugins.fail_over),
     Step("plugin-keep", plugins.keep_plugins),
 ]
+# Those of --ansible-upgrade. Each needs the cluster of the one before it.
+RELEASE_STEPS = [
+    Step("previous-create", release.create),
+    Step("upgrade", release.upgrade),
+    Step("upgraded-failover", release.fail_over),
+    Step("downgrade", release.downgrade),
+    Step("downgraded-failover", release.fail_over),
+]
+
+
+def select_steps(chosen):
+    if chosen.ansible_upgrade:
+        return options.select(RELEASE_STEPS, chosen.only or ["*"])
+    return options.select(STEPS + PLUGIN_STEPS, chosen.only) if chosen.only else STEPS
 
 
 def main():
     chosen = options.parse()
-    steps = options.select(STEPS + PLUGIN_STEPS, chosen.only) if chosen.only else STEPS
+    steps = select_steps(chosen)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     try:
         if not chosen.resume:
             site.boot()
-        site.install_collection()
+        if not chosen.ansible_upgrade:
+            site.install_collection()
         with site.serve_repository():
             for step in steps:
                 start = time.monotonic()

@@ -94,11 +94,17 @@ def boot():
         apt-get install postgresql-client""", seconds=600)
 
 
-def install_collection():
-    """From the package, which is all that the reader of the tutorial has."""
-    shutil.copyfile(os.environ["MATRIARCH_PACKAGE"], SHARE / "matriarch.deb")
+def provide_package(package):
+    """Puts it beside the inventory."""
+    shutil.copyfile(package, SHARE / "matriarch.deb")
     (SHARE / "matriarch.deb").chmod(0o644)
-    as_admin(f"rm -rf .ansible/collections unpacked\ncp /mnt/share/matriarch.deb .\n{SETUP}", seconds=600)
+    as_admin("cp /mnt/share/matriarch.deb .")
+
+
+def install_collection(package=None):
+    """From the package, which is all that the reader of the tutorial has."""
+    provide_package(package or os.environ["MATRIARCH_PACKAGE"])
+    as_admin(f"rm -rf .ansible/collections unpacked\n{SETUP}", seconds=600)
 
 
 def publish(package):
@@ -117,20 +123,29 @@ def publish(package):
         subprocess.run(["gpgconf", "--kill", "gpg-agent"], env=environment, check=False)
 
 
-def publish_next_version(version=None):
-    """Publishes the same programs under this or a higher version, and returns that."""
-    with tempfile.TemporaryDirectory() as directory:
-        tree = pathlib.Path(directory, "tree")
+def version_of(package):
+    return subprocess.check_output(["dpkg-deb", "--field", package, "Version"], text=True).strip()
+
+
+def repack(version, directory):
+    """Returns a package with the same programs and this version, which also ends the agent's file."""
+    package = pathlib.Path(directory, f"matriarch_{version}.deb")
+    with tempfile.TemporaryDirectory() as scratch:
+        tree = pathlib.Path(scratch, "tree")
         subprocess.run(["dpkg-deb", "--raw-extract", os.environ["MATRIARCH_PACKAGE"], tree], check=True)
-        control = (tree / "DEBIAN/control").read_text()
-        old = re.search(r"^Version: (.*)", control, re.M)
-        version = version or f"{old[1]}+{len(list(REPOSITORY.glob('apt/*.deb')))}"
-        (tree / "DEBIAN/control").write_text(control.replace(old[0], f"Version: {version}"))
+        control = tree / "DEBIAN/control"
+        control.write_text(re.sub(r"(?m)^Version: .*", f"Version: {version}", control.read_text()))
         with open(tree / "usr/bin/matriarch", "a") as program:
             program.write(version)
-        package = pathlib.Path(directory, f"matriarch_{version}.deb")
         subprocess.run(["dpkg-deb", "-Znone", "--build", tree, package], check=True, stdout=subprocess.DEVNULL)
-        publish(package)
+    return package
+
+
+def publish_next_version(version=None):
+    """Publishes the same programs under this or a higher version, and returns that."""
+    version = version or f"{version_of(os.environ['MATRIARCH_PACKAGE'])}+{len(list(REPOSITORY.glob('apt/*.deb')))}"
+    with tempfile.TemporaryDirectory() as directory:
+        publish(repack(version, directory))
     return version
 
 

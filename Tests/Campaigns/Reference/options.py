@@ -38,10 +38,12 @@ def parse():
     mode.add_argument("--upgrade-agent", type=existing_file, metavar="PACKAGE",
                       help="begin with this .deb of the previous release, and upgrade the agents")
     mode.add_argument("--ansible", action="store_true", help="only the test of the Ansible collection")
+    mode.add_argument("--ansible-upgrade", action="store_true",
+                      help="upgrade a cluster of the previous release with Ansible, and downgrade it")
     mode.add_argument("--manual", action="store_true", help="only the test of the manual steps")
     parser.add_argument("--only", action="append", metavar="NAME",
                         help="this act, row or step; may be repeated, or have *")
-    ansible = parser.add_argument_group("with --ansible")
+    ansible = parser.add_argument_group("with --ansible or --ansible-upgrade")
     ansible.add_argument("--resume", action="store_true", help="use the hosts that a run with --keep has left running")
     soak = parser.add_argument_group("with --soak")
     soak.add_argument("--seed", type=int, metavar="N", help="repeats the order of an earlier run")
@@ -58,13 +60,13 @@ def parse():
     for name in ("matriarch", "patroni", "floor"):
         benchmark.add_argument(f"--no-{name}", action="store_true", help="leave this column out")
     options = parser.parse_args()
-    selective = ("soak", "benchmark", "stalls", "costs", "script", "ansible")
-    if options.only and not any(getattr(options, name) for name in selective):
+    selective = ("soak", "benchmark", "stalls", "costs", "script", "ansible", "ansible-upgrade")
+    if options.only and not any(getattr(options, name.replace("-", "_")) for name in selective):
         parser.error(f"--only needs one of --{', --'.join(selective)}")
     if options.profile and not options.soak:
         parser.error("--profile needs --soak")
-    if options.resume and not options.ansible:
-        parser.error("--resume needs --ansible")
+    if options.resume and not (options.ansible or options.ansible_upgrade):
+        parser.error("--resume needs --ansible or --ansible-upgrade")
     return options
 
 

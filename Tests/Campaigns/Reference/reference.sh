@@ -4,6 +4,7 @@
 #   sudo Tests/run.sh extras hosts                              a switchover and a power cut, judged by the clients;
 #                                                               then the Ansible collection. --manual runs only the former
 #   sudo Tests/run.sh extras hosts --ansible [--only STEP]...   from empty hosts to a secured cluster, and its changes
+#   sudo Tests/run.sh extras hosts --ansible-upgrade            from the previous release to this one and back, under load
 #   sudo Tests/run.sh extras hosts --restore                    a restore in place and its undo
 #   sudo Tests/run.sh extras hosts --diagnose                   twelve ordinary faults, and what `list` says about each
 #   sudo Tests/run.sh extras hosts --patch-day                  a minor update of PostgreSQL, judged by a client
@@ -11,14 +12,15 @@
 #   sudo Tests/run.sh extras hosts --soak SECONDS [--seed N]    random faults, reboots and operators' acts, with the production
 #                                                               profile unless --profile plain is given
 #   sudo Tests/run.sh extras hosts --benchmark [--only ROW]...  seconds without a write, beside Patroni and the floor
-#   sudo Tests/run.sh extras hosts --stalls [--only ROW]...     the same when the primary cannot commit
+#   sudo Tests/run.sh extras hosts --stalls [--only ROW]...     the benchmark when the primary cannot commit
 #   sudo Tests/run.sh extras hosts --costs [--only NAME]...     an idle cluster and `list --all`, on each store
 #   sudo Tests/run.sh extras hosts --upgrade-agent PACKAGE      new agents for a cluster of the previous release
 #
 # Environment: MATRIARCH_PACKAGE a .deb that is built already, or MATRIARCH_BIN a directory with the programs;
 # MATRIARCH_HOSTS the directory for the hosts' disks and logs (.build/hosts); MATRIARCH_PG_SLOTS an installation of
 # PostgreSQL 17.9 or 18.3 for the benchmark's row `slot`; MATRIARCH_SUITE=trixie gives the hosts of --ansible Debian 13;
-# MATRIARCH_SYSTEM a directory that the hosts see as /mnt/system.
+# MATRIARCH_SYSTEM a directory that the hosts see as /mnt/system; MATRIARCH_PREVIOUS_PACKAGE the .deb of the previous release
+# for --ansible-upgrade, which otherwise builds it once into .build-previous.
 # Status: 0 passed, 1 failed, 2 the set-up failed.
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -27,6 +29,8 @@ ROOT=$(cd "$HERE/../../.." && pwd)
 source "$ROOT/Tests/setup.sh"
 export PYTHONDONTWRITEBYTECODE=1
 
+# The release to which docs/tasks/downgrade.md leads back.
+PREVIOUS_RELEASE=7524e291
 # The servers, what the clients and Tests/Campaigns/Extras need, and what the package depends on.
 LIBRARIES=(libyaml-0-2 libsodium23 libzookeeper-mt2 libpq5 libsqlite3-0 libzstd1 libgssapi-krb5-2)
 PACKAGES=(postgresql zookeeperd haproxy pgbouncer etcd-server python3 python3-psycopg2 "${LIBRARIES[@]}"
@@ -56,7 +60,8 @@ has() { [[ " ${arguments[*]} " == *" $1"[\ =]* ]]; }
 case ${MATRIARCH_SUITE:-bookworm} in
 bookworm) ansible_hosts=$work/ansible ;;
 trixie)
-    has --ansible || fail_setup 'the manual steps are those for Debian 12' 'Add --ansible, or unset MATRIARCH_SUITE.'
+    has --ansible || has --ansible-upgrade ||
+        fail_setup 'the manual steps are those for Debian 12' 'Add --ansible, or unset MATRIARCH_SUITE.'
     ansible_hosts=$work/ansible-trixie
     ;;
 *) fail_setup "no such suite: $MATRIARCH_SUITE" 'MATRIARCH_SUITE is bookworm or trixie.' ;;
@@ -96,6 +101,33 @@ elif [[ -z $package ]]; then
 fi
 [[ -f $package ]] || fail_setup "no such package: $package" 'examples/packages/build.sh DIRECTORY builds one.'
 
+# Builds the previous release with that release's own script, unless an earlier run has done so.
+build_previous_package() {
+    local commit place
+    commit=$(git -C "$ROOT" rev-parse --verify --quiet "$PREVIOUS_RELEASE^{commit}") ||
+        fail_setup "git does not know $PREVIOUS_RELEASE" 'A shallow clone lacks it. MATRIARCH_PREVIOUS_PACKAGE can name its .deb.'
+    place=$ROOT/.build-previous/package-$commit
+    if [[ ! -e $place/built ]]; then
+        say "Building the package of the previous release ($PREVIOUS_RELEASE) into .build-previous"
+        mkdir -p "$place/source"
+        git -C "$ROOT" archive "$commit" | tar -x -C "$place/source" || fail_setup "$commit could not be unpacked into $place"
+        # The same versions of what it depends on, where they are known.
+        if [[ -e $ROOT/Package.resolved ]]; then cp "$ROOT/Package.resolved" "$place/source/"; fi
+        env -u MATRIARCH_BIN bash "$place/source/examples/packages/build.sh" "$place/packages" ||
+            fail_setup "$PREVIOUS_RELEASE could not be built (see above)"
+        touch "$place/built"
+        rm -rf "$place/source"
+    fi
+    MATRIARCH_PREVIOUS_PACKAGE=$(echo "$place"/packages/matriarch_*.deb)
+}
+
+if has --ansible-upgrade; then
+    [[ -n ${MATRIARCH_PREVIOUS_PACKAGE:-} ]] || build_previous_package
+    [[ -f $MATRIARCH_PREVIOUS_PACKAGE ]] || fail_setup "no such package: $MATRIARCH_PREVIOUS_PACKAGE"
+    MATRIARCH_PREVIOUS_PACKAGE=$(realpath "$MATRIARCH_PREVIOUS_PACKAGE")
+    export MATRIARCH_PREVIOUS_PACKAGE
+fi
+
 # Patroni's environment also has the libraries that the test itself needs.
 ensure_patroni "$work" ||
     fail_setup 'Patroni could not be installed (see above)' 'It comes from the Python package index.'
@@ -105,7 +137,7 @@ if command -v consul >/dev/null; then echo "$(command -v consul):/usr/local/bin/
 if [[ -n ${MATRIARCH_SYSTEM:-} ]]; then echo "$MATRIARCH_SYSTEM:/mnt/system" >>"$work/binds"; fi
 
 # A release whose slot worker can hold up a promotion. Debian does not keep old minor releases, but conda-forge does.
-if [[ " $* " == *' --benchmark '* ]]; then
+if has --benchmark; then
     slots=${MATRIARCH_PG_SLOTS:-$work/postgresql-18.3}
     if [[ -z ${MATRIARCH_PG_SLOTS:-} && ! -e $slots ]] && command -v micromamba >/dev/null; then
         quiet_heartbeat 'installing PostgreSQL 18.3' micromamba create -y -p "$slots" -c conda-forge postgresql=18.3
@@ -173,7 +205,7 @@ drive() {
 }
 
 status=0
-if ! has --ansible; then
+if ! has --ansible && ! has --ansible-upgrade; then
     use "$work"
     if [[ $(cat "$place/packages.txt" 2>/dev/null) != "${PACKAGES[*]}" ]]; then
         make_root build "${PACKAGES[@]}"
