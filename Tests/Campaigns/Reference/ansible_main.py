@@ -1,6 +1,7 @@
 """The test of the Ansible collection: runs the steps that the command line asks for. Started by reference.sh."""
 
 import collections
+import functools
 import signal
 import sys
 import time
@@ -18,7 +19,9 @@ import ansible_starts as starts
 import ansible_stores as stores
 import ansible_systems as systems
 import ansible_timings as timings
+import downtime
 import hosts
+import measurement
 import options
 
 
@@ -87,7 +90,18 @@ RELEASE_STEPS = [
 ]
 
 
+def measuring_steps(chosen):
+    """For each store, a new cluster and the rows that the table of downtimes lacks."""
+    due = [row for row, _ in measurement.due(downtime.PLAYBOOK, chosen)]
+    for store, create in (("zookeeper", starts.create), ("etcd", starts.create_with_etcd)):
+        if rows := [row for row in due if row.startswith(f"playbook-{store}-")]:
+            yield Step(store, create)
+            yield from (Step(row, functools.partial(timings.record, row)) for row in rows)
+
+
 def select_steps(chosen):
+    if chosen.measure:
+        return list(measuring_steps(chosen))
     if chosen.ansible_upgrade:
         return options.select(RELEASE_STEPS, chosen.only or ["*"])
     return options.select(STEPS + PLUGIN_STEPS, chosen.only) if chosen.only else STEPS
@@ -95,7 +109,9 @@ def select_steps(chosen):
 
 def main():
     chosen = options.parse()
-    steps = select_steps(chosen)
+    if not (steps := select_steps(chosen)):
+        measurement.report()
+        return 0
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     try:
         if not chosen.resume:
@@ -112,6 +128,8 @@ def main():
         return 1
     finally:
         print(f"Logs: {hosts.save_logs('end', hosts=site.EVERY_HOST)}")
+        if chosen.measure:
+            measurement.report()
 
 
 sys.exit(main())

@@ -7,11 +7,11 @@ import statistics
 import time
 
 import ansible_cluster as cluster
-from ansible_site import require
+import measurement
+from ansible_site import PROXIES, require
 from cluster import others
+from downtime import OURS, ROUNDS
 from hosts import MEMBERS, on_each, wait
-
-ROUNDS = 3
 
 
 def store_term(host):
@@ -74,11 +74,26 @@ def lose_leader(target=None):
     return client.gap
 
 
+# By the name with which its row in downtime.py ends: what the output calls it, and a function that returns the gap.
+ACTS = {
+    "switchover": ("a switchover", switchover),
+    "power-cut": ("a power cut of the leader", lambda: power_cut(False)),
+    "store-leader": ("the same with the store's leader on that host", lambda: power_cut(True)),
+}
+
+
+def record(row):
+    """Measures a row of the manual's table."""
+    settle()
+    _, act = ACTS[row.split("-", 2)[2]]
+    gaps = [act() for _ in range(ROUNDS)]
+    measurement.record(row, OURS, [measurement.one_round({"haproxy": gap}) for gap in gaps], PROXIES[0])
+    return "seconds without a write through HAProxy: " + ", ".join(f"{gap:.2f}" for gap in gaps)
+
+
 def measure():
     settle()
-    acts = {"a switchover": switchover, "a power cut of the leader": lambda: power_cut(False),
-            "the same with the store's leader on that host": lambda: power_cut(True)}
-    gaps = {name: [act() for _ in range(ROUNDS)] for name, act in acts.items()}
+    gaps = {title: [act() for _ in range(ROUNDS)] for title, act in ACTS.values()}
     return "no commit is lost; seconds without a write through HAProxy: " + "; ".join(
         f"{name} {statistics.median(some):.1f} ({min(some):.1f} to {max(some):.1f})" for name, some in gaps.items())
 

@@ -7,11 +7,13 @@ import statistics
 import time
 
 import application
+import downtime
 import ensemble
+import measurement
 import rows
 from bare_cluster import BareCluster
 from cluster import Cluster, erase, others
-from hosts import Failure, save_logs, wait
+from hosts import APPLICATION, Failure, save_logs, wait
 from ledger import PATHS, describe
 from patroni_cluster import PatroniCluster
 
@@ -113,7 +115,7 @@ class Bench:
 
 
 def measure_cell(bench, row, count):
-    """The rounds of a cell. One without a write is the last."""
+    """The rounds of a cell. After one without a write, the cluster is made anew."""
     rounds, label = [], f"{bench.kind.title}, {row.name}"
     try:
         while len(rounds) < count:
@@ -124,7 +126,6 @@ def measure_cell(bench, row, count):
             print(f"{label}: {describe(result.gaps)}  {result.complaint}".rstrip())
             if result.gaps[row.path] == math.inf:
                 bench.discard(row.name)
-                break
     except Failure as failure:
         print(f"{label}: FAILED: {failure}")
         bench.discard(row.name)
@@ -166,6 +167,22 @@ def print_table(selection, results, limit):
     print("\nSeconds without an acknowledged write, median and range:\n")
     for line in lines:
         print(f"| {' | '.join(line)} |")
+
+
+def record(due, options):
+    """Measures these cells of the manual's table. One with a round that could not be measured stays due."""
+    is_complete = True
+    for kind in (Cluster, BareCluster, PatroniCluster):
+        bench = Bench(kind, options)
+        for row in (row for row in rows.ROWS if (row.name, kind.title) in due):
+            if row.lacks:
+                print(f"{kind.title}, {row.name}: FAILED: {row.lacks}")
+            if row.lacks or None in (rounds := measure_cell(bench, row, downtime.ROUNDS)):
+                is_complete = False
+                continue
+            measurement.record(row.name, kind.title, [measurement.one_round(one.gaps, one.complaint) for one in rounds],
+                               APPLICATION, options.limit)
+    return is_complete
 
 
 def run(selection, options):

@@ -12,7 +12,9 @@ import benchmark
 import check
 import costs
 import diagnosis
+import downtime
 import hosts
+import measurement
 import options
 import restore
 import patch_day
@@ -46,6 +48,10 @@ def main():
         run = planned.run
     if chosen.patch_day:
         run = patch_day.run
+    if chosen.measure:
+        if not (due := measurement.due(downtime.BY_HAND, chosen)):
+            return 0
+        run = functools.partial(benchmark.record, due)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(130))
     try:
         if chosen.soak or chosen.diagnose or chosen.stalls:

@@ -28,6 +28,8 @@ def parse():
     mode.add_argument("--planned", type=positive, metavar="COUNT",
                       help="so many planned operations behind pgbouncer; takes --seed, --no-matriarch and --no-patroni")
     mode.add_argument("--benchmark", action="store_true", help="measure each row of the table")
+    mode.add_argument("--measure", action="store_true",
+                      help="measure what the manual's table of downtimes lacks, and write the results and the table")
     mode.add_argument("--stalls", action="store_true", help="the same for a primary that cannot commit")
     mode.add_argument("--costs", action="store_true", help="measure an idle cluster, and `list --all`, on each store")
     mode.add_argument("--script", type=existing_file, metavar="FILE",
@@ -60,7 +62,7 @@ def parse():
     for name in ("matriarch", "patroni", "floor"):
         benchmark.add_argument(f"--no-{name}", action="store_true", help="leave this column out")
     options = parser.parse_args()
-    selective = ("soak", "benchmark", "stalls", "costs", "script", "ansible", "ansible-upgrade")
+    selective = ("soak", "benchmark", "measure", "stalls", "costs", "script", "ansible", "ansible-upgrade")
     if options.only and not any(getattr(options, name.replace("-", "_")) for name in selective):
         parser.error(f"--only needs one of --{', --'.join(selective)}")
     if options.profile and not options.soak:

@@ -12,6 +12,7 @@
 #   sudo Tests/run.sh extras hosts --soak SECONDS [--seed N]    random faults, reboots and operators' acts, with the production
 #                                                               profile unless --profile plain is given
 #   sudo Tests/run.sh extras hosts --benchmark [--only ROW]...  seconds without a write, beside Patroni and the floor
+#   sudo Tests/run.sh extras hosts --measure [--only ROW]...    the same, and the playbook's cluster, for the manual's table
 #   sudo Tests/run.sh extras hosts --stalls [--only ROW]...     the benchmark when the primary cannot commit
 #   sudo Tests/run.sh extras hosts --costs [--only NAME]...     an idle cluster and `list --all`, on each store
 #   sudo Tests/run.sh extras hosts --upgrade-agent PACKAGE      new agents for a cluster of the previous release
@@ -137,7 +138,7 @@ if command -v consul >/dev/null; then echo "$(command -v consul):/usr/local/bin/
 if [[ -n ${MATRIARCH_SYSTEM:-} ]]; then echo "$MATRIARCH_SYSTEM:/mnt/system" >>"$work/binds"; fi
 
 # A release whose slot worker can hold up a promotion. Debian does not keep old minor releases, but conda-forge does.
-if has --benchmark; then
+if has --benchmark || has --measure; then
     slots=${MATRIARCH_PG_SLOTS:-$work/postgresql-18.3}
     if [[ -z ${MATRIARCH_PG_SLOTS:-} && ! -e $slots ]] && command -v micromamba >/dev/null; then
         quiet_heartbeat 'installing PostgreSQL 18.3' micromamba create -y -p "$slots" -c conda-forge postgresql=18.3
@@ -213,6 +214,7 @@ if ! has --ansible && ! has --ansible-upgrade; then
     fi
     if has --patch-day; then download_update; fi
     drive main.py
+    ((status != 2)) || exit 2
 fi
 if ! has --manual && ! has --restore && ! has --upgrade-agent && ! has --patch-day && ! has --soak && ! has --planned &&
     ! has --diagnose && ! has --benchmark && ! has --stalls && ! has --costs && ! has --script; then
