@@ -259,7 +259,7 @@ extension RuleTable {
 
         race.votes race.notInSync race.incomplete
         This member cannot be promoted, because it cannot prove that it has every acknowledged commit.
-        Start the last leader or the synchronous standbys. To accept a loss of commits, run `matriarch failover --candidate NAME`.
+        Start the last leader or the synchronous standbys. If replay is paused on one of them, run `SELECT pg_wal_replay_resume()` there. To accept a loss of commits, run `matriarch failover --candidate NAME`.
 
         race.notAwaited
         This member cannot be promoted, because logical replication clients may have received changes that it lacks.
