@@ -227,12 +227,15 @@ import Testing
         }
     }
 
-    @Test("A standby starts although it has fetched such a timeline's history", .timeLimit(.minutes(30)))
-    func fetchedStrayTimeline() async throws {
+    /// PostgreSQL would exit if its data is beyond the fork, and choose that timeline otherwise.
+    @Test(
+        "A standby starts although it has fetched such a timeline's history", .timeLimit(.minutes(30)),
+        arguments: ["0/100000", "0/FF000000"])
+    func fetchedStrayTimeline(fork: String) async throws {
         try await Site.with(readsBack: true) { site in
             let (cluster, leader) = (site.cluster, try site.cluster.leader())
             let standby = try #require(cluster.members.first { $0 !== leader })
-            let history = "1\t0/100000\tno recovery target specified\n"
+            let history = "1\t\(fork)\tno recovery target specified\n"
             try cluster.stop(standby)
             try site.put("00000002.history", history)
             try writePrivate(

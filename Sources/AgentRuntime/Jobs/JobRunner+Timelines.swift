@@ -51,7 +51,8 @@ extension JobRunner {
     }
 
     /// A running standby keeps each history file that it finds in the archive, even one of a timeline that it cannot follow.
-    /// PostgreSQL would exit because of that copy, although `restore_command` no longer finds the file.
+    /// PostgreSQL would exit because of that copy, although `restore_command` no longer finds the file. After a crash, the control
+    /// file can lie before the fork, and PostgreSQL would even follow that timeline. Only a standby that has its WAL keeps the file.
     func removeForeignHistory() async throws(PostgresError) {
         guard let foreign = inputs.strayTimeline ?? inputs.foreignTimeline else { return }
         let directory = layout.dataDirectory
@@ -59,11 +60,14 @@ extension JobRunner {
         let isRemoved = try await blocking { () throws(PostgresError) -> Bool in
             // The control file of a base backup does not say where its recovery begins.
             guard TimelineNumbers.isHistory(at: path), !Files.exists(directory + "/backup_label"),
-                let control = try ControlFile.read(dataDirectory: directory)?.data,
+                let (control, geometry) = try ControlFile.read(dataDirectory: directory),
                 max(control.timeline, control.minimumRecoveryTimeline) < foreign,
-                let text = try Files.readText(path), let history = TimelineAncestry(timeline: foreign, text: text),
-                try !history.continues(dataDirectory: directory)
+                let text = try Files.readText(path), let history = TimelineAncestry(timeline: foreign, text: text)
             else { return false }
+            let hasItsWAL = try (Files.list(directory + "/pg_wal") ?? []).contains {
+                WALSegment(named: $0, size: UInt64(geometry.walSegmentSize))?.timeline == foreign
+            }
+            if hasItsWAL, try history.continues(dataDirectory: directory) { return false }
             return try Files.remove(path)
         }
         if isRemoved {
