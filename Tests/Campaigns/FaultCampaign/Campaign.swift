@@ -119,7 +119,8 @@ final class Campaign {
     private func planStalls(_ plan: inout ClusterPlan, _ setting: Fault.Setting) {
         plan.dynamicLines.append("    primary_stall_timeout: \(Catalogue.stallLimit)")
         // Each failover leaves a segment, and pg_rewind copies them all. Large ones would make each round slower.
-        plan.initdbLines = ["    - wal-segsize: '1'"]
+        // But the profile's load would fill small ones as fast as a standby can fetch them from the archive.
+        if !plan.hasProfile { plan.initdbLines = ["    - wal-segsize: '1'"] }
         plan.hasLoopDisks = setting.hasLoopDisks
         plan.hasStateApart = setting == .stallDiskApart
         if plan.hasLoopDisks, !plan.hasStateApart { plan.topLines = ["log:", "  dir: @DIR@/volume"] }
@@ -217,7 +218,11 @@ final class Campaign {
                 tell("FAILED at the end: \(title): \(error)")
             }
         }
-        judge("back to normal", cluster.checkBackToNormal)
+        judge("back to normal") {
+            // Takes back the change of `prepareForStall`.
+            if stallRuns > 1 { try cluster.set(["primary_stall_timeout": .integer(Int64(Catalogue.stallLimit))]) }
+            try cluster.checkBackToNormal()
+        }
         judge("bounded", cluster.checkBounded)
         // The hanging archive keeps no files.
         guard !hasGoneBackInTime, !cluster.plan.archives else { return }

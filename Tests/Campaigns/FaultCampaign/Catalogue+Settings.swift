@@ -46,14 +46,27 @@ extension Catalogue {
                 try run.cluster.list().allSatisfy { $0["pending_restart"]?.bool == true }
             }
             for member in step == 0 ? run.replicas + [run.leader] : [run.leader] + run.replicas {
+                if step == 1, member.name != run.leader.name { try waitUntilMayLower(member, run) }
                 let answer = try LocalHTTP.call(
                     "POST", host: member.host, port: member.restPort, "/restart", body: [:], within: 60)
                 try check(answer.status == 200, "POST /restart on \(member.name): \(answer.status) \(answer.body)")
             }
             try run.cluster.waitUntilHealthy(within: 60)
+            try waitUntil("no member has a restart pending", within: 20, every: 0.2) {
+                try run.cluster.list().allSatisfy { $0["pending_restart"]?.bool != true }
+            }
         }
         run.end()
         try run.waitForService(after: clockNow(), within: 30)
+    }
+
+    /// A standby starts with its old value until it has replayed the primary's lower one, as it does under Patroni.
+    private static func waitUntilMayLower(_ standby: TestCluster.Member, _ run: FaultRun) throws {
+        let position = try run.cluster.query(run.leader, "select pg_current_wal_flush_lsn()")
+        try waitUntil("\(standby.name) has replayed the primary's restart", within: 60, every: 0.2) {
+            if run.cluster.plan.hasProfile { try run.cluster.cancelReport(on: standby) }
+            return try run.cluster.query(standby, "select pg_last_wal_replay_lsn() >= '\(position)'") == "t"
+        }
     }
 
     private static let wrong = Fault(
