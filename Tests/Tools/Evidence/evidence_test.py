@@ -20,6 +20,7 @@ from steps import (
     AFTER_A_REPAIR_THAT_GUARDS_DATA,
     AFTER_ANY_REPAIR,
     ANSIBLE,
+    ANSIBLE_UPGRADE,
     CORE_MINUTES,
     FAULT_PARTS,
     HOSTS,
@@ -453,10 +454,10 @@ class StepTests(unittest.TestCase):
         self.assertEqual(re.search(r"enum Part:.*\s+case (.*)\s+}", source)[1], ", ".join(FAULT_PARTS))
 
     def test_the_pages_that_the_hosts_read_are_inputs(self):
-        special = {"ansible": ANSIBLE, "bounds": SOAK, "check_recipes": RECIPES}
+        special = {"ansible_release": ANSIBLE_UPGRADE, "ansible": ANSIBLE, "bounds": SOAK, "check_recipes": RECIPES}
         special |= {f"check_{name}": inputs for name, inputs in TASKS.items()}
         for script in (*ROOT.glob("Tests/Campaigns/Reference/*.py"), *ROOT.glob("Tests/Campaigns/Extras/*.py")):
-            if script.stem in ("check_manual", "manual_site"):
+            if script.stem in ("check_manual", "manual_site", "reference_test", "downtime"):
                 continue
             inputs = next((one for prefix, one in special.items() if script.stem.startswith(prefix)), HOSTS)
             for name in re.findall(r"""["'](?:\w+/)*([\w-]+\.md)["']""", script.read_text()):
@@ -464,7 +465,7 @@ class StepTests(unittest.TestCase):
 
     def test_few_steps_depend_on_ansible_or_prose(self):
         for path, names in (("examples/ansible/a.yml",
-                             ["short", "packages", "release", "plugins", "ansible", "ansible-13"]),
+                             ["short", "packages", "release", "plugins", "ansible", "ansible-13", "ansible-upgrade"]),
                             ("README.md", ["short"]),
                             ("docs/reference/performance.md", ["short", "manual", "site", "packages", "release"]),
                             (PAGE, [])):

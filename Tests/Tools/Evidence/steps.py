@@ -34,7 +34,7 @@ CORE_MINUTES = {
     "peer": 35,
     "soak": 35, "crashes": 9, "restores": 9, "migration": 9, "sites": 10,
     "version-13": 6, "version-18": 7, "version-19": 9, "version-upgrade": 2,
-    "upgrade": 13, "packages": 16, "package-life": 8, "manual": 10, "ansible-13": 20,
+    "upgrade": 13, "packages": 16, "package-life": 8, "manual": 10, "ansible-13": 20, "ansible-upgrade": 30,
 }
 AFTER_ANY_REPAIR = ("short", "planted", "seeds-first")
 AFTER_A_REPAIR_THAT_GUARDS_DATA = (*(f"faults-zookeeper-{part}" for part in FAULT_PARTS), "soak")
@@ -74,6 +74,7 @@ RECIPES = HOSTS.including(*pages("members", "passwords", "security", "restart"))
 TASKS = {name: HOSTS.including(code_of=pages(name.replace("_", "-")))
          for name in ("adopt", "standbys", "two_hosts", "firewall")}
 ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages("ansible", "patroni", "replace-host"))._replace(has_version=True)
+ANSIBLE_UPGRADE = ANSIBLE.including(code_of=pages("downgrade"))
 MANUAL = HOSTS.including("docs/*", "CHANGELOG.md")._replace(has_version=True)
 
 AUDIT, EXTRAS, REFERENCE = (f"Tests/Campaigns/{name}" for name in ("Audit", "Extras", "Reference"))
@@ -213,6 +214,8 @@ CATALOGUE = [
     Step("ansible-13", "A new cluster with Ansible on Debian 13",
          "MATRIARCH_SUITE=trixie Tests/run.sh extras hosts --ansible --only create --only again", ANSIBLE,
          needs_hosts=True, needs_packages=True),
+    on_hosts("ansible-upgrade", "Upgrade from the previous release with Ansible, and downgrade, under load",
+             "hosts --ansible-upgrade", ANSIBLE_UPGRADE),
     on_hosts("soak", "30 minutes of random faults with the production profile",
              "hosts --soak 1800 --profile production", SOAK),
     *(on_hosts(f"soak-{seed}", f"30 minutes of random faults with the production profile, seed {seed}",
