@@ -40,9 +40,11 @@ extension HAMachine {
         world.memory.noteUnfenced(UnfencedHolder(holder, at: world.now))
     }
 
-    /// An agent that has never seen a leader has one more witness: the server from which its standby was streaming.
+    /// The record may be missing if this agent has never seen a leader, or if the store has lost data. Then there is one more
+    /// witness: the server from which this standby was streaming.
     mutating func noteUnknownUpstream(_ sample: PostgresSample) {
-        guard world.memory.lastHolder == nil, world.memory.unfenced == nil, !world.isStandbyCluster,
+        let mayLackRecord = world.memory.lastHolder == nil || world.rollback.loss != nil
+        guard mayLackRecord, world.memory.unfenced == nil, !world.isStandbyCluster,
             let view = world.view, view.leader == nil, view.status?.unfenced == nil, sample.isInRecovery,
             let address = sample.upstreamAddress, world.member(serving: address) == nil
         else { return }

@@ -33,7 +33,8 @@ extension FaultSchedule.Stage {
 /// Schedules in which a disk fails, data goes back in time, or an operator is in the middle of something.
 extension FaultSchedule {
     static let hosts = [
-        restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
+        restartInPause, missedPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns,
+        fullStateDirectory,
         hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
         leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL, lateCutOver, storeLostInPause, restartAfterSetBack,
         storeLostInPromotion, promotedBeforeStoreLoss, replacedInPause, everythingRestarts,
@@ -196,6 +197,28 @@ extension FaultSchedule {
         if cluster.all.count(where: \.canAcknowledge) > 1 {
             cluster.complain("two members acknowledge after the pause")
         }
+    }
+
+    /// With placing 1, the standbys' agents restart as well.
+    private static let missedPause = FaultSchedule(
+        name: "host: the standbys miss a pause, the leader's agent stops, and the store is emptied", mode: .off,
+        placings: 2
+    ) { stage in
+        let cluster = stage.cluster
+        stage.others.forEach(cluster.freeze)
+        cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
+        stage.wait("the guard is suspended", within: .seconds(30)) { _ in stage.old.isUnfenced }
+        stage.stopAgent(stage.old)
+        cluster.emptyStore()
+        stage.others.forEach(cluster.thaw)
+        if stage.placing == 1 { cluster.restartAgent(stage.others[0]) }
+        cluster.run(until: { $0.all.count(where: \.canAcknowledge) > 1 }, within: .seconds(90))
+        if cluster.all.count(where: \.canAcknowledge) > 1 {
+            cluster.complain("two members acknowledge after the pause")
+        }
+        // The wait ends with the primary.
+        cluster.crashPostgres(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 60_000)
     }
 
     private static let hangingStateDirectory = FaultSchedule(
