@@ -84,6 +84,26 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 20_007_011, limits: limits)) == [])
     }
 
+    /// In the model, a frozen server lost the signal of its dead guard when another guard adopted it.
+    @Test(arguments: [20_025_038, 20_050_053] as [UInt64])
+    func `a frozen server that has outlived its guard ends when it runs again`(seed: UInt64) {
+        var limits = Scenario.Limits()
+        limits.kinds = FaultKind.usualAndResidual
+        #expect(violations(.make(seed: seed, limits: limits)) == [])
+    }
+
+    /// The store is emptied during a pause. Only `primary_conninfo` names the primary, and the model's samples lacked it.
+    @Test func `a standby whose new agent has never seen a leader is not promoted beside its upstream`() {
+        #expect(violations(.make(seed: 20_038_272, limits: Scenario.Limits())) == [])
+    }
+
+    /// 20021169: a standby leader replaces its timeline with the remote cluster's, after a standby has diverged from it.
+    /// 20036194: the candidate of a switchover goes back to a snapshot, after it has confirmed the last WAL.
+    @Test(arguments: [20_021_169, 20_036_194] as [UInt64])
+    func `the checks allow for data that is replaced after a decision`(seed: UInt64) {
+        #expect(violations(.make(seed: seed, limits: Scenario.Limits())) == [])
+    }
+
     /// 14 and 66: a guard is replaced while its PostgreSQL is frozen. 61: two changes of the settings within a moment.
     @Test(arguments: [14, 61, 66] as [UInt64])
     func `runs with the residual risks keep the promises`(seed: UInt64) {

@@ -52,6 +52,8 @@ package enum Excuse: String, CaseIterable, Sendable {
     case noRoomOnAwaitedStandby = "a standby for which commits wait had no room for a copy, so an operator made room"
     case possibleTwin =
         "sound data was copied again, because a member may have created another timeline with that number"
+    case leaderReplacedTwin =
+        "data had diverged from a standby leader, which then copied another timeline with the same number"
     case neededMember = "the member that was to stay broken was repaired, because the others may need its data"
     case noHeir = "the primary was not killed at the end, because no other member may lead"
 

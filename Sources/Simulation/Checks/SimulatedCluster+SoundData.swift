@@ -26,9 +26,10 @@ extension SimulatedCluster {
         {
             return
         }
-        guard let theirs = source.flatMap(member)?.postgres, node.postgres.canFollow(theirs),
-            // The leader's data may have gone back a moment ago.
-            Int64(theirs.branch.timeline.number) >= decision["leader_timeline"]?.integer ?? 0,
+        guard let theirs = source.flatMap(member)?.postgres else { return }
+        guard node.postgres.canFollow(theirs) else { return node.witness.divergedFrom = theirs.branch }
+        // The leader's data may have gone back a moment ago.
+        guard Int64(theirs.branch.timeline.number) >= decision["leader_timeline"]?.integer ?? 0,
             // The leader of a standby cluster may have diverged itself.
             node.postgres.canFollow(remote?.postgres ?? theirs)
         else { return }
@@ -38,6 +39,11 @@ extension SimulatedCluster {
         let timeline = Int64(node.postgres.branch.timeline.number)
         let hasTwinByHand = remote != nil && all.contains { $0 !== node && $0.doubtfulTimelines.contains(timeline) }
         if isExcused(.possibleTwin, if: hasTwinByHand && decision.text.contains("may have created")) { return }
+        // The number of the leader's timeline is all that tells a member of such a change.
+        let hasLeaderChangedData = witness.divergedFrom.map {
+            $0 != theirs.branch && $0.timeline == theirs.branch.timeline
+        }
+        if isExcused(.leaderReplacedTwin, if: remote != nil && hasLeaderChangedData == true) { return }
         complain("\(node.name): \(decision.rule) although its data is sound: \(decision.text)")
     }
 }

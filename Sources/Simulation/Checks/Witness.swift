@@ -42,6 +42,8 @@ package struct Witness {
     private var start: EffectID?
     /// Whether the present data is half rewound, or the agent has logged that it gives it up.
     var hasUnusableData = false
+    /// The leader's branch when the agent last found, rightly, that the present data cannot follow it.
+    var divergedFrom: ModelPostgres.Branch?
 
     // MARK: - What it has asked for
 
@@ -88,6 +90,7 @@ package struct Witness {
             hasHeardOfFork = false
             exits = 0
             hasUnusableData = false
+            divergedFrom = nil
             hasFailedRewind = false
         case .jobEnded(_, .noSource), .jobEnded(_, .cancelled): break
         case .jobEnded(let id, _) where id == rewind: hasFailedRewind = true

@@ -28,7 +28,7 @@ extension SimulatedCluster {
         node.lastWord = nil
         node.exit = nil
         let identity = MemberIdentity(
-            name: node.name, scope: Self.scope, connURL: "postgres://\(node.name)/postgres", apiURL: node.apiURL,
+            name: node.name, scope: Self.scope, connURL: ModelPostgres.connURL(of: node.name), apiURL: node.apiURL,
             nonce: UInt64(node.instance))
         if otherSite != nil, let configuration = node.cachedConfiguration {
             node.settings.standbyCluster = RemoteCluster(configuration: configuration)
@@ -256,6 +256,7 @@ extension SimulatedCluster {
             if node.isServerFrozen {
                 // The signal has no effect until the server runs again: one of the residual risks.
                 node.isExcused = true
+                node.postgres.run?.hasDeathSignal = true
             } else {
                 node.postgres.crash()
             }
@@ -299,10 +300,11 @@ extension SimulatedCluster {
         if let run = node.postgres.run, run.isForeign || run.isAdopted, node.guardian.rules.stopping {
             return crashPostgres(node)
         }
-        if let run = node.postgres.run, !run.isForeign, !node.guardian.isUp, node.machine == nil || node.isExcused {
+        let isUnguarded = !node.guardian.isUp && (node.machine == nil || node.isExcused)
+        if let run = node.postgres.run, !run.isForeign, run.hasDeathSignal || isUnguarded {
             // The signal of the dead guard arrives now.
             after(.milliseconds(3)) { [unowned self, unowned node] in
-                node.isExcused = false
+                node.isExcused = node.isHostPaused
                 if node.postgres.run != nil { self.crashPostgres(node) }
             }
         }

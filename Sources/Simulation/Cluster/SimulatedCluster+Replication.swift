@@ -55,6 +55,12 @@ extension SimulatedCluster {
             return false
         }
         if node.postgres.isTwin(of: source.postgres) {
+            // After a crash, pg_control may name the timeline before. The agent learns the true one only from the running server,
+            // and leaves it `UnverifiedTimeline.connectionTime` to connect.
+            if node.postgres.hasCrashedLate {
+                node.postgres.updateControlFile()
+                node.unattendedAt = now + .seconds(4)
+            }
             // PostgreSQL connects by itself, and cannot replay what it gets. The agent has to repair that when it is back.
             if isExcused(.unattendedStandby, if: now < node.unattendedAt + node.settings.loopWait * 2) {
                 node.postgres.isStreaming = false
@@ -98,7 +104,9 @@ extension SimulatedCluster {
 
     /// What a standby's upstream says about itself.
     func examine(_ node: SimulatedMember, _ target: UpstreamTarget) -> UpstreamAnswer {
-        guard let source = member(target.name), let run = source.postgres.run, run.isReady, !source.isServerFrozen,
+        // A server that is only known from `primary_conninfo` has its address for a name.
+        guard let source = member(target.name) ?? HostAddress(target.name).flatMap({ member($0.host) }),
+            let run = source.postgres.run, run.isReady, !source.isServerFrozen,
             source.takesConnections, reachable(node, source), let identifier = source.postgres.identifier
         else { return .silent("connection refused") }
         var facts = UpstreamFacts(

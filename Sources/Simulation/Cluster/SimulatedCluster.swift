@@ -117,7 +117,7 @@ package final class SimulatedCluster {
     package var onLine: ((String) -> Void)?
     /// The member that had received everything when the leader key was released to it, the branch that ended there, and
     /// its end. If no member takes the leader key, the old primary may come back and write beyond that position.
-    var confirmed: (name: String, branch: ModelPostgres.Branch, end: LSN)?
+    package var confirmed: (name: String, branch: ModelPostgres.Branch, end: LSN)?
     /// How many restarts lose the record of grants, in percent.
     package var grantsLost: UInt64 = 0
     /// How long a disk may be busy with other work before it writes a marker.

@@ -26,6 +26,7 @@ extension SimulatedCluster {
         run.recoversFromCrash = control.state == .inProduction
         if !isPrimary {
             run.upstream = node.postgres.lastRun?.upstream
+            run.upstreamHost = node.postgres.lastRun?.upstreamHost
             run.slot = node.postgres.lastRun?.slot
         }
         node.postgres.run = run

@@ -131,7 +131,7 @@ extension SimulatedCluster {
 
     private func entry(of member: ClusterPicture.Member, _ node: SimulatedMember, _ session: SessionID) -> Member {
         var entry = Member(name: node.name, state: member.status.state)
-        entry.connURL = "postgres://\(node.name)/postgres"
+        entry.connURL = ModelPostgres.connURL(of: node.name)
         entry.apiURL = node.apiURL
         entry.role = member.status.role
         entry.tags = member.status.tags

@@ -14,7 +14,11 @@ package struct ModelPostgres {
         package var isAdopted = false
         /// An operator has started it. It does not end with the guard.
         package var isForeign = false
+        /// Its guard died while it was frozen. The signal stays pending, also if another guard adopts it.
+        package var hasDeathSignal = false
         package var upstream: String?
+        /// The member's host in `primary_conninfo`. It stays when that member is renamed.
+        var upstreamHost: String?
         /// The replication slot that it streams from.
         package var slot: String?
         /// The name under which it logs in there; nil: the member's own.
@@ -74,6 +78,7 @@ package struct ModelPostgres {
 
         /// Returns whether that changes anything.
         mutating func follow(_ target: UpstreamTarget?) -> Bool {
+            upstreamHost = target.flatMap { $0.remote == nil ? ServiceURL($0.connURL)?.address.host : nil }
             guard upstream != target?.name || slot != target?.slot || login != target?.login else { return false }
             upstream = target?.name
             slot = target?.slot
@@ -120,7 +125,7 @@ package struct ModelPostgres {
     /// Where a standby was when it left the timeline that its pg_control still shows; nil if that file is up to date.
     var recoveryPoint: (timeline: Timeline, position: LSN)?
     /// It has crashed with such a file. The monitor then has no earlier sample, and its own question may go unanswered.
-    private var hasCrashedLate = false
+    private(set) var hasCrashedLate = false
     package var run: Run?
     /// The latest run that has ended. Its files still say whom it followed.
     private(set) var lastRun: Run?
@@ -227,6 +232,7 @@ package struct ModelPostgres {
             sample.replayWait = run.replay?.wait
             sample.isReplayPaused = run.replay?.isPaused == true
             sample.hasRestoreCommand = hasRestoreCommand
+            if run.upstream != nil { sample.upstream = run.upstreamHost.map { .init(host: $0, port: 5432) } }
             sample.isWaitingForWAL = !isStreaming && !run.isPromoting
             sample.hasFixedTimeline = run.hasFixedTimeline
             if !isStreaming, run.isReplayPausedAtSwitchpoint, let last = past.last {
@@ -355,10 +361,13 @@ package struct ModelPostgres {
         standbySlots = other.standbySlots
     }
 
+    /// Each member has a host with its name.
+    static func connURL(of name: String) -> String { "postgres://\(name):5432/postgres" }
+
     /// The upstream in the files of a stopped standby.
     var writtenUpstream: UpstreamTarget? {
         guard run == nil, let lastRun, !lastRun.isPrimary, let name = lastRun.upstream else { return nil }
-        var target = UpstreamTarget(name: name, connURL: "postgres://\(name)/postgres", slot: lastRun.slot)
+        var target = UpstreamTarget(name: name, connURL: Self.connURL(of: name), slot: lastRun.slot)
         target.login = lastRun.login
         return target
     }

@@ -153,7 +153,7 @@ extension SimulatedCluster {
             finally(fault, node) {
                 self.thawServer(node)
                 self.thawGuard(node)
-                self.after(.milliseconds(20)) { node.isExcused = false }
+                self.after(.milliseconds(20)) { node.isExcused = node.isHostPaused }
             }
         case .pauseHost:
             pauseHost(node)

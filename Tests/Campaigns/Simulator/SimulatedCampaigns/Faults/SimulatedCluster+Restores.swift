@@ -77,6 +77,8 @@ extension SimulatedCluster {
         let before = node.postgres.lsn
         backup.restore(on: node)
         node.wentBackAt = now
+        // It no longer has the WAL that it has confirmed. Synchronous commits are still judged.
+        if confirmed?.name == node.name { confirmed = nil }
         onLine?("OPERATOR: the data of \(node.name) goes back from \(before) to \(node.postgres.lsn)")
     }
 }
