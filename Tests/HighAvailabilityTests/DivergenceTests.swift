@@ -42,6 +42,13 @@ struct DivergenceTests {
         #expect(Divergence(of: row.data, from: WALPath(Self.server)) == row.result)
     }
 
+    @Test func `a timeline ends no later than its descendants, whatever its row says`() {
+        let server = Self.path(3, at: 300, after: [1: 100, 2: 80])
+        #expect(Divergence(of: Self.path(1, at: 80), from: server) == nil)
+        #expect(Divergence(of: Self.path(1, at: 90), from: server) == .beyond(Timeline(1), end: LSN(80)))
+        #expect(Divergence(of: Self.path(3, at: 200, after: [1: 100, 2: 80]), from: server) == nil)
+    }
+
     @Test func `the position in the leader's answer may be old, and does not count`() {
         #expect(Divergence(of: Self.path(4, at: 400), fromLeader: Self.server) == nil)
         #expect(Divergence(of: Self.path(3, at: 400), fromLeader: Self.server) == .beyond(Timeline(3), end: LSN(200)))

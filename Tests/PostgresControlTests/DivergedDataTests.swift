@@ -27,6 +27,20 @@ struct DivergedDataTests {
         #expect(Self.history(own).fork(from: Self.history(leader)) == fork.map { LSN($0) })
     }
 
+    /// The server of timeline 3 was promoted at 0x300, on its way to timeline 2.
+    @Test(
+        arguments: [
+            ("1", 0x300, 0x500), ("1:500 2", 0x300, 0x300), ("1:700 4", 0x300, 0x500), ("1:200 4", 0x200, 0x200),
+            ("1:500 2:300 3:900 4", 0x900, 0x900),
+        ] as [(String, UInt64, UInt64)])
+    func `a later line with an earlier position corrects a history`(own: String, fork: UInt64, claimed: UInt64) {
+        let leader = Self.history("1:500 2:300 3")
+        #expect(Self.history(own).fork(from: leader) == LSN(fork))
+        #expect(Self.history(own).claimedFork(from: leader) == LSN(claimed))
+        #expect(leader.switchpoint(of: Timeline(1)) == LSN(0x300))
+        #expect(leader.owner(ofSegmentEndingAt: LSN(0x400)) == Timeline(3))
+    }
+
     @Test func `WAL of several timelines is read in parts`() {
         let parts = DivergedWAL.parts(of: Self.history("1:500000 2:900000 3"), from: LSN(0x612345))
         #expect(

@@ -50,18 +50,35 @@ public struct TimelineAncestry: Hashable, Sendable {
 
     /// Where the given timeline ended in this history; nil if it is not an ancestor.
     public func switchpoint(of timeline: Timeline) -> LSN? {
-        steps.first { $0.timeline == timeline }?.switchpoint
+        actualSteps.first { $0.timeline == timeline }?.switchpoint
     }
 
     /// The timeline that wrote the last byte before this position. Recovery reads the segment from its WAL.
     public func owner(ofSegmentEndingAt end: LSN) -> Timeline {
-        steps.first { $0.switchpoint >= end }?.timeline ?? timeline
+        actualSteps.first { $0.switchpoint >= end }?.timeline ?? timeline
     }
 
     /// Where this history leaves another one; nil if it does not, or if they have no common beginning.
-    public func fork(from other: TimelineAncestry) -> LSN? {
+    public func fork(from other: TimelineAncestry) -> LSN? { fork(from: other, by: \.actualSteps) }
+
+    /// The same as pg_rewind computes it, which believes each line of the history files.
+    package func claimedFork(from other: TimelineAncestry) -> LSN? { fork(from: other, by: \.steps) }
+
+    /// The steps with the positions at which the WAL has really left each ancestor.
+    ///
+    /// A standby chooses a timeline as soon as it has the history file. If it is promoted before it reaches that timeline,
+    /// PostgreSQL still copies that history, and adds a line with an earlier position. The earlier position is the true one.
+    private var actualSteps: [Step] {
+        var actual = steps
+        for index in actual.indices.dropLast().reversed() {
+            actual[index].switchpoint = min(actual[index].switchpoint, actual[index + 1].switchpoint)
+        }
+        return actual
+    }
+
+    private func fork(from other: TimelineAncestry, by stepsOf: (TimelineAncestry) -> [Step]) -> LSN? {
         func ends(_ history: TimelineAncestry) -> [Step] {
-            history.steps + [Step(timeline: history.timeline, switchpoint: LSN(.max))]
+            stepsOf(history) + [Step(timeline: history.timeline, switchpoint: LSN(.max))]
         }
         var common: LSN?
         for (own, theirs) in zip(ends(self), ends(other)) {

@@ -55,8 +55,11 @@ package enum RewindCommand {
         if let kept = try RestorePlace(dataDirectory: directory.path).setsInsideLiveData().first {
             return "pg_rewind would remove \(kept), which belongs to a restore"
         }
-        // The state machine knows only the restore that is in force, and not one that was revoked or made in another cluster.
         let own = try TimelineAncestry.read(dataDirectory: directory.path, of: control)
+        if let fork = own.fork(from: source), let claimed = own.claimedFork(from: source), fork < claimed {
+            return "the timelines fork at \(fork), but pg_rewind would only undo the changes after \(claimed)"
+        }
+        // The state machine knows only the restore that is in force, and not one that was revoked or made in another cluster.
         guard Set(own.restores.map(\.timeline)) != Set(source.restores.map(\.timeline)), own.fork(from: source) != nil
         else { return nil }
         return "an in-place restore lies between this data and the leader's"

@@ -61,7 +61,9 @@ struct WALPath: Hashable, Sendable {
 
     /// Where the path leaves a timeline, or ends on it; nil if it does not pass through it.
     fileprivate func end(of timeline: Timeline) -> LSN? {
-        timeline == self.timeline ? position : ancestors.last { $0.timeline == timeline }?.switchLSN
+        if timeline == self.timeline { return position }
+        // A server that was promoted before it reached the timeline that it had chosen has an earlier position in a later row.
+        return ancestors.lastIndex { $0.timeline == timeline }.flatMap { ancestors[$0...].map(\.switchLSN).min() }
     }
 
     fileprivate func contradicts(_ row: TimelineHistory.Row) -> Bool {
