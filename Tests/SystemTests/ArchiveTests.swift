@@ -246,4 +246,19 @@ import Testing
             try site.waitUntilReceived(from: leader, by: standby)
         }
     }
+
+    /// After the crash of a backend, PostgreSQL would choose that timeline without a start by the agent.
+    @Test("A running standby loses its copy of such a timeline's history", .timeLimit(.minutes(30)))
+    func strayTimelineOfRunningStandby() async throws {
+        try await Site.with(readsBack: true) { site in
+            let (cluster, leader) = (site.cluster, try site.cluster.leader())
+            let standby = try #require(cluster.members.first { $0 !== leader })
+            let history = "1\t0/100000\tno recovery target specified\n"
+            let copy = "\(standby.dataDirectory)/pg_wal/00000002.history"
+            try writePrivate(history, to: copy, account: cluster.environment.account)
+            try site.put("00000002.history", history)
+            try waitUntil("the copy is removed", within: 180, every: 0.2) { (try? readFile(copy)) == nil }
+            try site.waitUntilReceived(from: leader, by: standby)
+        }
+    }
 }

@@ -294,6 +294,8 @@ extension JobRunner {
         }
         let server = postmaster(isStandby ? .replica : .primary)
         if let process = server.running() { try await server.reload(process) }
+        // After the crash of a backend, PostgreSQL chooses its timeline again without the agent.
+        if isStandby, inputs.strayTimeline != nil { try await removeForeignHistory() }
         return .done
     }
 }
