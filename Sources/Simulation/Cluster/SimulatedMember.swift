@@ -140,7 +140,7 @@ package final class SimulatedMember {
     package var isHostPaused = false
     /// A residual risk is being tried on this host, so its acknowledgements are counted separately.
     package var isExcused = false
-    var inbox: [Event] = []
+    package var inbox: [Event] = []
     /// The second in which events are counted, and how many events there were before it.
     var hasteSince: Instant = .distantPast
     var hasteFrom = 0

@@ -35,6 +35,7 @@ extension HAMachine {
         // Of a server that is down, the guard has nothing to stop. What counts is how it was while it ran.
         if !status.acceptsNoWrites { world.memory.noteGuard(of: status.guardCoverage) }
         if world.hasResumed(status) { world.memory.noteResumed() }
+        if world.isPausedUnseen(status) { world.memory.notePaused() }
         if status.role == .primary, let current = world.view?.currentTimeline,
             let timeline = world.timeline(of: status), current < timeline
         {

@@ -93,6 +93,11 @@ package struct ClusterMemory: Hashable, Sendable {
         unfenced = nil
     }
 
+    /// The leader has said that it is paused.
+    mutating func notePaused() {
+        lastHolder?.wasPaused = true
+    }
+
     /// The leader knows that the pause is over.
     mutating func noteResumed() {
         lastHolder?.wasPaused = false

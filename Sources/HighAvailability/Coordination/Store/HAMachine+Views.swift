@@ -161,10 +161,12 @@ extension HAMachine {
         }
         // It counts as paused until it reports itself that it is not: if it is cut off, it may not know that the pause
         // is over.
+        let word = world.peers[leader.name]
+        let saysPaused = member?.isPaused == true && !world.hasResumed(word)
         world.memory.noteLeader(
             LastHolder(
                 name: leader.name, fence: leader.fence, guardCoverage: guardCoverage,
-                wasPaused: world.isPaused || member?.isPaused == true && !world.hasResumed(world.peers[leader.name])),
+                wasPaused: world.isPaused || saysPaused || world.isPausedUnseen(word)),
             isMe: leader.name == world.me, isHarmless: world.isSynchronous && !world.syncInForce.isEmpty, in: view)
         if world.election.vacancy != nil || leader.fence != before?.leader?.fence { world.election.end() }
     }

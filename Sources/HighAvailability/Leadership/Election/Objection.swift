@@ -146,7 +146,7 @@ package enum Objection: Hashable, Comparable, Sendable {
             return Verdict(
                 "race.unfencedHolder", .warning,
                 world.memory.unfenced?.isOnlyUpstream == true
-                    ? "this standby was streaming from \(holder), which may still accept writes: waiting until it does not "
+                    ? "this standby has received WAL from \(holder), which may still accept writes: waiting until it does not "
                         + "respond as a primary, or an operator orders a failover"
                     : "\(holder) lost the leader key during a pause and may still accept writes: waiting until it is known to be stopped or a standby, "
                         + "or neither it nor its PostgreSQL has responded for \(world.settings.ttl.milliseconds / 1000) s, or an operator "

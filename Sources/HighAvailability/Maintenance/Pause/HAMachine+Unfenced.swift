@@ -41,12 +41,12 @@ extension HAMachine {
     }
 
     /// The record may be missing if this agent has never seen a leader, or if the store has lost data. Then there is one more
-    /// witness: the server from which this standby was streaming.
+    /// witness: the last leader's server, or else that from which this standby was streaming.
     mutating func noteUnknownUpstream(_ sample: PostgresSample) {
         let mayLackRecord = world.memory.lastHolder == nil || world.rollback.loss != nil
         guard mayLackRecord, world.memory.unfenced == nil, !world.isStandbyCluster,
             let view = world.view, view.leader == nil, view.status?.unfenced == nil, sample.isInRecovery,
-            let address = sample.upstreamAddress, world.member(serving: address) == nil
+            let address = world.lastLeaderAddress ?? sample.upstreamAddress, world.member(serving: address) == nil
         else { return }
         let server = UnfencedLeader(name: "\(address)", connURL: "postgres://\(address)/postgres", apiURL: nil)
         world.memory.noteUnfenced(UnfencedHolder(server, isOnlyUpstream: true, at: world.now))
@@ -74,6 +74,11 @@ extension World {
         // A start or a promotion is enforced to its end.
         if awaitsUnfencedRecord || isBecomingPrimary || promotion.phase != .none { return true }
         return isServerUp && server.mayAcknowledge && guardian.isReady
+    }
+
+    /// The address of the last leader's PostgreSQL, unless this member was that leader.
+    fileprivate var lastLeaderAddress: HostAddress? {
+        memory.lastHolder.flatMap { $0.name == me ? nil : memory.lastLedView?.member($0.name)?.serverAddress }
     }
 
     /// The last leader, if this member remembers that it led in a pause.

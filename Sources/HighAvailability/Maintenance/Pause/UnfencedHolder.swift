@@ -62,6 +62,11 @@ extension World {
         return !status.isPaused && status.askedAt >= memory.resumedAt
     }
 
+    /// Whether a member has reported a pause whose end this member has not seen. A store that has lost data may never show it.
+    func isPausedUnseen(_ status: PeerStatus?) -> Bool {
+        status.map { $0.isPaused && $0.askedAt > memory.resumedAt } ?? false
+    }
+
     /// The leader that lost its key during a pause; nil if there is none.
     var unfencedName: String? { memory.unfenced.flatMap { $0.isOnlyUpstream ? nil : $0.name } }
 
