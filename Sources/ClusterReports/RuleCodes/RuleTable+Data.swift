@@ -114,6 +114,10 @@ extension RuleTable {
         follow.fixedTimeline
         This standby was started on its own timeline, because its data did not fit the newest one in the archive. It fits the leader's, so the agent restarts it to follow the leader.
 
+        follow.abandonedTimeline
+        This standby receives no WAL, and the leader's history leaves out a timeline. If the standby has chosen that timeline, PostgreSQL refuses the leader's until it is restarted. The agent restarts it once.
+        If it still does not stream, read PostgreSQL's log.
+
         follow.overridden
         Another program has changed or emptied `primary_conninfo`. The agent restores its own value.
         To stream from another member, use the tag `replicatefrom`.

@@ -35,6 +35,7 @@ enum FollowRules {
             .otherwise(world.isPaused ? nil : RewindOrCopy.waitForRecord(world, leader, facts))
             .otherwise(leaveFixedTimeline(world, sample, facts))
             .otherwise(upstream(world, sample, facts))
+            .otherwise(leaveAbandonedTimeline(world, sample, facts))
             .otherwise(RestartRules.raised(world))
             .otherwise(LogicalSlotRules.copy(world))
             .otherwise(following(world, sample, leader))
@@ -131,6 +132,8 @@ enum FollowRules {
     ) -> Divergence? {
         guard isLeaderAhead(world, leader.name), let since = world.server.receiving.notStreamingSince,
             let peer = world.peers.answer(of: leader.name, since: max(since, sample.takenAt)),
+            // A leader that has rebooted runs as a standby until its key has expired, and may still be catching up.
+            world.isStandbyCluster || peer.isInRecovery != true,
             peer.timeline == sample.timeline, let position = peer.position, let replayed = sample.replayLSN
         else { return nil }
         return Divergence(
@@ -154,6 +157,30 @@ enum FollowRules {
                 "follow.fixedTimeline", .action,
                 "restarting this standby, which was started to stay on timeline \(sample.timeline), to follow the leader's",
                 facts, .startJob(.restart(.standby(world.wantedUpstream))))
+    }
+
+    /// How long a standby may get no WAL before it is taken to have chosen an abandoned timeline. PostgreSQL tries every 5 s.
+    static let abandonedPatience: Duration = .seconds(12)
+
+    /// A standby chooses a timeline as soon as it has the history file, and no query shows that. If the leader's history leaves that
+    /// timeline out, PostgreSQL refuses the leader's until its next start. So one restart for each leader is enough.
+    private static func leaveAbandonedTimeline(_ world: World, _ sample: PostgresSample, _ facts: [Fact]) -> Verdict? {
+        let receiving = world.server.receiving
+        // The receiver may stay connected at the end of the old timeline, which can end within a record.
+        let isIdle = sample.receiver != nil && sample.replayWait == nil && sample.replayBacklog < 64 << 10
+        guard case .leaders = world.timelineChoice, !world.isPaused, !world.settings.tags.isNoStream,
+            let since = receiving.notStreamingSince, sample.isWaitingForWAL || isIdle, !sample.isReplayPaused,
+            world.server.servesSince ?? world.now <= world.memory.leaderSince, world.divergence(of: sample) == nil,
+            case .some(let upstream?) = receiving.upstream,
+            case .facts(let theirs)? = receiving.check.answer(of: upstream),
+            theirs.timeline == world.leaderTimeline, theirs.hasWAL != false
+        else { return nil }
+        return world.later(max(since, receiving.movedAt, receiving.upstreamSince) + abandonedPatience)
+            ?? JobRules.backoff(world)
+            ?? Verdict(
+                "follow.abandonedTimeline", .warning,
+                "restarting this standby, which receives no WAL and may have chosen a timeline that the leader's history leaves out",
+                facts, .startJob(.restart(.standby(upstream))))
     }
 
     /// While the leader's PostgreSQL does not answer, its agent reports the position of an old sample. So the server itself
