@@ -104,6 +104,30 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: seed, limits: Scenario.Limits())) == [])
     }
 
+    @Test func `a standby that has chosen an abandoned timeline follows the next leader`() {
+        #expect(violations(.handovers(seed: 1_745_688_954)) == [])
+    }
+
+    @Test func `a standby is not compared with a leader that runs as a standby`() {
+        #expect(violations(.make(seed: 700_001_351, limits: .init())) == [])
+    }
+
+    @Test func `the model and the checks allow for what the agent cannot prevent`() {
+        var residual = Scenario.Limits()
+        residual.kinds = FaultKind.usualAndResidual
+        let runs: [(why: String, scenario: Scenario)] = [
+            ("the end of a fault started a host that was lost for good", .make(seed: 1_118_065_724, limits: .init())),
+            ("the same after a power failure of all hosts", .backups(seed: 2_515_421_604)),
+            ("an operator promoted a server a second time", .make(seed: 1_118_065_997, limits: .init())),
+            ("a fourth member joined an election, and reported", .make(seed: 3_132_274_710, limits: residual)),
+            ("an agent died after the marker of a handover", .handovers(seed: 1_745_688_911)),
+            ("a slow promotion and its replay showed no progress for 20 s", .make(seed: 700_001_125, limits: .init())),
+            ("an undo made data sound that was to be copied", .restores(seed: 4_212_153_233)),
+            ("a standby leader lagged behind its standby", .sites(seed: 4_203_906_593)),
+        ]
+        for (why, scenario) in runs { #expect(violations(scenario) == [], "\(why)") }
+    }
+
     /// 14 and 66: a guard is replaced while its PostgreSQL is frozen. 61: two changes of the settings within a moment.
     @Test(arguments: [14, 61, 66] as [UInt64])
     func `runs with the residual risks keep the promises`(seed: UInt64) {

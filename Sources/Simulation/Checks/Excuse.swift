@@ -54,6 +54,7 @@ package enum Excuse: String, CaseIterable, Sendable {
         "sound data was copied again, because a member may have created another timeline with that number"
     case leaderReplacedTwin =
         "data had diverged from a standby leader, which then copied another timeline with the same number"
+    case laggingStandbyLeader = "a standby was ahead of a standby leader whose stream was held up"
     case neededMember = "the member that was to stay broken was repaired, because the others may need its data"
     case noHeir = "the primary was not killed at the end, because no other member may lead"
 

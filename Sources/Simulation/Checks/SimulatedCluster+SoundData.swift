@@ -13,7 +13,9 @@ extension SimulatedCluster {
             guard witness.leader == source else { return }
         case "standbyLeader.diverged", "standbyLeader.rewind", "standbyLeader.clone": source = remote?.name
         case "follow.walGone" where decision.text.hasSuffix("reinitializing this member"),
-            "rejoin.giveUpRewind" where decision.text.contains("the source has a different timeline"):
+            "rejoin.giveUpRewind" where decision.text.contains("the source has a different timeline"),
+            "rejoin.giveUpRewind"
+        where decision.text.contains("an in-place restore lies between") && lacksRestore(node):
             return node.witness.hasUnusableData = true
         case "promote.prepare":
             return node.doubtfulTimelines.formUnion(decision["new_timeline"]?.integer.map { [$0] } ?? [])
@@ -27,7 +29,11 @@ extension SimulatedCluster {
             return
         }
         guard let theirs = source.flatMap(member)?.postgres else { return }
-        guard node.postgres.canFollow(theirs) else { return node.witness.divergedFrom = theirs.branch }
+        guard node.postgres.canFollow(theirs) else {
+            node.witness.divergedFrom = theirs.branch
+            if remote != nil, theirs.isReplicationHeld { node.witness.wasAheadOfHeldLeader = true }
+            return
+        }
         // The leader's data may have gone back a moment ago.
         guard Int64(theirs.branch.timeline.number) >= decision["leader_timeline"]?.integer ?? 0,
             // The leader of a standby cluster may have diverged itself.
@@ -44,6 +50,7 @@ extension SimulatedCluster {
             $0 != theirs.branch && $0.timeline == theirs.branch.timeline
         }
         if isExcused(.leaderReplacedTwin, if: remote != nil && hasLeaderChangedData == true) { return }
+        if isExcused(.laggingStandbyLeader, if: witness.wasAheadOfHeldLeader) { return }
         complain("\(node.name): \(decision.rule) although its data is sound: \(decision.text)")
     }
 }

@@ -44,6 +44,8 @@ package struct Witness {
     var hasUnusableData = false
     /// The leader's branch when the agent last found, rightly, that the present data cannot follow it.
     var divergedFrom: ModelPostgres.Branch?
+    /// Whether that leader was a standby whose stream was held up.
+    var wasAheadOfHeldLeader = false
 
     // MARK: - What it has asked for
 
@@ -91,6 +93,7 @@ package struct Witness {
             exits = 0
             hasUnusableData = false
             divergedFrom = nil
+            wasAheadOfHeldLeader = false
             hasFailedRewind = false
         case .jobEnded(_, .noSource), .jobEnded(_, .cancelled): break
         case .jobEnded(let id, _) where id == rewind: hasFailedRewind = true

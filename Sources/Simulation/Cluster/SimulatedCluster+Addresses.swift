@@ -34,8 +34,9 @@ extension SimulatedCluster {
             }
             guard decision.rule == "race.acquire" else { continue }
             let passedOver = ["silent", "joined"].flatMap { decision[$0]?.array ?? [] }.compactMap(\.string)
-            // Members that keep joining do not hold up an election for ever, but no run has so many.
-            for name in passedOver where !member.questioned.contains(name) {
+            // Members that keep joining do not hold up an election for ever. In these runs, the last one has reported by itself.
+            let heard = (decision["heard"]?.array ?? []).compactMap(\.string)
+            for name in passedOver where !member.questioned.contains(name) && !heard.contains(name) {
                 complain("\(member.name): takes the leader key without having asked \(name)")
             }
         }

@@ -35,6 +35,10 @@ extension SimulatedCluster {
         }
         node.hasMachine = true
         node.witness = Witness()
+        // The new agent cannot know whether the promotion of its marker has happened.
+        if let own = node.marker, own.isOwn, node.postgres.branch.timeline < own.timeline {
+            node.doubtfulTimelines.insert(Int64(own.timeline.number))
+        }
         node.machine = HAMachine(
             identity: identity, settings: node.settings,
             at: Moment(now: node.local(now), wall: wall + node.wallOffset, random: random.next()))

@@ -66,9 +66,9 @@ extension SimulatedCluster {
         deliverInOrder(node, .server(.found(server)))
     }
 
-    /// `SELECT pg_promote()`.
+    /// `SELECT pg_promote()`. It does nothing to a server whose promotion has begun.
     package func promoteByHand(_ node: SimulatedMember) {
-        guard let run = node.postgres.run, !run.isPrimary, run.isReady else { return }
+        guard let run = node.postgres.run, !run.isPrimary, run.isReady, !run.isPromoting else { return }
         hearOfPromotion(node)
         after(node.postgres.promoteTakes) { [unowned self, unowned node] in
             guard node.postgres.run?.started == run.started, node.postgres.run?.isPrimary == false else { return }

@@ -145,7 +145,8 @@ extension SimulatedCluster {
             }
         case .killHost:
             killHost(node)
-            finally(fault, node) { self.startHost(node) }
+            // A host that is down after the heal is meant to stay down.
+            finally(fault, node) { if !self.isHealed { self.startHost(node) } }
         case .freezeGuardAndServer:
             node.isExcused = true
             freezeGuard(node)
@@ -168,7 +169,7 @@ extension SimulatedCluster {
         for member in all { killHost(member) }
         for member in all {
             after(fault.lasts + draw.duration(upTo: .seconds(2))) { [unowned self] in
-                if member.isHostDown { self.startHost(member) }
+                if member.isHostDown, !self.isHealed { self.startHost(member) }
             }
         }
     }
@@ -200,8 +201,9 @@ extension SimulatedCluster {
             finally { node.postgres.startTakes = usual }
         case .slowPromotion:
             let usual = node.postgres.promoteTakes
-            // The agent cannot tell a promotion that shows no progress for 20 s from one that hangs.
-            node.postgres.promoteTakes = min(fault.lasts, .seconds(19))
+            // The agent cannot tell a promotion that shows no progress for 20 s from one that hangs. Replay may follow, and is
+            // reported every 2 s.
+            node.postgres.promoteTakes = min(fault.lasts, .seconds(17))
             finally { node.postgres.promoteTakes = usual }
         case .hangingStop:
             node.postgres.hangsInStop = true
