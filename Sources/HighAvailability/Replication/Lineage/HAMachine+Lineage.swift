@@ -188,9 +188,10 @@ extension World {
 
     /// The timeline of a member, if it leads this standby cluster and streams from the remote one.
     fileprivate func timelineFromRemote(at name: String) -> Timeline? {
-        guard name == view?.leader?.name, let peer = peers[name], peer.role == .standbyLeader, peer.isStreaming else {
-            return nil
-        }
+        // A leader that was named in a pause keeps the upstream that it had, and reports that stream for a moment longer.
+        guard name == view?.leader?.name, let peer = peers[name], peer.role == .standbyLeader, peer.isStreaming,
+            !peer.isPaused, peer.askedAt >= memory.resumedAt + HAMachine.streamPatience
+        else { return nil }
         return peer.timeline
     }
 }
