@@ -16,6 +16,8 @@ enum RestartRules {
             // A pause leaves that primary alone, but the agent starts none.
             role = .standby(nil)
         } else if let term = world.term, world.isRunningPrimary || unseen == false && !world.isStandbyCluster {
+            // The guard would hold the start to this term, and the key that is being taken again has another number.
+            guard case .none = world.failsafe.retake else { return nil }
             role = .primary(term.fence)
         } else if world.isRunningStandby || unseen == true {
             if let verdict = SynchronyRules.leaving(world) { return verdict }
