@@ -112,6 +112,26 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 700_001_351, limits: .init())) == [])
     }
 
+    @Test func `a stream that a standby leader has kept in a pause does not verify its timeline`() {
+        #expect(violations(.make(seed: 2_763_645_400, limits: .init())) == [])
+    }
+
+    @Test func `a requested restart waits while the leader key is taken again`() {
+        #expect(violations(.make(seed: 2_763_646_785, limits: .init())) == [])
+    }
+
+    /// In their order: only a paused member remembers an emptied cluster; an operator starts the primary during a change of
+    /// sessions; a member is renamed during its cut-over; a logical client reads from a server that was promoted by hand; three
+    /// crashed standbys never reveal their timelines; two members are promoted by hand at once.
+    @Test(
+        arguments: [
+            2_763_643_609, 2_763_645_901, 2_763_647_243, 2_763_647_977, 2_763_648_733, 2_763_649_425, 2_763_651_790,
+            2_763_650_392,
+        ] as [UInt64])
+    func `a cluster recovers with the help that the manual asks of an operator`(seed: UInt64) {
+        #expect(violations(.make(seed: seed, limits: .init())) == [])
+    }
+
     @Test func `the model and the checks allow for what the agent cannot prevent`() {
         var residual = Scenario.Limits()
         residual.kinds = FaultKind.usualAndResidual

@@ -55,6 +55,7 @@ package enum Excuse: String, CaseIterable, Sendable {
     case leaderReplacedTwin =
         "data had diverged from a standby leader, which then copied another timeline with the same number"
     case laggingStandbyLeader = "a standby was ahead of a standby leader whose stream was held up"
+    case twinsByHand = "two promotions by hand had one number, and one's record was lost, so an operator ordered a copy"
     case neededMember = "the member that was to stay broken was repaired, because the others may need its data"
     case noHeir = "the primary was not killed at the end, because no other member may lead"
 

@@ -58,6 +58,8 @@ extension SimulatedCluster {
         let position = source.postgres.logicalLimit
         guard !client.has(position, of: source.postgres), let value = source.postgres.standbySlots else { return }
         let branch = source.postgres.branch(at: position)
+        // A standby that was promoted by hand also serves the WAL that it has received, whichever standbys lack it.
+        if source.postgres.isPromotedByHand, !holdsLeaderKey(source), branch != source.postgres.branch.number { return }
         client.received[branch] = position
         for member in all where value.unconfirmed.contains(member.name) && value.names.contains(member.name) {
             if member.postgres.end(ofBranch: branch) < position { client.overtaken.insert(member.name) }

@@ -3,9 +3,12 @@ import HighAvailability
 
 /// The promises of an in-place restore. They are judged by the branches of the model, not by timeline numbers.
 extension SimulatedCluster {
-    /// Whether the cut-over of a restore has been requested, and has not ended.
+    /// Whether the cut-over of a restore has been requested, and has not ended. The request of a member that has since been
+    /// renamed holds nothing up, and stays until an operator cancels it.
     var isCuttingOver: Bool {
-        store.promotions?.value.restores.values.contains { $0.state == .requested || $0.state == .committed } == true
+        store.promotions?.value.restores.values.contains { restore in
+            restore.state == .committed || restore.state == .requested && all.contains { $0.name == restore.member }
+        } == true
     }
 
     /// Whether a restore is committed from which this member's data does not descend.

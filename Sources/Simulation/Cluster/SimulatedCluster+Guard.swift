@@ -166,7 +166,8 @@ extension SimulatedCluster {
             node.home > node.firstHome || node.movedBy != nil || node.linkSession > 0,
             // A standby cluster has no healthy primary.
             remote?.isSupervised != true,
-            !isExcused(.paused, if: node.witness.isPaused)
+            !isExcused(.paused, if: node.witness.isPaused),
+            !isExcused(.serverUnheard, if: node.hasUnseenServer || node.isBeingTold)
         else { return }
         complain("\(node.name): the guard does not know that the term continues as \(fence) in another store")
     }

@@ -66,6 +66,19 @@ extension SimulatedCluster {
                 node.postgres.isStreaming = false
                 return false
             }
+            let areBothByHand = [node, source].allSatisfy { member in
+                (member.postgres.past.map(\.branch) + [member.postgres.branch]).contains {
+                    branchesByHand.contains($0.number)
+                }
+            }
+            if isExcused(.twinsByHand, if: areBothByHand && node.marker?.origin != .byHand) {
+                if node.postgres.run?.isKnownAsTwin == false {
+                    ask(node.name, .reinitialize(force: true, fromLeader: true))
+                }
+                node.postgres.run?.isKnownAsTwin = true
+                node.postgres.isStreaming = false
+                return false
+            }
             complain("\(node.name) streams from another timeline with the same number")
         }
         node.postgres.isStreaming = true

@@ -16,6 +16,8 @@ package struct ModelPostgres {
         package var isForeign = false
         /// Its guard died while it was frozen. The signal stays pending, also if another guard adopts it.
         package var hasDeathSignal = false
+        /// An operator has seen that it cannot replay its upstream's WAL.
+        var isKnownAsTwin = false
         package var upstream: String?
         /// The member's host in `primary_conninfo`. It stays when that member is renamed.
         var upstreamHost: String?
@@ -125,7 +127,7 @@ package struct ModelPostgres {
     /// Where a standby was when it left the timeline that its pg_control still shows; nil if that file is up to date.
     var recoveryPoint: (timeline: Timeline, position: LSN)?
     /// It has crashed with such a file. The monitor then has no earlier sample, and its own question may go unanswered.
-    private(set) var hasCrashedLate = false
+    package var hasCrashedLate = false
     package var run: Run?
     /// The latest run that has ended. Its files still say whom it followed.
     private(set) var lastRun: Run?

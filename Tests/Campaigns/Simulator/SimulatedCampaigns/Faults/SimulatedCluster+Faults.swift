@@ -404,6 +404,8 @@ extension SimulatedCluster {
             member.postgres.promoteTakes = .milliseconds(80)
             member.postgres.replayTakes = .zero
             member.postgres.fatalCommands = []
+            // The monitor's question for the timeline is answered again.
+            member.postgres.hasCrashedLate = false
             setStateDisk(of: member, .working)
             member.isShortOfSpace = false
             member.isWatchdogBroken = false

@@ -82,11 +82,17 @@ extension SimulatedCluster {
     /// The store was emptied, and no running agent remembers the cluster, so all members wait for a primary. An
     /// operator orders a failover to the member with the most data.
     func orderFailoverIfForgotten(_ living: [SimulatedMember]) {
+        // Of the members that remember a pause, only a running primary registers the cluster.
+        func isPaused(_ node: SimulatedMember) -> Bool { node.machine?.world.isPaused == true }
+        let hasPrimary = living.contains { $0.postgres.run?.isPrimary == true }
         guard store.initialize == nil, store.leader == nil,
-            !living.contains(where: { $0.hasMachine && $0.witness.hasSeenCluster })
+            !living.contains(where: {
+                $0.hasMachine && $0.witness.hasSeenCluster && (hasPrimary || !isPaused($0))
+            })
         else { return }
         let able = living.filter {
             $0.machine != nil && store.members[$0.name] != nil && !$0.settings.tags.isNoFailover
+                && !(isPaused($0) && $0.postgres.run == nil)
         }
         guard let best = mostAdvanced(able) else { return }
         excuse(.forgottenCluster)
