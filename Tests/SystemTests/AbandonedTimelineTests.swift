@@ -16,10 +16,11 @@ import Testing
     ///
     /// - Parameter informed: the standby that gets the history file, as it would from the archive or at the start of a stream.
     private static func abandonTimeline(
-        _ cluster: TestCluster, of successor: TestCluster.Member, informed: TestCluster.Member
+        _ cluster: TestCluster, of successor: TestCluster.Member, informed: TestCluster.Member,
+        without stopped: TestCluster.Member? = nil
     ) throws {
         let old = try cluster.leader()
-        let standbys = cluster.members.filter { $0 !== old && $0 !== successor }
+        let standbys = cluster.members.filter { $0 !== old && $0 !== successor && $0 !== stopped }
         _ = try cluster.query(old, "create table accounts as select 1 as number")
         for member in standbys {
             try cluster.waitUntilReplayed(from: old, by: member)
@@ -74,6 +75,20 @@ import Testing
             #expect(old.logText.contains("pg_rewind would only undo the changes after"))
             #expect(others[0].logText.contains("done: rewind"))
             try cluster.audit()
+        }
+    }
+
+    /// The leader's WAL sender looks for the last segment of timeline 1 in a file of timeline 2, which it never had.
+    @Test(.timeLimit(.minutes(30)))
+    func `a standby that is behind a leader with a false history follows it`() async throws {
+        try await TestCluster.with(Self.plan(members: 4)) { cluster in
+            let old = try cluster.leader()
+            let others = cluster.members.filter { $0 !== old }
+            try cluster.stop(others[2])
+            try Self.abandonTimeline(cluster, of: others[0], informed: others[1], without: others[2])
+            try Self.promote(others[1], cluster)
+            try cluster.start(others[2])
+            try Self.requireLeadersRows(on: others[2], cluster)
         }
     }
 

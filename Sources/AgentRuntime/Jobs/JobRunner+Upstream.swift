@@ -118,6 +118,11 @@ extension JobRunner {
             }
             if let position, position < facts.position {
                 answer.hasWAL = await server.hasWAL(from: position, within: .seconds(3))
+                if let timeline = inputs.standbyTimeline,
+                    await server.canSend(from: position, on: timeline, of: facts.ancestry, within: .seconds(3)) == false
+                {
+                    answer.hasWAL = false
+                }
             }
             if position != nil, answer.hasWAL != false, let replayed = inputs.replayed,
                 let timeline = inputs.standbyTimeline

@@ -126,6 +126,24 @@ package struct RemoteServer: Hashable, Sendable {
         await ask(Self.segmentExists, [position.description], SystemClock.now() + time).map { $0 == "t" }
     }
 
+    /// Whether a standby on this timeline could stream from this position, as far as a false history is concerned.
+    ///
+    /// A WAL sender reads a timeline's last segment from the next timeline's file, even if its server never reached that timeline.
+    package func canSend(
+        from position: LSN, on timeline: Timeline, of history: TimelineAncestry, within time: Duration
+    ) async -> Bool? {
+        guard let claimed = history.steps.first(where: { $0.timeline == timeline })?.switchpoint,
+            let actual = history.switchpoint(of: timeline), position < actual, actual < claimed
+        else { return true }
+        let positions = [position.description, claimed.description]
+        return await ask(Self.areInOtherSegments, positions, SystemClock.now() + time).map { $0 == "t" }
+    }
+
+    private static let areInOtherSegments = """
+        SELECT div($1::pg_lsn - '0/0'::pg_lsn, setting::numeric) <> div($2::pg_lsn - '0/0'::pg_lsn, setting::numeric)
+          FROM pg_settings WHERE name = 'wal_segment_size'
+        """
+
     /// The timeline of its last checkpoint; nil if it does not tell.
     package func checkpointTimeline(within time: Duration) async -> Timeline? {
         let answer = await ask("SELECT timeline_id FROM pg_control_checkpoint()", [], SystemClock.now() + time)
