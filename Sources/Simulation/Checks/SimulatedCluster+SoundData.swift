@@ -39,7 +39,9 @@ extension SimulatedCluster {
             // The leader of a standby cluster may have diverged itself.
             node.postgres.canFollow(remote?.postgres ?? theirs)
         else { return }
-        let isDoubtful = node.marker.map { node.doubtfulTimelines.contains(Int64($0.timeline.number)) } == true
+        let isDoubtful =
+            node.marker.map { node.doubtfulTimelines.contains(Int64($0.timeline.number)) } == true
+            || witness.doubtfulRun != nil && witness.doubtfulRun == node.postgres.run?.started
         if isExcused(.possibleTwin, if: isDoubtful && decision.text.contains("another promotion")) { return }
         // A standby that got its timeline from the archive cannot tell which of two promotions has made it.
         let timeline = Int64(node.postgres.branch.timeline.number)

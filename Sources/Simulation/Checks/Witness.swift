@@ -46,6 +46,8 @@ package struct Witness {
     var divergedFrom: ModelPostgres.Branch?
     /// Whether that leader was a standby whose stream was held up.
     var wasAheadOfHeldLeader = false
+    /// The run of PostgreSQL that the agent found, together with the marker of a promotion that had not happened.
+    var doubtfulRun: Int?
 
     // MARK: - What it has asked for
 

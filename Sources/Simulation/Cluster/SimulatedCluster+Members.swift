@@ -35,9 +35,9 @@ extension SimulatedCluster {
         }
         node.hasMachine = true
         node.witness = Witness()
-        // The new agent cannot know whether the promotion of its marker has happened.
+        // The new agent cannot know whether this server has been told to promote.
         if let own = node.marker, own.isOwn, node.postgres.branch.timeline < own.timeline {
-            node.doubtfulTimelines.insert(Int64(own.timeline.number))
+            node.witness.doubtfulRun = node.postgres.run?.started
         }
         node.machine = HAMachine(
             identity: identity, settings: node.settings,

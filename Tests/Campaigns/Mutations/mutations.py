@@ -1324,7 +1324,7 @@ MUTATIONS = [
     ("remembered-sync-restored-first", "HighAvailability/Leadership/Election/RegistrationRules.swift",
      "guard let name = world.syncInForce.leader,", "guard !@, let name = world.syncInForce.leader,",
      "a standby restores the sync that it remembers, although the last leader has changed it and answers",
-     Found(by="are lost in synchronous mode", at=6008890)),
+     Found("schedules --only 'miss a change of sync'", by="are lost in synchronous mode", at=0)),
     ("leader-keeps-former-key", FORMERNAME,
      "guard world.isViewFresh,", "guard !@ || world.term == nil, world.isViewFresh,",
      "a leader keeps the member key of its former name, which a restored store has brought back",

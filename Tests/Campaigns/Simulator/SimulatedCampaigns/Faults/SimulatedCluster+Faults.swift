@@ -404,8 +404,8 @@ extension SimulatedCluster {
             member.postgres.promoteTakes = .milliseconds(80)
             member.postgres.replayTakes = .zero
             member.postgres.fatalCommands = []
-            // The monitor's question for the timeline is answered again.
-            member.postgres.hasCrashedLate = false
+            // The monitor's question for the timeline is answered again. With a marker, the agent must do without it.
+            if member.marker?.timeline != member.postgres.branch.timeline { member.postgres.hasCrashedLate = false }
             setStateDisk(of: member, .working)
             member.isShortOfSpace = false
             member.isWatchdogBroken = false

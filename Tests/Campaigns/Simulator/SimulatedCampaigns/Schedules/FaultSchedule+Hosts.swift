@@ -33,9 +33,7 @@ extension FaultSchedule.Stage {
 /// Schedules in which a disk fails, data goes back in time, or an operator is in the middle of something.
 extension FaultSchedule {
     static let hosts = [
-        restartInPause, missedPause, undonePause, hangingStateDirectory, restoredStandby, restoredLeader,
-        nearStandbyReturns,
-        fullStateDirectory,
+        restartInPause, hangingStateDirectory, restoredStandby, restoredLeader, nearStandbyReturns, fullStateDirectory,
         hangingRestart, hangingCandidate, unlistedStandby, unreachableRewindSource, shortHistory, strictLeaderIsCutOff,
         leaderLosesItsGuard, standbyGuardIsFrozen, mistakenTTL, lateCutOver, storeLostInPause, restartAfterSetBack,
         storeLostInPromotion, promotedBeforeStoreLoss, replacedInPause, everythingRestarts,
@@ -195,51 +193,6 @@ extension FaultSchedule {
         stage.wait(3000)
         cluster.takeBackPause()
         cluster.run(until: { $0.all.count(where: \.canAcknowledge) > 1 }, within: .seconds(70))
-        if cluster.all.count(where: \.canAcknowledge) > 1 {
-            cluster.complain("two members acknowledge after the pause")
-        }
-    }
-
-    /// With placing 1, a standby's agent restarts as well. With placing 2, the standbys have not heard the leader report the pause.
-    private static let missedPause = FaultSchedule(
-        name: "host: the standbys miss a pause, the leader's agent stops, and the store is emptied", mode: .off,
-        placings: 3
-    ) { stage in
-        let cluster = stage.cluster
-        stage.others.forEach(cluster.freeze)
-        cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
-        stage.wait("the guard is suspended", within: .seconds(30)) { _ in stage.old.isUnfenced }
-        stage.stopAgent(stage.old)
-        cluster.emptyStore()
-        for member in stage.others where stage.placing == 2 {
-            member.inbox.removeAll { if case .peer = $0 { true } else { false } }
-        }
-        stage.others.forEach(cluster.thaw)
-        if stage.placing == 1 { cluster.restartAgent(stage.others[0]) }
-        cluster.run(until: { $0.all.count(where: \.canAcknowledge) > 1 }, within: .seconds(90))
-        if cluster.all.count(where: \.canAcknowledge) > 1 {
-            cluster.complain("two members acknowledge after the pause")
-        }
-        // The wait ends with the primary.
-        cluster.crashPostgres(stage.old)
-        stage.waitForService(otherThan: stage.old, within: 60_000)
-    }
-
-    /// The store has the same term, so nothing shows that it has gone back.
-    private static let undonePause = FaultSchedule(
-        name: "host: the standbys hear of a pause only from the leader, and the store goes back", mode: .off,
-        placings: 1
-    ) { stage in
-        let cluster = stage.cluster
-        let backup = cluster.store
-        stage.others.forEach(cluster.freeze)
-        cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
-        stage.wait("the guard is suspended", within: .seconds(30)) { _ in stage.old.isUnfenced }
-        stage.wait(100)
-        stage.stopAgent(stage.old)
-        cluster.setStoreBack(to: backup)
-        stage.others.forEach(cluster.thaw)
-        cluster.run(until: { $0.all.count(where: \.canAcknowledge) > 1 }, within: .seconds(90))
         if cluster.all.count(where: \.canAcknowledge) > 1 {
             cluster.complain("two members acknowledge after the pause")
         }

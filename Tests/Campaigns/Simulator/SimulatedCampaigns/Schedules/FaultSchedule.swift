@@ -48,7 +48,8 @@ package struct FaultSchedule: Sendable {
     }
 
     package static let all =
-        takeovers + majorities + hosts + stalls + stepDowns + blockers + excuses + logicalClients + rollingRestarts
+        takeovers + majorities + hosts + missedChanges + stalls + stepDowns + blockers + excuses + logicalClients
+        + rollingRestarts
         + restores
         + archives + orders + timelines + migrations + grants + successions + crashes + longRuns + remedies + reverts
         + identities
