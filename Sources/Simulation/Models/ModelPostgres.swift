@@ -126,8 +126,10 @@ package struct ModelPostgres {
     package var controlTimeline = Timeline(1)
     /// Where a standby was when it left the timeline that its pg_control still shows; nil if that file is up to date.
     var recoveryPoint: (timeline: Timeline, position: LSN)?
-    /// It has crashed with such a file. The monitor then has no earlier sample, and its own question may go unanswered.
-    package var hasCrashedLate = false
+    /// It has crashed with such a file.
+    private(set) var hasCrashedLate = false
+    /// After that crash the monitor has no earlier sample, and its own question for the timeline goes unanswered.
+    package var isTimelineUnanswered = false
     package var run: Run?
     /// The latest run that has ended. Its files still say whom it followed.
     private(set) var lastRun: Run?
@@ -209,6 +211,7 @@ package struct ModelPostgres {
     package mutating func updateControlFile() {
         recoveryPoint = nil
         hasCrashedLate = false
+        isTimelineUnanswered = false
     }
 
     package var control: ControlData? {
@@ -220,7 +223,7 @@ package struct ModelPostgres {
         guard let run, run.isReady, !run.isFull else { return nil }
         var sample = PostgresSample(
             takenAt: now, isInRecovery: !run.isPrimary, serverVersion: version,
-            timeline: isStreaming || !hasCrashedLate ? branch.timeline : recordedTimeline)
+            timeline: isStreaming || !isTimelineUnanswered ? branch.timeline : recordedTimeline)
         sample.systemIdentifier = identifier
         sample.synchronousCommit = synchronousCommit.rawValue
         sample.bypassesArchive = run.bypassesArchive
@@ -303,6 +306,7 @@ package struct ModelPostgres {
 
     package mutating func crash() {
         hasCrashedLate = recoveryPoint != nil
+        isTimelineUnanswered = hasCrashedLate
         hasFrozenReceiver = false
         guard let run else { return }
         if !run.hasShutDown { state = run.isPrimary ? .inProduction : .inArchiveRecovery }

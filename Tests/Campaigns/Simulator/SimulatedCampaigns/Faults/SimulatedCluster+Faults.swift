@@ -405,7 +405,9 @@ extension SimulatedCluster {
             member.postgres.replayTakes = .zero
             member.postgres.fatalCommands = []
             // The monitor's question for the timeline is answered again. With a marker, the agent must do without it.
-            if member.marker?.timeline != member.postgres.branch.timeline { member.postgres.hasCrashedLate = false }
+            if member.marker?.timeline != member.postgres.branch.timeline {
+                member.postgres.isTimelineUnanswered = false
+            }
             setStateDisk(of: member, .working)
             member.isShortOfSpace = false
             member.isWatchdogBroken = false
