@@ -135,6 +135,8 @@ struct FormerFailureTests {
     @Test func `the model and the checks allow for what the agent cannot prevent`() {
         var residual = Scenario.Limits()
         residual.kinds = FaultKind.usualAndResidual
+        var logical = Scenario.make(seed: 1_764_673_794, limits: .init())
+        logical.addLogicalClient()
         let runs: [(why: String, scenario: Scenario)] = [
             ("the end of a fault started a host that was lost for good", .make(seed: 1_118_065_724, limits: .init())),
             ("the same after a power failure of all hosts", .backups(seed: 2_515_421_604)),
@@ -144,6 +146,7 @@ struct FormerFailureTests {
             ("a slow promotion and its replay showed no progress for 20 s", .make(seed: 700_001_125, limits: .init())),
             ("an undo made data sound that was to be copied", .restores(seed: 4_212_153_233)),
             ("a standby leader lagged behind its standby", .sites(seed: 4_203_906_593)),
+            ("a paused standby confirmed the commits of a second primary", logical),
         ]
         for (why, scenario) in runs { #expect(violations(scenario) == [], "\(why)") }
     }

@@ -23,7 +23,10 @@ extension SimulatedCluster {
             if isReplaced(member) { judgeCommitAfterTerm(member) }
             if member.isUnfenced { judgeCommitSincePause(member) }
             if member.settings.synchronous.isZoneStrict { judgeZones(member) }
-            let isSynchronous = isPromised(by: member)
+            // A pause leaves a standby with the operator's second primary, and it confirms commits that the leader never gets.
+            let isSecondInPause =
+                member.hasServerByHand && member.isUnfenced && leader.map { $0 != member.name } == true
+            let isSynchronous = isPromised(by: member) && !isExcused(.promotedInPause, if: isSecondInPause)
             guard isSynchronous || !isExcusedFromLease(member) && !isExcused(.serverByHand, if: isOperators(member))
             else { continue }
             clients.highest[member.postgres.branch.number] = (member.postgres.lsn, now, isSynchronous)
