@@ -98,6 +98,24 @@ struct UnverifiedTimelineStories {
         }
     }
 
+    @Test func `a member that is reinitialized in a pause follows the leader, and is verified after the pause`() throws
+    {
+        let (cluster, _, others) = try standbyCluster()
+        cluster.failOverRemotely()
+        expectRemoteData(cluster)
+        cluster.store.setConfiguration("pause", true)
+        cluster.signalAll()
+        cluster.run(for: .seconds(5))
+        cluster.ask(others[0], .reinitialize(force: false, fromLeader: false))
+        cluster.run(for: .seconds(60))
+        try #require(cluster[others[0]].marker?.timeline != Timeline(2), "\(cluster.story())")
+        expectRemoteData(cluster)
+        cluster.store.setConfiguration("pause", false)
+        cluster.signalAll()
+        cluster.run(for: .seconds(30))
+        #expect(cluster[others[0]].marker == PromotionMarker(timeline: Timeline(2), origin: .remote))
+    }
+
     @Test func `members of an earlier release have no marker, and keep their data`() throws {
         let (cluster, _, _) = try standbyCluster()
         cluster.failOverRemotely()

@@ -100,7 +100,8 @@ extension HAMachine {
     /// Asks a leader from which this member should stream, and does not yet. It may never report by itself.
     private mutating func keepLeaderAsked() -> Instant? {
         let isWaiting = !world.isServerUp && world.job == nil && !world.isPaused
-        guard world.isLagging || isWaiting || world.rollback.unlisted != nil, let leader = world.view?.leader,
+        guard world.isLagging || isWaiting || world.rollback.unlisted != nil || world.needsReportAfterPause,
+            let leader = world.view?.leader,
             // A leader that hands over reports each step.
             world.peers[leader.name]?.handover == nil,
             let peer = world.peerAddresses.first(where: { $0.name == leader.name })

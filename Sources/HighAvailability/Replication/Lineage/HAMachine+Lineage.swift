@@ -188,10 +188,22 @@ extension World {
 
     /// The timeline of a member, if it leads this standby cluster and streams from the remote one.
     fileprivate func timelineFromRemote(at name: String) -> Timeline? {
-        // A leader that was named in a pause keeps the upstream that it had, and reports that stream for a moment longer.
         guard name == view?.leader?.name, let peer = peers[name], peer.role == .standbyLeader, peer.isStreaming,
-            !peer.isPaused, peer.askedAt >= memory.resumedAt + HAMachine.streamPatience
+            isAfterPause(peer)
         else { return nil }
         return peer.timeline
+    }
+
+    /// A leader that was named in a pause keeps the upstream that it had, and reports that stream for a moment longer.
+    private func isAfterPause(_ report: PeerStatus) -> Bool {
+        !report.isPaused && report.askedAt >= memory.resumedAt + HAMachine.streamPatience
+    }
+
+    /// Whether only a newer report of the leader can verify our timeline. The leader of an idle cluster sends none by itself.
+    var needsReportAfterPause: Bool {
+        guard !isPaused, unverifiedTimeline != nil, let leader = view?.leader, let report = peers[leader.name] else {
+            return false
+        }
+        return !isAfterPause(report)
     }
 }
