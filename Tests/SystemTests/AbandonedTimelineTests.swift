@@ -17,7 +17,7 @@ import Testing
     /// - Parameter informed: the standby that gets the history file, as it would from the archive or at the start of a stream.
     private static func abandonTimeline(
         _ cluster: TestCluster, of successor: TestCluster.Member, informed: TestCluster.Member,
-        without stopped: TestCluster.Member? = nil
+        without stopped: TestCluster.Member? = nil, inLaterSegment: Bool = false
     ) throws {
         let old = try cluster.leader()
         let standbys = cluster.members.filter { $0 !== old && $0 !== successor && $0 !== stopped }
@@ -28,6 +28,7 @@ import Testing
             let sender = "select pid from pg_stat_replication where application_name = '\(member.name)'"
             kill(try #require(pid_t(try cluster.query(old, sender))), SIGSTOP)
         }
+        if inLaterSegment { _ = try cluster.query(old, "select pg_switch_wal()") }
         for statement in ["insert into accounts select generate_series(2, 5000)", "checkpoint"] {
             _ = try cluster.query(old, statement)
         }
@@ -79,13 +80,17 @@ import Testing
     }
 
     /// The leader's WAL sender looks for the last segment of timeline 1 in a file of timeline 2, which it never had.
-    @Test(.timeLimit(.minutes(30)))
-    func `a standby that is behind a leader with a false history follows it`() async throws {
-        try await TestCluster.with(Self.plan(members: 4)) { cluster in
+    /// If the false end is in a later segment, it looks for the true last one, which a leader that archives has renamed.
+    @Test(.timeLimit(.minutes(30)), arguments: [false, true])
+    func `a standby that is behind a leader with a false history follows it`(inLaterSegment: Bool) async throws {
+        var plan = Self.plan(members: 4)
+        if inLaterSegment { plan.parameters = ["archive_mode": "'on'", "archive_command": "'true'"] }
+        try await TestCluster.with(plan) { cluster in
             let old = try cluster.leader()
             let others = cluster.members.filter { $0 !== old }
             try cluster.stop(others[2])
-            try Self.abandonTimeline(cluster, of: others[0], informed: others[1], without: others[2])
+            try Self.abandonTimeline(
+                cluster, of: others[0], informed: others[1], without: others[2], inLaterSegment: inLaterSegment)
             try Self.promote(others[1], cluster)
             try cluster.start(others[2])
             try Self.requireLeadersRows(on: others[2], cluster)

@@ -123,20 +123,23 @@ package struct RemoteServer: Hashable, Sendable {
 
     /// Whether the server still has the WAL segment with this position, on whatever timeline; nil if it does not say.
     package func hasWAL(from position: LSN, within time: Duration) async -> Bool? {
-        await ask(Self.segmentExists, [position.description], SystemClock.now() + time).map { $0 == "t" }
+        await ask(Self.segmentExists, [position.description, nil], SystemClock.now() + time).map { $0 == "t" }
     }
 
     /// Whether a standby on this timeline could stream from this position, as far as a false history is concerned.
     ///
     /// A WAL sender reads a timeline's last segment from the next timeline's file, even if its server never reached that timeline.
+    /// It does not read the `.partial` file into which a server that archives has renamed the true last segment.
     package func canSend(
         from position: LSN, on timeline: Timeline, of history: TimelineAncestry, within time: Duration
     ) async -> Bool? {
         guard let claimed = history.steps.first(where: { $0.timeline == timeline })?.switchpoint,
             let actual = history.switchpoint(of: timeline), position < actual, actual < claimed
         else { return true }
-        let positions = [position.description, claimed.description]
-        return await ask(Self.areInOtherSegments, positions, SystemClock.now() + time).map { $0 == "t" }
+        let until = SystemClock.now() + time
+        let isEarlier = await ask(Self.areInOtherSegments, [position.description, claimed.description], until)
+        guard isEarlier == "t" else { return isEarlier.map { _ in false } }
+        return await ask(Self.segmentExists, [position.description, String(timeline.number)], until).map { $0 == "t" }
     }
 
     private static let areInOtherSegments = """
@@ -150,13 +153,15 @@ package struct RemoteServer: Hashable, Sendable {
         return answer.flatMap { UInt32($0) }.map { Timeline($0) }
     }
 
+    /// `$1`: a position. `$2`: a timeline, or null for any.
     private static let segmentExists = """
         WITH size AS (SELECT setting::numeric AS bytes FROM pg_settings WHERE name = 'wal_segment_size'),
           segment AS (SELECT div($1::pg_lsn - '0/0'::pg_lsn, bytes) AS number, div(4294967296, bytes) AS each FROM size),
           file AS (SELECT upper(lpad(to_hex(div(number, each)::bigint), 8, '0')
             || lpad(to_hex((number % each)::bigint), 8, '0')) AS name FROM segment)
         SELECT EXISTS (SELECT 1 FROM file, pg_ls_dir('pg_wal', true, false) AS found
-          WHERE length(found) = 24 AND substr(found, 9) = file.name)
+          WHERE length(found) = 24 AND substr(found, 9) = file.name
+            AND ($2::bigint IS NULL OR left(found, 8) = upper(lpad(to_hex($2::bigint), 8, '0'))))
         """
 
     /// Runs a query with the login for pg_rewind; nil if that is not allowed there.
