@@ -98,22 +98,31 @@ struct UnverifiedTimelineStories {
         }
     }
 
-    @Test func `a member that is reinitialized in a pause follows the leader, and is verified after the pause`() throws
-    {
+    /// An agent that starts in the pause does not know from where the leader streams.
+    @Test(arguments: [false, true])
+    func `a copy from a paused leader is verified as soon as its upstream is known`(startsInPause: Bool) throws {
         let (cluster, _, others) = try standbyCluster()
+        let member = cluster[others[0]]
+        let verified = PromotionMarker(timeline: Timeline(2), origin: .remote)
         cluster.failOverRemotely()
         expectRemoteData(cluster)
         cluster.store.setConfiguration("pause", true)
         cluster.signalAll()
         cluster.run(for: .seconds(5))
-        cluster.ask(others[0], .reinitialize(force: false, fromLeader: false))
+        if startsInPause {
+            cluster.killHost(member)
+            cluster.startHost(member)
+            cluster.run(for: .seconds(60))
+        }
+        cluster.ask(member.name, .reinitialize(force: false, fromLeader: false))
         cluster.run(for: .seconds(60))
-        try #require(cluster[others[0]].marker?.timeline != Timeline(2), "\(cluster.story())")
-        expectRemoteData(cluster)
+        #expect((member.marker == verified) == !startsInPause, "\(cluster.story())")
+        #expect(member.postgres.isStreaming == !startsInPause, "\(cluster.story())")
         cluster.store.setConfiguration("pause", false)
         cluster.signalAll()
         cluster.run(for: .seconds(30))
-        #expect(cluster[others[0]].marker == PromotionMarker(timeline: Timeline(2), origin: .remote))
+        #expect(member.marker == verified, "\(cluster.story())")
+        expectRemoteData(cluster)
     }
 
     @Test func `members of an earlier release have no marker, and keep their data`() throws {

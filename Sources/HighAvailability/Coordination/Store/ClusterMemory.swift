@@ -33,6 +33,8 @@ package struct ClusterMemory: Hashable, Sendable {
     private(set) var wasPaused = false
     /// When this member last saw that a pause had ended.
     private(set) var resumedAt: Instant = .distantPast
+    /// The last term whose standby leader has streamed from the remote cluster. A pause leaves it with that upstream.
+    private(set) var termWithRemoteStream: Fence?
     /// The newest term that this member has heard of.
     package private(set) var newestFence = Fence.none
     var falseNumbers = FalseNumbers()
@@ -70,6 +72,10 @@ package struct ClusterMemory: Hashable, Sendable {
 
     mutating func heard(of fence: Fence) {
         newestFence = max(newestFence, fence)
+    }
+
+    mutating func noteRemoteStream(in term: Fence) {
+        termWithRemoteStream = term
     }
 
     mutating func noteNewLeader(at now: Instant) {

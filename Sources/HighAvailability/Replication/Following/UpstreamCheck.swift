@@ -116,12 +116,7 @@ extension HAMachine {
 extension World {
     /// The server from which this standby should stream and does not, or which this primary is to follow.
     fileprivate var doubtfulUpstream: UpstreamTarget? {
-        guard isServerUp, job == nil, !stopping.isAsked, let sample else { return nil }
-        if isPaused {
-            // A pause changes no upstream, but a follower without one gets one, after the comparison that its timeline needs.
-            let isWaiting = sample.isInRecovery && term == nil && server.receiving.upstream == .some(nil)
-            return isWaiting && unverifiedTimeline != nil ? assignedUpstream : nil
-        }
+        guard isServerUp, job == nil, !isPaused, !stopping.isAsked, let sample else { return nil }
         if sample.isInRecovery, let server = unfencedServer { return server }
         if let target = remoteToExamine { return target }
         guard sample.isInRecovery else { return nil }

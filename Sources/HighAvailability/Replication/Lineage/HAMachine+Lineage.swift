@@ -116,6 +116,9 @@ extension HAMachine {
 
     /// What follows for the marker from the store, and from the leader.
     mutating func keepLineage() {
+        if !world.isPaused, let leader = world.view?.leader, world.timelineFromRemote(at: leader.name) != nil {
+            world.memory.noteRemoteStream(in: leader.fence)
+        }
         guard world.lineage.marker != nil || world.lineage.isUnexplained, let view = world.view else { return }
         explainPromotion(view)
         if let marker = world.lineage.takeDoubted(), !world.isStreamed(marker),
@@ -188,8 +191,8 @@ extension World {
 
     /// The timeline of a member, if it leads this standby cluster and streams from the remote one.
     fileprivate func timelineFromRemote(at name: String) -> Timeline? {
-        guard name == view?.leader?.name, let peer = peers[name], peer.role == .standbyLeader, peer.isStreaming,
-            isAfterPause(peer)
+        guard let leader = view?.leader, name == leader.name, let peer = peers[name], peer.role == .standbyLeader,
+            peer.isStreaming, isAfterPause(peer) || memory.termWithRemoteStream == leader.fence
         else { return nil }
         return peer.timeline
     }
