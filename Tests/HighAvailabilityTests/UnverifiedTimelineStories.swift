@@ -125,6 +125,20 @@ struct UnverifiedTimelineStories {
         expectRemoteData(cluster)
     }
 
+    @Test func `the leader's last report does not verify a copy of a later timeline`() throws {
+        let (cluster, leader, others) = try standbyCluster()
+        cluster.store.setConfiguration("pause", true)
+        cluster.signalAll()
+        cluster.run(for: .seconds(1))
+        cluster.killAgent(cluster[leader])
+        try promote(leader, in: cluster)
+        cluster.ask(others[0], .reinitialize(force: false, fromLeader: true))
+        cluster.run(for: .seconds(30))
+        try #require(cluster.said(others[0], "rejoin.clone"), "\(cluster.story())")
+        try #require(cluster[others[0]].postgres.branch == cluster[leader].postgres.branch, "\(cluster.story())")
+        #expect(cluster[others[0]].marker != PromotionMarker(timeline: Timeline(2), origin: .remote))
+    }
+
     @Test func `members of an earlier release have no marker, and keep their data`() throws {
         let (cluster, _, _) = try standbyCluster()
         cluster.failOverRemotely()

@@ -88,7 +88,8 @@ extension HAMachine {
             // This distinguishes it from a member that still has the other timeline with this number.
             mark(PromotionMarker(timeline: timeline, origin: .remote))
         } else if let source, world.remoteTarget != nil,
-            source.remote != nil || world.timelineFromRemote(at: source.name) != nil
+            // A later timeline than the leader has reported may come from a promotion by hand since then.
+            source.remote != nil || world.timelineFromRemote(at: source.name) ?? Timeline(0) >= timeline
         {
             markRemote(timeline)
         }
