@@ -1,7 +1,8 @@
 import ClusterModel
 import HighAvailability
-import Simulation
 import Testing
+
+@testable import Simulation
 
 /// A calm cluster of three with `failsafe_mode` on.
 func failsafeCluster(
@@ -63,6 +64,23 @@ struct FailsafeStories {
         cluster.startHost(standby)
         cluster.run(for: .seconds(30))
         #expect(cluster.primary == leader && standby.postgres.run == nil, "\(cluster.story())")
+    }
+
+    /// Through a ZooKeeper follower, a renewal may only confirm what an earlier one has.
+    @Test(arguments: [4, 30])
+    func `the leader asks for grants if confirmed renewals do not extend its lease`(ttl: Int) throws {
+        let (cluster, leader, _) = try failsafeCluster(ttl: .seconds(ttl))
+        let member = cluster[leader]
+        let began = cluster.now
+        member.isViaFollower = true
+        while cluster.now < began + .seconds(2 * ttl) {
+            member.proofs[member.home] = [began, cluster.now, cluster.now]
+            cluster.run(for: .milliseconds(50))
+        }
+        cluster.run(for: .seconds(2 * ttl))
+        #expect(cluster.said(leader, "failsafe.active") && cluster.said(leader, "failsafe.end"), "\(cluster.story())")
+        #expect(!cluster.said(leader, "lease.deadline") && cluster.write() == leader, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
     @Test func `a new cluster fails over during its first ttl`() throws {

@@ -20,8 +20,12 @@ extension HAMachine {
             return nil
         }
         // During a migration the deadlines may be those of the next store, whose lease says nothing about this one's renewals.
-        let lease = world.migration?.heldBack?.granted ?? term.deadlines.granted
-        return keepRounds(term.fence, lease, overdue: world.failsafe.provenAt + roundInterval(lease) * 3 / 2)
+        let deadlines = world.migration?.heldBack ?? term.deadlines
+        let lease = deadlines.granted
+        let unconfirmed = world.failsafe.provenAt + roundInterval(lease) * 3 / 2
+        // Through a ZooKeeper follower, renewals can be confirmed without extending the lease, even the last attempt.
+        let nearEnd = max(deadlines.finish, term.deadlines.finish) - RenewalPlan.timeForLastAttempt(in: lease) / 2
+        return keepRounds(term.fence, lease, overdue: min(unconfirmed, nearEnd))
     }
 
     /// A new instance asks for grants if the store does not answer it, because the guard's deadline is running.
