@@ -64,7 +64,9 @@ struct MigrationRulesTests {
             "a round", "grant is in force",
             {
                 $0.failsafe.begin(
-                    FailsafeRound(id: EffectID(7), sent: now, waiting: [], lasts: .seconds(10), until: now), next: now)
+                    FailsafeRound(
+                        id: EffectID(7), sent: now, waiting: [], asked: .seconds(10), lasts: .seconds(10), until: now),
+                    next: now)
             }
         ),
         (

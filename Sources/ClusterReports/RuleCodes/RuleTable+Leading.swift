@@ -24,7 +24,7 @@ extension RuleTable {
         Another member reports that it is a running primary. This member waits for it to register the cluster.
 
         failsafe.active failsafe.leading
-        The leader cannot reach the store. It stays the primary in failsafe mode, because the other members have given it grants: promises not to elect another leader.
+        The store is unreachable, or does not extend the lease. The leader stays the primary in failsafe mode, because the other members have given it grants: promises not to elect another leader.
         Repair the store. No failover is possible until then, so leave the members running.
 
         failsafe.inherited

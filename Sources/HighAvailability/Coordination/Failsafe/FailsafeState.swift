@@ -7,6 +7,8 @@ package struct FailsafeRound: Hashable, Sendable {
     package var sent: Instant
     /// Who has not answered yet.
     package var waiting: Set<String>
+    /// How long the grants are to last.
+    var asked: Duration
     /// The shortest of the grants so far.
     package var lasts: Duration
     package var until: Instant

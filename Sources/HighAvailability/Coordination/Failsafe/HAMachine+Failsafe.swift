@@ -25,7 +25,15 @@ extension HAMachine {
         let unconfirmed = world.failsafe.provenAt + roundInterval(lease) * 3 / 2
         // Through a ZooKeeper follower, renewals can be confirmed without extending the lease, even the last attempt.
         let nearEnd = max(deadlines.finish, term.deadlines.finish) - RenewalPlan.timeForLastAttempt(in: lease) / 2
-        return keepRounds(term.fence, lease, overdue: min(unconfirmed, nearEnd))
+        let isConfirmed = world.failsafe.leaseLost == nil && world.store.trouble == nil && world.now < unconfirmed
+        return keepRounds(term.fence, isConfirmed ? narrowed(lease) : lease, overdue: min(unconfirmed, nearEnd))
+    }
+
+    /// A store that has returned with much shorter sessions never promises as much as grants of the former length.
+    /// Grants of half the length still extend the term, so each round comes closer to the store's lease.
+    private func narrowed(_ lease: Duration) -> Duration {
+        guard world.failsafe.isActive, let granted = world.store.facts?.granted else { return lease }
+        return min(lease, max(granted, lease / 2))
     }
 
     /// A new instance asks for grants if the store does not answer it, because the guard's deadline is running.
@@ -82,7 +90,8 @@ extension HAMachine {
         // Cancelled a little before the next one is due: two may fail, and a third still begins before F.
         let within = max(interval - Self.renewalPause, .milliseconds(100))
         let round = FailsafeRound(
-            id: id, sent: world.now, waiting: Set(peers.map(\.name)), lasts: lease, until: world.now + within)
+            id: id, sent: world.now, waiting: Set(peers.map(\.name)), asked: lease, lasts: lease,
+            until: world.now + within)
         world.failsafe.begin(round, next: world.now + interval)
         if peers.isEmpty {
             // No other member may lead, so there is no member to ask, and the guard hears of failsafe mode at once.
@@ -149,7 +158,7 @@ extension HAMachine {
         // As with renewals: a round that began after F, or was answered after Q, never counts.
         guard round.sent <= known.finish, world.now <= known.quit else { return }
         let deadlines = LeaseDeadlines(
-            notExpiredBefore: round.sent + round.lasts, granted: term.deadlines.granted)
+            notExpiredBefore: round.sent + round.lasts, granted: min(term.deadlines.granted, round.asked))
         guard deadlines.end > world.failsafe.deadlines?.end ?? .distantPast, world.now < deadlines.finish else {
             return
         }
@@ -157,7 +166,7 @@ extension HAMachine {
             world.publication.outdate()
             record(
                 "failsafe.active", .warning,
-                "FAILSAFE: the store is unreachable, and \(world.leadsByMajority ? "a majority" : "every member") agrees that this member stays the leader",
+                "FAILSAFE: the store is unreachable or does not extend the lease, and \(world.leadsByMajority ? "a majority" : "every member") agrees that this member stays the leader",
                 [
                     Fact("fence", term.fence), Fact("trouble", world.failsafe.leaseLost ?? world.store.trouble),
                     Fact("members", round.granted.sorted()),

@@ -65,6 +65,24 @@ extension FaultSchedule {
             cluster.start(standby)
             stage.wait(45_000)
         },
+        grant("the store returns with much shorter sessions") { stage in
+            stage.shortenSessionsInOutage()
+            stage.wait("failsafe mode ends", within: .seconds(90)) { $0.said(stage.old.name, "failsafe.end") }
+            if stage.cluster.said(stage.old.name, "lease.deadline") {
+                stage.cluster.complain("the primary was stopped")
+            }
+        },
+        grant("the leader is cut off after a shorter grant") { stage in
+            let standby = stage.others[0]
+            stage.shortenSessionsInOutage()
+            stage.wait("the standby gives a shorter grant", within: .seconds(60)) { cluster in
+                standby.grants.map { $0.lasts < cluster.ttl } ?? false
+            }
+            stage.wait(500)
+            stage.cluster.cutStore(stage.old)
+            stage.cluster.cut(stage.old, from: stage.others, oneWay: false)
+            stage.wait(40_000)
+        },
     ]
 
     private static func grant(_ name: String, play: @escaping @Sendable (Stage) -> Void) -> FaultSchedule {
@@ -73,5 +91,17 @@ extension FaultSchedule {
             stage.configure { settings, _ in settings.maximumLagOnFailover = 1 << 40 }
             play(stage)
         }
+    }
+}
+
+extension FaultSchedule.Stage {
+    /// The store is down until failsafe mode begins, and then allows sessions of a tenth of `ttl`.
+    fileprivate func shortenSessionsInOutage() {
+        cluster.store.model = .zooKeeper(tick: .milliseconds(500))
+        cluster.stopStore()
+        wait("failsafe mode begins", within: cluster.ttl) { $0.said(old.name, "failsafe.active") }
+        cluster.limitSessions(to: cluster.ttl / 10)
+        cluster.startStore(electsLeader: true)
+        wait("the leader's session is shorter", within: .seconds(1)) { $0.said(old.name, "store.lifetime") }
     }
 }
