@@ -84,6 +84,7 @@ extension HAMachine {
         status.beatsEvery = world.beatsEvery
         status.silences = world.leaderHealth.report.current(at: world.wall)
         status.keepsTimeline = world.keepsTimeline
+        status.remoteTimeline = world.remoteTimeline
         status.hasUnprovenSlots = !world.unprovenSlots.isEmpty
         status.readySlots = world.readySlots
         status.refusedSwitchover = world.requests.refusal
@@ -147,6 +148,7 @@ extension HAMachine {
         status.ballot = status.hasLetGo ? world.view?.syncVersion : nil
         status.silentTerm = world.leaderHealth.unreachableTerm
         status.keepsTimeline = world.keepsTimeline
+        status.remoteTimeline = world.remoteTimeline
         status.hasUnprovenSlots = !world.unprovenSlots.isEmpty
         status.readySlots = world.readySlots
         status.refusedSwitchover = world.requests.refusal

@@ -98,31 +98,55 @@ struct UnverifiedTimelineStories {
         }
     }
 
-    /// An agent that starts in the pause does not know from where the leader streams.
-    @Test(arguments: [false, true])
-    func `a copy from a paused leader is verified as soon as its upstream is known`(startsInPause: Bool) throws {
-        let (cluster, _, others) = try standbyCluster()
+    /// An agent that starts in a pause does not know from where the leader streams, but the leader knows its timeline.
+    @Test(arguments: [false, true], [false, true])
+    func `a copy from a paused leader is verified if the leader's timeline is`(
+        startsInPause: Bool, leaderKnows: Bool
+    ) throws {
+        let (cluster, leader, others) = try standbyCluster()
         let member = cluster[others[0]]
         let verified = PromotionMarker(timeline: Timeline(2), origin: .remote)
         cluster.failOverRemotely()
         expectRemoteData(cluster)
+        try #require(cluster.run(until: { $0[leader].marker == verified }, within: .seconds(30)) != nil)
         cluster.store.setConfiguration("pause", true)
         cluster.signalAll()
         cluster.run(for: .seconds(5))
+        if startsInPause || !leaderKnows {
+            cluster.killAgent(cluster[leader])
+            if !leaderKnows { cluster[leader].marker = nil }
+            cluster.start(cluster[leader], resume: true)
+        }
         if startsInPause {
             cluster.killHost(member)
             cluster.startHost(member)
-            cluster.run(for: .seconds(60))
         }
+        cluster.run(for: .seconds(60))
         cluster.ask(member.name, .reinitialize(force: false, fromLeader: false))
         cluster.run(for: .seconds(60))
-        #expect((member.marker == verified) == !startsInPause, "\(cluster.story())")
-        #expect(member.postgres.isStreaming == !startsInPause, "\(cluster.story())")
+        #expect((member.marker == verified) == leaderKnows, "\(cluster.story())")
+        #expect(member.postgres.isStreaming == leaderKnows, "\(cluster.story())")
         cluster.store.setConfiguration("pause", false)
         cluster.signalAll()
         cluster.run(for: .seconds(30))
         #expect(member.marker == verified, "\(cluster.story())")
         expectRemoteData(cluster)
+    }
+
+    @Test func `a copy from a paused leader is verified while the remote cluster is down`() throws {
+        let (cluster, leader, others) = try standbyCluster()
+        let verified = PromotionMarker(timeline: Timeline(2), origin: .remote)
+        cluster.failOverRemotely()
+        try #require(cluster.run(until: { $0[leader].marker == verified }, within: .seconds(60)) != nil)
+        cluster.store.setConfiguration("pause", true)
+        cluster.signalAll()
+        cluster.remote?.postgres.run = nil
+        cluster.run(for: .seconds(30))
+        try #require(!cluster[leader].postgres.isStreaming)
+        cluster.ask(others[0], .reinitialize(force: false, fromLeader: true))
+        cluster.run(for: .seconds(60))
+        try #require(cluster.said(others[0], "rejoin.clone"), "\(cluster.story())")
+        #expect(cluster[others[0]].marker == verified && cluster[others[0]].postgres.isStreaming, "\(cluster.story())")
     }
 
     @Test func `the leader's last report does not verify a copy of a later timeline`() throws {

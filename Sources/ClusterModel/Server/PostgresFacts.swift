@@ -284,6 +284,8 @@ public struct PeerStatus: Hashable, Sendable {
     public var hasUnprovenSlots = false
     /// Matriarch only: it cannot follow a later timeline. If the cluster has one, it leads only on an operator's order.
     package var keepsTimeline = false
+    /// Matriarch only, in a standby cluster: the timeline that the member has seen to come from the remote cluster.
+    package var remoteTimeline: Timeline?
     /// Matriarch only: the permanent and failover slots from which logical clients could continue on the member; nil if its release
     /// does not report them.
     public var readySlots: [String]?

@@ -96,6 +96,8 @@ public struct AgentStatus: Sendable {
     public var hasUnprovenSlots = false
     /// See `PeerStatus.keepsTimeline`.
     package var keepsTimeline = false
+    /// See `PeerStatus.remoteTimeline`.
+    package var remoteTimeline: Timeline?
     package var logicalReplication = LogicalReplicationStatus()
     /// The permanent and failover slots from which logical clients could continue on this member.
     public var readySlots: [String] = []

@@ -181,6 +181,7 @@ extension MemberReport {
         if let ballot = status.ballot { own["ballot"] = .string(ballot.description) }
         if let term = status.silentTerm { own["silent_term"] = .string(term.description) }
         if status.keepsTimeline { own["keeps_timeline"] = true }
+        if let timeline = status.remoteTimeline { own["remote_timeline"] = .integer(Int64(timeline.number)) }
         if status.hasUnprovenSlots { own["unproven_slots"] = true }
         own["ready_slots"] = .array(status.readySlots.map(JSONValue.string))
         if let why = status.refusedSwitchover { own["refused_switchover"] = .string(why) }
@@ -278,6 +279,7 @@ extension PeerStatus {
             status.ballot = own["ballot"]?.string.flatMap { EntryVersion($0) }
             status.silentTerm = own["silent_term"]?.string.flatMap { Fence($0) }
             status.keepsTimeline = own["keeps_timeline"]?.bool ?? false
+            status.remoteTimeline = Timeline(stored: own["remote_timeline"])
             status.hasUnprovenSlots = own["unproven_slots"]?.bool ?? false
             status.readySlots = ReplicationSlot.names(in: own["ready_slots"])
             status.keptFromLeadingBy = own["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []

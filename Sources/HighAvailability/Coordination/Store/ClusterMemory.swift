@@ -33,8 +33,6 @@ package struct ClusterMemory: Hashable, Sendable {
     private(set) var wasPaused = false
     /// When this member last saw that a pause had ended.
     private(set) var resumedAt: Instant = .distantPast
-    /// The last term whose standby leader has streamed from the remote cluster. Its agent keeps that upstream in a pause.
-    private(set) var termWithRemoteStream: Fence?
     /// The newest term that this member has heard of.
     package private(set) var newestFence = Fence.none
     var falseNumbers = FalseNumbers()
@@ -72,10 +70,6 @@ package struct ClusterMemory: Hashable, Sendable {
 
     mutating func heard(of fence: Fence) {
         newestFence = max(newestFence, fence)
-    }
-
-    mutating func noteRemoteStream(in term: Fence) {
-        termWithRemoteStream = term
     }
 
     mutating func noteNewLeader(at now: Instant) {

@@ -117,9 +117,6 @@ extension HAMachine {
 
     /// What follows for the marker from the store, and from the leader.
     mutating func keepLineage() {
-        if !world.isPaused, let leader = world.view?.leader, world.timelineFromRemote(at: leader.name) != nil {
-            world.memory.noteRemoteStream(in: leader.fence)
-        }
         guard world.lineage.marker != nil || world.lineage.isUnexplained, let view = world.view else { return }
         explainPromotion(view)
         if let marker = world.lineage.takeDoubted(), !world.isStreamed(marker),
@@ -190,10 +187,15 @@ extension World {
         return timelineFromRemote(at: upstream.name) == timeline
     }
 
-    /// The timeline of a member, if it leads this standby cluster and streams from the remote one.
+    /// The timeline that this member of a standby cluster has seen to come from the remote cluster.
+    var remoteTimeline: Timeline? {
+        lineage.marker.flatMap { isStandbyCluster && $0.origin == .remote ? $0.timeline : nil }
+    }
+
+    /// The timeline of a member, if it leads this standby cluster and has that timeline from the remote one.
     fileprivate func timelineFromRemote(at name: String) -> Timeline? {
         guard let leader = view?.leader, name == leader.name, let peer = peers[name], peer.role == .standbyLeader,
-            peer.isStreaming, isAfterPause(peer) || memory.termWithRemoteStream == leader.fence
+            peer.remoteTimeline == peer.timeline || peer.isStreaming && isAfterPause(peer)
         else { return nil }
         return peer.timeline
     }

@@ -4,7 +4,31 @@ import Simulation
 
 /// Schedules in which the control file or the WAL receiver of a standby names another timeline than that of its data.
 extension FaultSchedule {
-    static let timelines = [powerCutAfterSwitchover, missedSwitchpoint, pausedAtSwitchpoint]
+    static let timelines = [powerCutAfterSwitchover, missedSwitchpoint, pausedAtSwitchpoint, copyInPause]
+
+    private static let copyInPause = FaultSchedule(
+        name: "timeline: a paused standby leader streams from a member that is promoted by hand, and is copied",
+        mode: .off, isStandbyCluster: true, placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        let (new, copy) = (stage.others[0], stage.others[1])
+        cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
+        stage.wait(2000)
+        cluster.ask(stage.old.name, .failover(candidate: new.name))
+        stage.wait("the candidate leads", within: .seconds(20)) { $0.holdsLeaderKey(new) }
+        stage.wait(5000)
+        cluster.promoteByHand(stage.old)
+        stage.wait("the leader streams the new timeline", within: .seconds(10)) { _ in
+            new.postgres.isStreaming && new.postgres.branch.timeline == Timeline(2)
+        }
+        stage.wait(15_000)
+        cluster.ask(copy.name, .reinitialize(force: false, fromLeader: true))
+        stage.wait(30_000)
+        if copy.marker?.origin == .remote { cluster.complain("a promotion by hand passes for the remote cluster's") }
+        cluster.failOverRemotely()
+        cluster.ask(new.name, .patchConfiguration(["pause": false]))
+        stage.wait(30_000)
+    }
 
     private static let pausedAtSwitchpoint = FaultSchedule(
         name: "timeline: replay is paused at the switchpoint, and the agent restarts after the leader is lost",
