@@ -122,11 +122,12 @@ struct FormerFailureTests {
 
     /// In their order: only a paused member remembers an emptied cluster; an operator starts the primary during a change of
     /// sessions; a member is renamed during its cut-over; a logical client reads from a server that was promoted by hand; three
-    /// crashed standbys never reveal their timelines; two members are promoted by hand at once.
+    /// crashed standbys never reveal their timelines; two members are promoted by hand at once; the leader's data is put back
+    /// while its standby lags.
     @Test(
         arguments: [
             2_763_643_609, 2_763_645_901, 2_763_647_243, 2_763_647_977, 2_763_648_733, 2_763_649_425, 2_763_651_790,
-            2_763_650_392,
+            2_763_650_392, 300_491_195,
         ] as [UInt64])
     func `a cluster recovers with the help that the manual asks of an operator`(seed: UInt64) {
         #expect(violations(.make(seed: seed, limits: .init())) == [])

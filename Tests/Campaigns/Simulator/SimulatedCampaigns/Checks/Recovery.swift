@@ -63,9 +63,10 @@ struct Recovery {
         }
         // If half of the members were renamed, no candidate finds a majority of the list either.
         func waitWithOperator() -> Bool { wait() || cluster.orderFailoverIfNoMemberMayLead() && wait() }
-        // Members that an operator has promoted by hand neither vote nor lead.
+        // Members that an operator has promoted by hand neither vote nor lead. Those whose data was put back may lag.
         func waitAfterHands() -> Bool {
-            living.contains(where: \.postgres.isPromotedByHand) && cluster.orderFailoverIfNoMemberMayLead() && wait()
+            living.contains { $0.postgres.isPromotedByHand || $0.wentBackAt != nil }
+                && cluster.orderFailoverIfNoMemberMayLead() && wait()
         }
         if !(wait() || cluster.turnFailsafeOffIfUnlisted(living) && waitWithOperator() || waitAfterHands()) {
             cluster.complain("\(what): not healthy within \(bound.milliseconds) ms of virtual time")

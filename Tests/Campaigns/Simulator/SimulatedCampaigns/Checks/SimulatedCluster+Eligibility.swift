@@ -102,11 +102,11 @@ extension SimulatedCluster {
         else { return lagsTooMuch(node) ? .behindPublishedPosition : nil }
         // Only a restore can leave all members that may lead below the published position.
         let isRestored = all.contains { $0.wentBackAt != nil }
-        if isRestored, !hasPublishedWAL(node) { return .behindPublishedPosition }
+        // Until a leader has published what was acknowledged, `maximum_lag_on_failover` applies.
+        let lags = store.status?.value.acknowledged == nil && lagsTooMuch(node)
+        if isRestored, lags || !hasPublishedWAL(node) { return .behindPublishedPosition }
         if node.postgres.isPromotedByHand, sync.quorum > 0 { return .onlyHolderOfCommitsIsGone }
-        if last === node {
-            return store.status?.value.acknowledged == nil && lagsTooMuch(node) ? .behindPublishedPosition : nil
-        }
+        if last === node { return lags ? .behindPublishedPosition : nil }
         let votes = answering.count { voter in
             voter !== node && voter.isPresent && !voter.isStalled && !voter.postgres.isPromotedByHand
                 && voter.postgres.run != nil
