@@ -68,11 +68,30 @@ enum RegistrationRules {
                     + "waiting until that member registers it",
                 facts + [Fact("primary", primary)])
         }
-        return Claim(.primary, settling: world.isOrderedToLead ? view.failover : nil, registering: identifier)
+        let claim = Claim(.primary, settling: world.isOrderedToLead ? view.failover : nil, registering: identifier)
             .authorize(
                 Verdict(
                     "adopt.register", .action, "registering this existing cluster and taking the leader key", facts),
                 world)
+        guard case .elect(.acquire) = claim.intention, !world.isRunningPrimary, !world.isOrderedToLead else {
+            return claim
+        }
+        return asking(world, facts) ?? claim.afterAskingEveryone(world)
+    }
+
+    /// A primary that is down may have been replaced since, and only the other members can tell.
+    private static func asking(_ world: World, _ facts: [Fact]) -> Verdict? {
+        guard !world.peerAddresses.isEmpty else { return nil }
+        guard let vacancy = world.election.vacancy else { return ElectionRules.begin }
+        let unheard = world.peerAddresses.map(\.name).filter { name in
+            world.peers.answer(of: name, since: vacancy.askedAt) == nil
+                && world.peers.unreachableSince(name) ?? .distantPast < vacancy.askedAt
+        }
+        let until = vacancy.askedAt + ElectionRules.unfencedWait
+        guard !unheard.isEmpty, world.now < until else { return nil }
+        return .wait(
+            "race.asking", "waiting for the other members' WAL positions", facts + [Fact("silent", unheard)],
+            until: until)
     }
 
     /// A failover beside a primary that uses other keys would make a second primary. It is suggested only if the store has lost

@@ -4,7 +4,25 @@ import Simulation
 
 /// Schedules in which the standbys miss a change, and the store then loses it.
 extension FaultSchedule {
-    static let missedChanges = [missedPause, undonePause, missedChangeOfSync]
+    static let missedChanges = [missedPause, undonePause, missedChangeOfSync, missedFailover]
+
+    /// The other agents wait for one lease, because they know that the store has lost data. The former primary does not know.
+    private static let missedFailover = FaultSchedule(
+        name: "host: the store is emptied after a failover, and the former primary returns without its records",
+        placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.killHost(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 60_000)
+        stage.wait(2000)
+        stage.others.forEach(cluster.killHost)
+        cluster.emptyStore()
+        stage.old.grants = nil
+        stage.others.forEach(cluster.startHost)
+        stage.wait(5000)
+        cluster.startHost(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 120_000)
+    }
 
     /// With placing 1, a standby's agent restarts as well. With placing 2, the standbys have not heard the leader report the pause.
     private static let missedPause = FaultSchedule(
