@@ -220,7 +220,7 @@ enum BootstrapRules {
         guard let view = world.view, let leader = view.leader else { return nil }
         var offering = view.members.filter { member in
             member.name != world.me && member.name != leader.name && member.tags.isCloneSource
-                && member.state == .running && member.connURL != nil
+                && member.state == .running && member.connURL != nil && !world.mayHaveDisownedTimeline(member)
         }
         // After several failures, the other zones are tried as well.
         if let zone = world.settings.tags.zone, world.jobs.failures <= 3 {

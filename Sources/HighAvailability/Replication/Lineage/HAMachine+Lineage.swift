@@ -84,14 +84,12 @@ extension HAMachine {
         }
         clearMarker()
         let timeline = world.timeline(of: control)
-        if world.view?.promotions.records[timeline]?.origin == .remote {
+        if let source, world.remoteTarget != nil {
+            // The store's record does not suffice: the source may still have the other timeline with this number.
+            if source.remote != nil || world.hasFromRemote(timeline, source.name) { markRemote(timeline) }
+        } else if world.isDisowned(timeline) {
             // This distinguishes it from a member that still has the other timeline with this number.
             mark(PromotionMarker(timeline: timeline, origin: .remote))
-        } else if let source, world.remoteTarget != nil,
-            // A later timeline than the leader has reported may come from a promotion by hand since then.
-            source.remote != nil || world.timelineFromRemote(at: source.name) ?? Timeline(0) >= timeline
-        {
-            markRemote(timeline)
         }
     }
 
@@ -190,6 +188,21 @@ extension World {
     /// The timeline that this member of a standby cluster has seen to come from the remote cluster.
     var remoteTimeline: Timeline? {
         lineage.marker.flatMap { isStandbyCluster && $0.origin == .remote ? $0.timeline : nil }
+    }
+
+    /// Whether the store records that the remote cluster's timeline with this number replaces one that a member has created.
+    func isDisowned(_ timeline: Timeline) -> Bool { view?.promotions.records[timeline]?.origin == .remote }
+
+    /// Whether a member reports that it has this timeline from the remote cluster. A later timeline than it has reported may
+    /// come from a promotion by hand since then.
+    func hasFromRemote(_ timeline: Timeline, _ name: String) -> Bool {
+        [peers[name]?.remoteTimeline, timelineFromRemote(at: name)].contains { $0 ?? Timeline(0) >= timeline }
+    }
+
+    /// Whether a copy of this standby would be copied again, because its timeline may be the disowned one.
+    func mayHaveDisownedTimeline(_ member: Member) -> Bool {
+        guard remoteTarget != nil, let timeline = peers[member.name]?.timeline ?? member.timeline else { return false }
+        return isDisowned(timeline) && !hasFromRemote(timeline, member.name)
     }
 
     /// The timeline of a member, if it leads this standby cluster and has that timeline from the remote one.

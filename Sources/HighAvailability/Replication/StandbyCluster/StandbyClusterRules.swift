@@ -163,8 +163,7 @@ enum StandbyClusterRules {
             theirs.systemIdentifier == world.systemIdentifier
         else { return nil }
         // The histories do not differ if both timelines began at the same position.
-        let isDisowned =
-            world.view?.promotions.records[asked.timeline]?.origin == .remote && world.sample?.receiver == nil
+        let isDisowned = world.isDisowned(asked.timeline) && world.sample?.receiver == nil
         if world.unverifiedTimeline == asked.timeline, isDisowned || world.lineage.origin(of: asked.timeline) == .byHand
         {
             let verb = world.lineage.origin(of: asked.timeline) == .byHand ? "created" : "may have created"

@@ -4,7 +4,34 @@ import Simulation
 
 /// Schedules in which the control file or the WAL receiver of a standby names another timeline than that of its data.
 extension FaultSchedule {
-    static let timelines = [powerCutAfterSwitchover, missedSwitchpoint, pausedAtSwitchpoint, copyInPause]
+    static let timelines = [powerCutAfterSwitchover, missedSwitchpoint, pausedAtSwitchpoint, copyInPause, copyOfTwin]
+
+    /// The source goes on running on that timeline until the new leader has copied the remote cluster.
+    private static let copyOfTwin = FaultSchedule(
+        name: "timeline: a member of a standby cluster is copied from a standby that has followed a promotion by hand",
+        mode: .off, isStandbyCluster: true, placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        let source = stage.others[0]
+        stage.configure { settings, member in
+            if member === source { settings.tags = Tags(["clonefrom": true, "nofailover": true]) }
+        }
+        stage.wait(5000)
+        cluster.promoteByHand(stage.old)
+        stage.wait("the standbys have the new timeline", within: .seconds(10)) { _ in
+            stage.others.allSatisfy { $0.postgres.branch.timeline == Timeline(2) }
+        }
+        let byHand = source.postgres.branch
+        cluster.failOverRemotely()
+        stage.wait("every member streams the remote cluster's timeline", within: .seconds(120)) { cluster in
+            if cluster.all.contains(where: { $0.postgres.branch == byHand && $0.marker?.origin == .remote }) {
+                cluster.complain("a promotion by hand passes for the remote cluster's")
+            }
+            return cluster.all.allSatisfy {
+                $0.postgres.isStreaming && $0.postgres.branch == cluster.remote?.postgres.branch
+            }
+        }
+    }
 
     private static let copyInPause = FaultSchedule(
         name: "timeline: a paused standby leader streams from a member that is promoted by hand, and is copied",
