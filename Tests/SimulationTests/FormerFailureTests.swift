@@ -47,6 +47,14 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 3485)) == [])
     }
 
+    @Test func `a former primary asks the other members before it registers the cluster`() {
+        #expect(violations(.make(seed: 3_524_001_548)) == [])
+    }
+
+    @Test func `a copy of a standby does not pass for the remote cluster's by its timeline's number`() {
+        #expect(violations(.make(seed: 3_524_002_523)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.
