@@ -36,6 +36,30 @@ struct MigrationStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test(arguments: ["aligning", "cutting over"])
+    func `the new store shortens the session: the lease is no longer than that, or the cluster stays`(step: String)
+        throws
+    {
+        let (cluster, leader, _) = try calmCluster(ttl: .seconds(30))
+        cluster.cutOverTrial = (delay: .seconds(1), restartsAgent: false)
+        cluster.migrate()
+        let isThere: (SimulatedCluster) -> Bool = { $0[leader].machine?.world.migration?.step == step }
+        try #require(cluster.run(until: isThere, within: .seconds(10)) != nil, "\(cluster.story())")
+        var facts = try #require(cluster[leader].facts[1])
+        facts.granted = .seconds(10)
+        cluster.deliver(cluster[leader], .store(1, .sessionChanged(facts)))
+        cluster.run(for: .milliseconds(100))
+        let world = try #require(cluster[leader].machine?.world)
+        let left = try #require(world.term).deadlines.end - world.now
+        if step == "aligning" {
+            #expect(world.migration == nil && cluster.ruling == 0 && left > .seconds(10), "\(cluster.story())")
+        } else {
+            #expect(left <= .seconds(10), "\(cluster.story())")
+            #expect(cluster.run(until: moved, within: .seconds(10)) != nil, "\(cluster.story())")
+        }
+        #expect(cluster.leader == leader && cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test(arguments: steps)
     func `the leader's agent dies at a step: there is still only one writer`(step: String) throws {
         let (cluster, leader, _) = try calmCluster(ttl: .seconds(5))

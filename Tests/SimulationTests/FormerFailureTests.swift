@@ -55,6 +55,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 3_524_002_523)) == [])
     }
 
+    @Test func `a session that is shortened during a migration shortens the lease for good`() {
+        #expect(violations(.make(seed: 231_067_158)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

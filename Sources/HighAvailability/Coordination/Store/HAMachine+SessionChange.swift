@@ -256,9 +256,16 @@ extension HAMachine {
         world.store.editChange { change in
             if let old = change.heldBack { change.holdBack(old.shortened(to: lifetime, at: now)) }
         }
-        guard let term = world.term, !term.isFrozen, !world.failsafe.isActive else { return }
-        let earlier = term.deadlines.shortened(to: lifetime, at: now)
-        guard !earlier.covers(term.deadlines) else { return }
+        if let old = world.migration?.heldBack {
+            world.migrations.running?.holdBack(old.shortened(to: lifetime, at: now))
+        }
+        if let term = world.term { shortenTerm(to: term.deadlines.shortened(to: lifetime, at: now)) }
+    }
+
+    mutating func shortenTerm(to earlier: LeaseDeadlines) {
+        guard let term = world.term, !term.isFrozen, !world.failsafe.isActive, !earlier.covers(term.deadlines) else {
+            return
+        }
         world.lease.move(to: earlier)
         emit(.shorten(term.fence, earlier))
     }

@@ -54,9 +54,22 @@ extension HAMachine {
                 retryMigration(.looking(nil), "the new store did not accept the copy: \(why)")
             }
         case .renewed(let id, let outcome): renewedNext(id, outcome)
-        case .sessionChanged(let facts): world.migrations.running?.next.changed(facts)
+        case .sessionChanged(let facts): nextSessionChanged(facts)
         case .glimpse, .exchanged, .released, .expiredLeader, .refused, .changed, .connected, .disconnected: break
         }
+    }
+
+    /// Once the switch is sent, the next store may be authoritative, and its shorter lease counts at once.
+    private mutating func nextSessionChanged(_ facts: SessionFacts) {
+        guard let old = world.migration?.next.facts, old.id == facts.id else { return }
+        world.migrations.running?.next.changed(facts)
+        guard facts.granted < old.granted else { return }
+        guard world.migration?.isCutting == true else {
+            return cancelMigration("the new store has shortened the session")
+        }
+        let now = world.now
+        world.migrations.running?.shortenNext(to: facts.granted, at: now)
+        if let term = world.term, let allowed = world.migration?.allowed(term.deadlines) { shortenTerm(to: allowed) }
     }
 
     private mutating func retryMigration(_ phase: StoreMigration.Phase, _ why: String) {

@@ -173,6 +173,12 @@ package struct StoreMigration: Hashable, Sendable {
         return true
     }
 
+    /// The next store has given the session a shorter lifetime.
+    mutating func shortenNext(to lifetime: Duration, at now: Instant) {
+        deadlines = deadlines?.shortened(to: lifetime, at: now)
+        next.renewals.due(at: now)
+    }
+
     mutating func holdBack(_ old: LeaseDeadlines) {
         heldBack = old
     }

@@ -6,7 +6,7 @@ import Simulation
 extension FaultSchedule {
     static let migrations = [
         unknownCutOver, newStoreLostAtCutOver, shorterNewLease, standbyMissesCutOver, leaderMissesCutOver, unknownMove,
-        shortenedSession, resumedSession,
+        shortenedSession, shortenedAtCutOver, resumedSession,
     ]
 
     private static let unknownCutOver = FaultSchedule(
@@ -96,6 +96,24 @@ extension FaultSchedule {
         cluster.reconnect(stage.old)
         cluster.freeze(stage.old)
         stage.waitForService(otherThan: stage.old, within: 20_000)
+    }
+
+    /// The old store confirms no renewal afterwards, but the new one does.
+    private static let shortenedAtCutOver = FaultSchedule(
+        name: "migration: the old store shortens the session while the cut-over is delayed", mode: .off, placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.store.model = .zooKeeper(tick: .milliseconds(500))
+        stage.migrate(cutOver: .late(.seconds(20)))
+        cluster.fault = { member, effect in
+            guard member === stage.old, case .store(let link, .renew) = effect else { return nil }
+            return link == member.machine?.world.store.id ? .lost : nil
+        }
+        cluster.limitSessions(to: .seconds(20))
+        cluster.reconnect(stage.old)
+        stage.wait(25_000)
+        cluster.fault = nil
+        stage.waitForWrites(within: .seconds(60))
     }
 
     private static let resumedSession = FaultSchedule(
