@@ -60,7 +60,7 @@ extension HAMachine {
         status.removals = world.memory.members.removals
         status.isFailsafeOn = world.isFailsafeOn
         status.newestFence = world.memory.newestFence
-        status.timeline = world.dataTimeline
+        status.timeline = world.reportedTimeline
         status.ttl = world.settings.ttl
         status.leaseLasts = min(world.settings.ttl, world.store.facts?.granted ?? world.settings.ttl)
         status.loopWait = world.settings.loopWait
@@ -133,7 +133,7 @@ extension HAMachine {
         status.failsLogins = world.health.status.stall?.isOfLogins == true
         status.hasPassedLogin = world.loginProof.hasPassed
         status.claimsRewind = world.rewindTurn.isClaimed
-        status.timeline = world.dataTimeline
+        status.timeline = world.reportedTimeline
         status.position = world.isSampleOld ? nil : sample?.position
         status.tags = world.publishedTags
         status.keptFromLeadingBy = world.obstacles.map(\.reason)

@@ -288,7 +288,7 @@ extension PeerStatus {
             status.refusedSwitchover = own["refused_switchover"]?.string
             status.handover = HandoverNotice(json: own["handover"])
             status.candidacy = CandidateReport(json: own["candidacy"])
-            status.timeline = status.timeline ?? Timeline(stored: own["timeline"])
+            status.timeline = [status.timeline, Timeline(stored: own["timeline"])].compactMap(\.self).max()
             status.newestFence = own["newest_term"]?.string.flatMap { Fence($0) }
             status.grantedTo = own["failsafe_granted_to"]?.string
             status.failsafeList = own["failsafe_list"]?.string

@@ -145,10 +145,10 @@ enum RegistrationRules {
         }.map(\.name).min()
     }
 
-    /// A member that answers, and reports a newer timeline.
+    /// A member that answers, and reports a newer timeline. While its PostgreSQL starts, it reports no system identifier.
     private static func newerTimeline(_ world: World, than timeline: Timeline) -> PeerStatus? {
         world.peers.all.filter { peer in
-            !world.peers.isUnreachable(peer.name) && peer.systemIdentifier == world.systemIdentifier
+            !world.peers.isUnreachable(peer.name) && [nil, world.systemIdentifier].contains(peer.systemIdentifier)
                 && world.timeline(of: peer).map { $0 > timeline } == true
         }.min { $0.name < $1.name }
     }

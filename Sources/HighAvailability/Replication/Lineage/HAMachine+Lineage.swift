@@ -32,7 +32,7 @@ extension HAMachine {
         guard control.isStandby else { return }
         // After a crash, `pg_control` may not show a timeline that the standby has streamed. The store tells whose it is.
         if control.state == .inArchiveRecovery, !world.isStandbyCluster {
-            if world.view == nil { return world.lineage.doubt() }
+            if world.view == nil || world.forgottenTimeline != nil { return world.lineage.doubt() }
             if world.isStreamed(marker) { return }
         }
         clearMarker()
@@ -117,7 +117,7 @@ extension HAMachine {
     mutating func keepLineage() {
         guard world.lineage.marker != nil || world.lineage.isUnexplained, let view = world.view else { return }
         explainPromotion(view)
-        if let marker = world.lineage.takeDoubted(), !world.isStreamed(marker),
+        if world.forgottenTimeline == nil, let marker = world.lineage.takeDoubted(), !world.isStreamed(marker),
             world.dataTimeline ?? Timeline(0) < marker.timeline
         {
             clearMarker()
@@ -177,6 +177,19 @@ extension World {
         return record.origin == marker.origin && record.leader != me
     }
 
+    /// The timeline of another member's promotion that this member has streamed, while the store has lost the cluster.
+    fileprivate var forgottenTimeline: Timeline? {
+        guard view?.initialize == .absent, let marker = lineage.marker, !marker.isOwn, case .term? = marker.origin
+        else {
+            return nil
+        }
+        return marker.timeline
+    }
+
+    /// The timeline that the other members are told. After a crash, neither `pg_control` nor the server may show the last one
+    /// that a standby has streamed. If the store has lost the cluster, nothing else tells a former primary of its successor.
+    var reportedTimeline: Timeline? { dataTimeline.map { max($0, forgottenTimeline ?? $0) } }
+
     /// Whether the stream of this standby comes from the remote cluster, directly or through a leader that streams it.
     /// Another member in between may have another timeline than the leader.
     fileprivate func streamsRemoteWAL(on timeline: Timeline) -> Bool {
@@ -199,9 +212,11 @@ extension World {
         [peers[name]?.remoteTimeline, timelineFromRemote(at: name)].contains { $0 ?? Timeline(0) >= timeline }
     }
 
-    /// Whether a copy of this standby would be copied again, because its timeline may be the disowned one.
+    /// Whether a copy of this standby would be copied again, because its timeline may be the disowned one. The first answer
+    /// of a member arrives while it is copied.
     func mayHaveDisownedTimeline(_ member: Member) -> Bool {
-        guard remoteTarget != nil, let timeline = peers[member.name]?.timeline ?? member.timeline else { return false }
+        let timeline = peers.isUnreachable(member.name) ? member.timeline : peers[member.name]?.timeline
+        guard remoteTarget != nil, let timeline else { return false }
         return isDisowned(timeline) && !hasFromRemote(timeline, member.name)
     }
 
