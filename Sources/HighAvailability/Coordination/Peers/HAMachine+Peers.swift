@@ -28,6 +28,7 @@ extension HAMachine {
         noteAdvance(of: status)
         noteUnfenced(status)
         judgeNumbers(of: status)
+        noteTimeline(of: status)
         noteGrant(of: status)
         settleUnlisted()
         guard let leader = world.view?.leader, leader.name == status.name else { return }

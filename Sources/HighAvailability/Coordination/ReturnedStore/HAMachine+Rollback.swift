@@ -88,6 +88,14 @@ extension HAMachine {
         }
     }
 
+    /// A former primary must not forget a newer timeline when the agent that has reported it restarts.
+    mutating func noteTimeline(of peer: PeerStatus) {
+        guard world.view?.initialize == .absent, let timeline = world.timeline(of: peer),
+            let identifier = peer.systemIdentifier, identifier == world.systemIdentifier
+        else { return }
+        world.memory.heardWhileUnregistered(peer, on: timeline)
+    }
+
     /// No member leads, and the store no longer knows this cluster. Members that have started since do not know it
     /// either, and wait for the keys. A member that remembers them writes them again for all, and only then do they
     /// compete by the same rules.

@@ -35,6 +35,8 @@ package struct ClusterMemory: Hashable, Sendable {
     private(set) var resumedAt: Instant = .distantPast
     /// The newest term that this member has heard of.
     package private(set) var newestFence = Fence.none
+    /// The report with the newest timeline while the cluster is not registered. It holds after its member has gone.
+    private(set) var furthestReport: PeerStatus?
     var falseNumbers = FalseNumbers()
     var members = RosterMemory()
     var returning = ReturningStandbys()
@@ -50,7 +52,13 @@ package struct ClusterMemory: Hashable, Sendable {
             configuration = seen
             configuredAt = view.requestedAt
         }
-        if view.leader != nil || view.systemIdentifier != nil { hasSeenCluster = true }
+        guard view.leader != nil || view.systemIdentifier != nil else { return }
+        hasSeenCluster = true
+        furthestReport = nil
+    }
+
+    mutating func heardWhileUnregistered(_ report: PeerStatus, on timeline: Timeline) {
+        if timeline > furthestReport?.timeline ?? Timeline(0) { furthestReport = report }
     }
 
     /// Whether a view has another dynamic configuration than the one in effect, or the same one with other members

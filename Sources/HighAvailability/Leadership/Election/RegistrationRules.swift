@@ -145,12 +145,14 @@ enum RegistrationRules {
         }.map(\.name).min()
     }
 
-    /// A member that answers, and reports a newer timeline. While its PostgreSQL starts, it reports no system identifier.
+    /// A member that reports a newer timeline, or has done so. While its PostgreSQL starts, it reports no system identifier.
     private static func newerTimeline(_ world: World, than timeline: Timeline) -> PeerStatus? {
-        world.peers.all.filter { peer in
+        let answering = world.peers.all.filter { peer in
             !world.peers.isUnreachable(peer.name) && [nil, world.systemIdentifier].contains(peer.systemIdentifier)
-                && world.timeline(of: peer).map { $0 > timeline } == true
-        }.min { $0.name < $1.name }
+        }
+        return (answering.sorted { $0.name < $1.name } + [world.memory.furthestReport].compactMap(\.self)).first {
+            world.timeline(of: $0).map { $0 > timeline } == true
+        }
     }
 }
 

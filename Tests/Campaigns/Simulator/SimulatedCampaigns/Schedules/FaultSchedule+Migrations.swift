@@ -104,7 +104,9 @@ extension FaultSchedule {
     ) { stage in
         let cluster = stage.cluster
         cluster.store.model = .zooKeeper(tick: .milliseconds(500))
-        stage.migrate(cutOver: .late(.seconds(20)))
+        stage.migrate(cutOver: .late(.seconds(25)))
+        // Both stores renew the lease once.
+        stage.wait(8000)
         cluster.fault = { member, effect in
             guard member === stage.old, case .store(let link, .renew) = effect else { return nil }
             return link == member.machine?.world.store.id ? .lost : nil

@@ -7,23 +7,28 @@ extension FaultSchedule {
     static let missedChanges = [missedPause, undonePause, missedChangeOfSync, missedFailover]
 
     /// The other agents wait for one lease, because they know that the store has lost data. The former primary does not know.
-    /// With placing 1, its successor returns last, and the standby's control file does not show the new timeline.
+    /// With placing 1, its successor returns last, and the standby's control file does not show the new timeline. With
+    /// placing 2, that standby's agent stops meanwhile.
     private static let missedFailover = FaultSchedule(
         name: "host: the store is emptied after a failover, and the former primary returns without its records",
-        placings: 2
+        placings: 3
     ) { stage in
         let cluster = stage.cluster
         cluster.killHost(stage.old)
         stage.waitForService(otherThan: stage.old, within: 60_000)
         stage.wait(2000)
-        let late = stage.others.filter { stage.placing == 1 && cluster.holdsLeaderKey($0) }
+        let late = stage.others.filter { stage.placing > 0 && cluster.holdsLeaderKey($0) }
         stage.others.forEach(cluster.killHost)
         cluster.emptyStore()
         stage.old.grants = nil
-        for member in stage.others where !late.contains(where: { $0 === member }) { cluster.startHost(member) }
+        let early = stage.others.filter { member in !late.contains { $0 === member } }
+        early.forEach(cluster.startHost)
         stage.wait(5000)
         cluster.startHost(stage.old)
-        stage.wait(60_000)
+        stage.wait(5000)
+        if stage.placing == 2 { early.forEach(cluster.killAgent) }
+        stage.wait(55_000)
+        if stage.placing == 2 { early.forEach { cluster.start($0) } }
         late.forEach(cluster.startHost)
         stage.waitForService(otherThan: stage.old, within: 120_000)
     }
