@@ -59,6 +59,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 231_067_158)) == [])
     }
 
+    @Test func `a session is not changed while a frozen guard has the previous agent's deadline`() {
+        #expect(violations(.make(seed: 1_078_940_707)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

@@ -12,7 +12,7 @@ package struct GuardState: Hashable, Sendable {
     private var latest: LeaseDeadlines?
     /// An earlier deadline that it has not confirmed yet, or a later one that it was told since.
     private var shortened: LeaseDeadlines?
-    /// From its SIGQUIT to its SIGKILL, according to what an earlier instance has told it.
+    /// From its SIGQUIT to its SIGKILL, according to what an earlier instance has told it, until it confirms a deadline of ours.
     private var inherited: ClosedRange<Instant>?
     /// What the session of that instance allows since it was resumed.
     private var resumed: LeaseDeadlines?
@@ -103,12 +103,16 @@ package struct GuardState: Hashable, Sendable {
     }
 
     /// Whether it enforces nothing that is later than these deadlines. One that hangs may not have heard of an earlier one.
-    func isWithin(_ deadlines: LeaseDeadlines) -> Bool { latest.map(deadlines.covers) ?? true }
+    func isWithin(_ deadlines: LeaseDeadlines) -> Bool {
+        if let inherited, inherited.upperBound > deadlines.kill { return false }
+        return latest.map(deadlines.covers) ?? true
+    }
 
     /// The guard confirms a new term, or an earlier deadline.
     mutating func confirm() {
         if let shortened { latest = shortened }
         shortened = nil
+        inherited = nil
     }
 
     /// Notes whether the guard enforces the lease. Returns since when it has not.
