@@ -91,7 +91,7 @@ extension HAMachine {
     /// A former primary must not forget a newer timeline when the agent that has reported it restarts.
     mutating func noteTimeline(of peer: PeerStatus) {
         guard world.view?.initialize == .absent, let timeline = world.timeline(of: peer),
-            let identifier = peer.systemIdentifier, identifier == world.systemIdentifier
+            world.mayHaveOurData(peer)
         else { return }
         world.memory.heardWhileUnregistered(peer, on: timeline)
     }
@@ -123,6 +123,9 @@ extension HAMachine {
 }
 
 extension World {
+    /// While its PostgreSQL starts, a member reports no system identifier.
+    func mayHaveOurData(_ peer: PeerStatus) -> Bool { [nil, systemIdentifier].contains(peer.systemIdentifier) }
+
     /// Whether the store itself has gone back to before the newest term that this member knows. If somebody has only removed the
     /// cluster's keys, to create it again, the store's revision has gone on.
     var hasStoreForgottenTerm: Bool {

@@ -145,11 +145,9 @@ enum RegistrationRules {
         }.map(\.name).min()
     }
 
-    /// A member that reports a newer timeline, or has done so. While its PostgreSQL starts, it reports no system identifier.
+    /// A member that reports a newer timeline, or has done so.
     private static func newerTimeline(_ world: World, than timeline: Timeline) -> PeerStatus? {
-        let answering = world.peers.all.filter { peer in
-            !world.peers.isUnreachable(peer.name) && [nil, world.systemIdentifier].contains(peer.systemIdentifier)
-        }
+        let answering = world.peers.all.filter { !world.peers.isUnreachable($0.name) && world.mayHaveOurData($0) }
         return (answering.sorted { $0.name < $1.name } + [world.memory.furthestReport].compactMap(\.self)).first {
             world.timeline(of: $0).map { $0 > timeline } == true
         }
