@@ -214,6 +214,27 @@ struct ReturnedStoreStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    @Test(arguments: [true, false])
+    func `a former primary waits for a starting member on a newer timeline, unless that has foreign data`(
+        isForeign: Bool
+    ) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(10))
+        for name in cluster.names { cluster.killHost(cluster[name]) }
+        cluster.emptyStore()
+        cluster.startHost(cluster[leader])
+        try #require(cluster.run(until: { $0.said(leader, "store.returned") }, within: .seconds(20)) != nil)
+        let now = try #require(cluster[leader].machine?.world.now)
+        var report = PeerStatus(name: others[0], askedAt: now, state: .starting)
+        report.timeline = Timeline(2)
+        cluster.deliver(cluster[leader], .peer(report))
+        if isForeign {
+            report.systemIdentifier = "4711"
+            cluster.deliver(cluster[leader], .peer(report), after: .milliseconds(100))
+        }
+        let took = cluster.run(until: { $0.primary == leader }, within: .seconds(40))
+        #expect((took != nil) == isForeign, "\(cluster.story())")
+    }
+
     @Test func `a former primary waits one lease before it registers a cluster whose keys were deleted`() throws {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(4))
         for name in cluster.names { cluster.killHost(cluster[name]) }
@@ -287,8 +308,12 @@ struct ReturnedStoreStories {
             // The last report of a grant counts for one lease and no longer.
             cluster.killHost(cluster[grantor])
             let took = try #require(
-                cluster.run(until: { $0.primary == first }, within: .seconds(60)), "\(cluster.story())")
+                cluster.run(until: { $0.said(first, "adopt.behind") }, within: .seconds(60)), "\(cluster.story())")
             #expect(took > .seconds(3.9))
+            // It has heard of a newer timeline, so only an operator can give that up.
+            #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) == nil, "\(cluster.story())")
+            cluster.ask(first, .failover(candidate: first))
+            #expect(cluster.run(until: { $0.primary == first }, within: .seconds(20)) != nil, "\(cluster.story())")
         } else {
             #expect(cluster.run(until: { $0.primary == grantor }, within: .seconds(60)) != nil, "\(cluster.story())")
         }

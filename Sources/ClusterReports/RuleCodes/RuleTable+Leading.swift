@@ -13,7 +13,7 @@ extension RuleTable {
         Start the primary's agent. If it is running, check that it uses the same store, `namespace` and `scope`, and not etcd's v2 API.
 
         adopt.behind
-        This former primary does not register the cluster, because another member is on a newer timeline.
+        This former primary does not register the cluster, because another member has reported a newer timeline. It goes on waiting if that member fails.
         Start the latest primary. If it is permanently lost, run `matriarch failover --candidate NAME` with the member that has the newest data.
 
         adopt.notInSync

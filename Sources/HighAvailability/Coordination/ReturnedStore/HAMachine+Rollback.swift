@@ -90,9 +90,8 @@ extension HAMachine {
 
     /// A former primary must not forget a newer timeline when the agent that has reported it restarts.
     mutating func noteTimeline(of peer: PeerStatus) {
-        guard world.view?.initialize == .absent, let timeline = world.timeline(of: peer),
-            world.mayHaveOurData(peer)
-        else { return }
+        guard world.view?.initialize == .absent, let timeline = world.timeline(of: peer) else { return }
+        guard world.mayHaveOurData(peer) else { return world.memory.heardOfForeignData(at: peer.name) }
         world.memory.heardWhileUnregistered(peer, on: timeline)
     }
 

@@ -35,8 +35,8 @@ package struct ClusterMemory: Hashable, Sendable {
     private(set) var resumedAt: Instant = .distantPast
     /// The newest term that this member has heard of.
     package private(set) var newestFence = Fence.none
-    /// The report with the newest timeline while the cluster is not registered. It holds after its member has gone.
-    private(set) var furthestReport: PeerStatus?
+    /// Each member's report with its newest timeline while the cluster is not registered. It holds after the member has gone.
+    private(set) var furthestReports: [String: PeerStatus] = [:]
     var falseNumbers = FalseNumbers()
     var members = RosterMemory()
     var returning = ReturningStandbys()
@@ -54,11 +54,19 @@ package struct ClusterMemory: Hashable, Sendable {
         }
         guard view.leader != nil || view.systemIdentifier != nil else { return }
         hasSeenCluster = true
-        furthestReport = nil
+        furthestReports = [:]
     }
 
     mutating func heardWhileUnregistered(_ report: PeerStatus, on timeline: Timeline) {
-        if timeline > furthestReport?.timeline ?? Timeline(0) { furthestReport = report }
+        let known = furthestReports[report.name]?.timeline ?? Timeline(0)
+        if timeline > known || timeline == known && report.systemIdentifier != nil {
+            furthestReports[report.name] = report
+        }
+    }
+
+    /// What a member has reported before it knew its system identifier was about another cluster.
+    mutating func heardOfForeignData(at name: String) {
+        if furthestReports[name]?.systemIdentifier == nil { furthestReports[name] = nil }
     }
 
     /// Whether a view has another dynamic configuration than the one in effect, or the same one with other members

@@ -148,9 +148,9 @@ enum RegistrationRules {
     /// A member that reports a newer timeline, or has done so.
     private static func newerTimeline(_ world: World, than timeline: Timeline) -> PeerStatus? {
         let answering = world.peers.all.filter { !world.peers.isUnreachable($0.name) && world.mayHaveOurData($0) }
-        return (answering.sorted { $0.name < $1.name } + [world.memory.furthestReport].compactMap(\.self)).first {
-            world.timeline(of: $0).map { $0 > timeline } == true
-        }
+        return (answering + world.memory.furthestReports.values).filter { peer in
+            world.timeline(of: peer).map { $0 > timeline } == true
+        }.min { $0.name < $1.name }
     }
 }
 
