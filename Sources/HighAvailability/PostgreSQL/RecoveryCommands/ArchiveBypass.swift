@@ -18,6 +18,9 @@ package struct ArchiveBypass: Hashable, Sendable {
     /// How long the bypass lasts after the old leader has released its key.
     static let afterRelease: Duration = .seconds(2)
 
+    /// No supported version has a longer checkpoint record, with the header of a page that it may cross.
+    private static let longestCheckpoint: UInt64 = 192
+
     private(set) var phase = Phase.off
     /// The handover that it is for.
     private(set) var notice: HandoverNotice?
@@ -53,8 +56,9 @@ package struct ArchiveBypass: Hashable, Sendable {
         if phase == .asking(id) { phase = hasTimeline ? .off : .on }
     }
 
-    mutating func noteAllWAL(upTo position: LSN?) {
-        finalPosition = position
+    /// The old primary may have been started again before the candidate has heard of its shutdown checkpoint.
+    mutating func noteAllWAL(upTo position: LSN, after checkpoint: LSN) {
+        finalPosition = LSN(checkpoint.bytes + min(position.bytes - checkpoint.bytes, Self.longestCheckpoint))
     }
 
     mutating func limit(to instant: Instant) {
@@ -153,8 +157,10 @@ extension HAMachine {
     }
 
     private mutating func followHandover() {
-        if world.hasAllWALOfLeader, world.bypass.notice?.candidate == world.me, !world.bypass.hasAllWAL {
-            world.bypass.noteAllWAL(upTo: world.position)
+        if world.bypass.notice?.candidate == world.me, !world.bypass.hasAllWAL,
+            let final = world.election.candidacy?.notice.final, let position = world.position, position > final
+        {
+            world.bypass.noteAllWAL(upTo: position, after: final)
         }
         if world.currentNotice == nil { world.bypass.limit(to: world.now + ArchiveBypass.afterRelease) }
         if world.needsArchiveAgain { world.bypass.end() }
