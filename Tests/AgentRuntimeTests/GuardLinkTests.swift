@@ -74,6 +74,34 @@ import Testing
         await work.value
     }
 
+    /// Only the guard reports the end of a server. A standby has no deadline, so nothing else would end this guard.
+    @Test(.timeLimit(.minutes(5)))
+    func `a frozen guard is replaced after the postmaster was killed`() async throws {
+        let place = try Place()
+        defer { place.remove() }
+        _ = try place.startServer()
+        let told = Told()
+        let link = GuardLink(
+            stateDirectory: place.state, executable: place.launcher, dataDirectory: place.data,
+            longestTerm: .seconds(300), logger: Logger(label: "test")
+        ) { told.add($0) }
+        let work = Task { await link.run { told.first($0) } }
+        defer { work.cancel() }
+        try await onThread {
+            try waitUntil("the guard is ready", within: 30) { told.isReady }
+            let frozenGuard = try #require(link.client?.latestStatus.pid)
+            try #require(frozenGuard > 1)
+            kill(frozenGuard, SIGSTOP)
+            link.signalPostmaster(SIGKILL)
+            try place.waitForEnd()
+            try waitUntil("the end of the server is reported", within: 30) {
+                if case .down? = told.servers.last { true } else { false }
+            }
+        }
+        work.cancel()
+        await work.value
+    }
+
     /// What came from the link.
     private final class Told: Sendable {
         private let events = Mutex<(servers: [ServerFacts], isReady: Bool)>(([], false))

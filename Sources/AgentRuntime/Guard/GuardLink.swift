@@ -334,7 +334,9 @@ final class GuardLink: Sendable {
 
     /// After SIGKILL, the guard ends the processes that are left.
     func signalPostmaster(_ number: Int32) {
-        if let pid = client?.latestStatus.postmaster, pid > 1 { kill(pid, number) }
+        guard let pid = client?.latestStatus.postmaster, pid > 1 else { return }
+        kill(pid, number)
+        Task { await replaceStalledGuard() }
     }
 
     /// Stops PostgreSQL outside of a job. If the guard hangs, signals PostgreSQL directly.

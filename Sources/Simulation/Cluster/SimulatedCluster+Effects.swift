@@ -50,13 +50,7 @@ extension SimulatedCluster {
         case .stopServer(let mode): stopServer(node, mode)
         case .quitPostmaster: crashPostgres(node)
         case .readData: deliverInOrder(node, .dataRead(node.postgres.data), after: .milliseconds(2))
-        case .killPostmaster:
-            // Its backends go on until the guard has killed them too.
-            let started = node.postgres.run?.started
-            after(.milliseconds(150)) { [unowned self, unowned node] in
-                guard node.postgres.run?.started == started, node.guardian.isUp, !node.isGuardFrozen else { return }
-                self.crashPostgres(node)
-            }
+        case .killPostmaster: killPostmaster(node)
         case .signalBackends(let cancel, let terminate, _): signalBackends(node, cancel: cancel, terminate: terminate)
         case .resumeReplay: resumeReplay(node)
         case .askArchive(let id, let timeline, let limit): askArchive(node, id, timeline, within: limit)

@@ -21,6 +21,17 @@ extension SimulatedCluster {
         }
     }
 
+    /// A primary's backends go on until the guard has killed them too. The processes of a standby end by themselves.
+    func killPostmaster(_ node: SimulatedMember) {
+        if node.isGuardFrozen { replaceStalledGuard(node, node.instance) }
+        let started = node.postgres.run?.started
+        after(.milliseconds(150)) { [unowned self, unowned node] in
+            guard node.postgres.run?.started == started, node.guardian.isUp else { return }
+            let endsAlone = node.postgres.run?.isPrimary == false && !node.isServerFrozen && node.sickness == nil
+            if !node.isGuardFrozen || endsAlone { self.crashPostgres(node) }
+        }
+    }
+
     /// The agent kills a guard that does not answer an order to stop PostgreSQL, once PostgreSQL has ended.
     private func replaceStalledGuard(_ node: SimulatedMember, _ instance: Int) {
         at(now + .milliseconds(2500)) { [unowned self, unowned node] in
