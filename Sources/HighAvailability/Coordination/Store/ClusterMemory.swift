@@ -23,6 +23,8 @@ package struct ClusterMemory: Hashable, Sendable {
     /// The last view with a leader. Its key disappears together with its lease.
     private(set) var lastLedView: ClusterView?
     package private(set) var lastHolder: LastHolder?
+    /// Its member key as last seen in its term. That key can disappear before the leader key.
+    private(set) var lastHolderKey: Member?
     /// When the term of the present leader was first seen.
     private(set) var leaderSince: Instant = .distantPast
     /// The leader that lost its key during a pause, until there is another.
@@ -97,6 +99,7 @@ package struct ClusterMemory: Hashable, Sendable {
         _ holder: LastHolder, isMe: Bool = false, isHarmless: Bool = false, in view: ClusterView
     ) {
         lastLedView = view
+        lastHolderKey = view.member(holder.name) ?? (holder.fence == lastHolder?.fence ? lastHolderKey : nil)
         lastHolder = holder
         if !isMe || leftBehind?.name == holder.name {
             leftBehind = nil

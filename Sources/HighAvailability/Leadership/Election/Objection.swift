@@ -156,7 +156,7 @@ package enum Objection: Hashable, Comparable, Sendable {
         }
     }
 
-    /// The wait for an operator, if the former leader may have been renamed.
+    /// The wait for an operator, if the former leader may have been renamed, or cannot be asked.
     private static func doubt(about holder: String, _ world: World) -> Verdict? {
         func verdict(_ situation: String, doubt: String, until end: String) -> Verdict {
             Verdict(
@@ -169,6 +169,10 @@ package enum Objection: Hashable, Comparable, Sendable {
             return verdict(
                 ", and another member has its address now. It may have been renamed, or it may still accept writes",
                 doubt: doubt, until: "all members respond and no primary runs")
+        }
+        if world.memory.unfenced?.leader.connURL == nil {
+            return verdict(
+                ", and may still accept writes", doubt: "its address is not known", until: "its agent responds")
         }
         guard world.isUnfencedServerUnattended else { return nil }
         return verdict(

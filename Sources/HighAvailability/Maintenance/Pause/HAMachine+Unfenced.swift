@@ -78,13 +78,13 @@ extension World {
 
     /// The address of the last leader's PostgreSQL, unless this member was that leader.
     fileprivate var lastLeaderAddress: HostAddress? {
-        memory.lastHolder.flatMap { $0.name == me ? nil : memory.lastLedView?.member($0.name)?.serverAddress }
+        memory.lastHolder.flatMap { $0.name == me ? nil : memory.lastHolderKey?.serverAddress }
     }
 
     /// The last leader, if this member remembers that it led in a pause.
     fileprivate var leaderInPause: UnfencedLeader? {
         guard let holder = memory.lastHolder, holder.wasPaused else { return nil }
-        let member = memory.lastLedView?.member(holder.name)
+        let member = memory.lastHolderKey
         return UnfencedLeader(name: holder.name, connURL: member?.connURL, apiURL: member?.apiURL)
     }
 
