@@ -91,8 +91,11 @@ extension HAMachine {
     /// A former primary must not forget a newer timeline when the agent that has reported it restarts.
     mutating func noteTimeline(of peer: PeerStatus) {
         guard world.view?.initialize == .absent, let timeline = world.timeline(of: peer) else { return }
-        guard world.mayHaveOurData(peer) else { return world.memory.heardOfForeignData(at: peer.name) }
-        world.memory.heardWhileUnregistered(peer, on: timeline)
+        if world.mayHaveOurData(peer) {
+            world.memory.heardWhileUnregistered(peer, on: timeline)
+        } else if world.systemIdentifier != nil {
+            world.memory.heardOfForeignData(at: peer.name)
+        }
     }
 
     /// No member leads, and the store no longer knows this cluster. Members that have started since do not know it

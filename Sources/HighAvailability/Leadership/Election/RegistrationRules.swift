@@ -51,7 +51,7 @@ enum RegistrationRules {
         if let ahead, !world.isOrderedToLead {
             return Verdict(
                 "adopt.behind", .warning,
-                "the cluster is not registered in the store, and \(ahead.name) is on a newer timeline: "
+                "the cluster is not registered in the store, and \(ahead.name) has reported a newer timeline: "
                     + "waiting until another member registers it. If none does, run `matriarch failover --candidate` "
                     + "with the member that has the latest data",
                 facts + [
@@ -90,7 +90,7 @@ enum RegistrationRules {
         let until = vacancy.askedAt + ElectionRules.unfencedWait
         guard !unheard.isEmpty, world.now < until else { return nil }
         return .wait(
-            "race.asking", "waiting for the other members' WAL positions", facts + [Fact("silent", unheard)],
+            "race.asking", "waiting for the other members' timelines", facts + [Fact("silent", unheard)],
             until: until)
     }
 

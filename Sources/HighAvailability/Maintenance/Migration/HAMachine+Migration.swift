@@ -219,7 +219,7 @@ extension HAMachine {
             emit(armed(moved))
         }
         if let request = migration.request {
-            let more = migration.failure.flatMap { $0 == why ? nil : " (\($0))" } ?? ""
+            let more = migration.failure.flatMap { $0 == why ? nil : " (last error: \($0))" } ?? ""
             emit(.answer(request, OperatorAnswer(.conditionsNotMet, "migration cancelled: \(why)\(more)")))
         }
     }
