@@ -63,6 +63,18 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 1_078_940_707)) == [])
     }
 
+    @Test func `the address of a pause's leader is known after its member key has gone`() {
+        #expect(violations(.make(seed: 3_585_724_400)) == [])
+    }
+
+    @Test func `a frozen guard does not hold up a repeated promotion`() {
+        #expect(violations(.lasting(seed: 1_305_188_537)) == [])
+    }
+
+    @Test func `WAL that arrives before the news of the shutdown checkpoint makes the candidate read the archive`() {
+        #expect(violations(.handovers(seed: 3_212_820_420)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

@@ -7,7 +7,8 @@ extension FaultSchedule {
     static let successions = [
         lateRefusal, lostCandidate, noStartTimeout, lostAfterPromotion, laggingAtShutdown, restartInBypass,
         roomForFormerLeader, lateTakeover, lostAfterModeChange, strictAfterModeChange, frozenGuardAfterPause,
-        startByHandInPause, frozenGuardAtEnd, lostBeforeRestoredHistory,
+        startByHandInPause, frozenGuardAtEnd, lostBeforeRestoredHistory, frozenGuardOfSuccessor,
+        memberKeyGoneInPause,
     ]
 
     private static let lateRefusal = FaultSchedule(
@@ -166,6 +167,36 @@ extension FaultSchedule {
         }
         cluster.cut(stage.old, from: stage.others, oneWay: false)
         stage.waitForService(otherThan: stage.old, within: 50_000)
+    }
+
+    private static let frozenGuardOfSuccessor = FaultSchedule(
+        name: "succession: the only successor's guard freezes before its promotion", members: 2, mode: .off,
+        placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.fault = { member, effect in
+            guard case .startJob(_, .promote) = effect else { return nil }
+            cluster.fault = nil
+            cluster.freezeGuard(member)
+            return nil
+        }
+        stage.lose(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 30_000)
+    }
+
+    private static let memberKeyGoneInPause = FaultSchedule(
+        name: "pause: the lost leader's member key disappears before its leader key", mode: .off, placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        stage.configure { settings, _ in settings.takeoverAfter = nil }
+        cluster.killHost(stage.old)
+        cluster.ask(stage.others[0].name, .patchConfiguration(["pause": true]))
+        cluster.store.writeByHand(.removeMember(stage.old.name))
+        cluster.signalAll()
+        stage.wait("the leader key has expired", within: .seconds(60)) { $0.store.leader == nil }
+        stage.wait(1000)
+        cluster.takeBackPause()
+        stage.waitForService(otherThan: stage.old, within: 60_000)
     }
 
     private static let lostBeforeRestoredHistory = FaultSchedule(
