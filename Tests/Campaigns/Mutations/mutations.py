@@ -1004,7 +1004,7 @@ MUTATIONS = [
     ("address-of-paused-leader-forgotten", "HighAvailability/Coordination/Store/ClusterMemory.swift",
      "(holder.fence == lastHolder?.fence ?", "(!@ && holder.fence == lastHolder?.fence ?",
      "the election waits for ever for the leader of a pause whose member key has gone first",
-     Found("schedules --only 'member key disappears'")),
+     Found("schedules --only 'member key disappears'", by="takes writes: not within", at=0)),
     ("bypass-in-a-failover", "HighAvailability/PostgreSQL/RecoveryCommands/ArchiveBypass.swift",
      "!lease.isNone && !bypass.hasAllWAL", "!@ && !lease.isNone && !bypass.hasAllWAL",
      "a member that lacks the last WAL is promoted without asking the archive",
