@@ -361,10 +361,11 @@ final class GuardLink: Sendable {
         }
     }
 
-    /// Only the guard reports that PostgreSQL has ended. One that does not answer is killed once it has nothing left to
-    /// stop, and the next guard reports it.
-    private func replaceStalledGuard() async {
-        guard let client, (try? await client.status()) == nil, await search.lookIfEnded() != nil else { return }
+    /// Only the guard reports that PostgreSQL has ended. One that does not answer is killed once the postmaster has
+    /// exited. The connection to the next guard ends the processes that are left, and then reports it.
+    func replaceStalledGuard() async {
+        guard let client, (try? await client.status()) == nil, await blocking({ [search] in search.find() }) == nil
+        else { return }
         let pid = client.latestStatus.pid
         guard pid > 1, client.isAlive else { return }
         logger.warning("the guard does not respond, and PostgreSQL has exited: killing the guard")

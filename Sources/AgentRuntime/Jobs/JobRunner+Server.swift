@@ -141,7 +141,11 @@ extension JobRunner {
 
     func stop(_ mode: StopMode) async throws(PostgresError) -> JobEnd {
         let server = postmaster(.none)
-        guard let process = server.running() else { return .done }
+        guard let process = server.running() else {
+            // The machine repeats this job until it has heard of the end.
+            await link.replaceStalledGuard()
+            return .done
+        }
         _ = await holdClients()
         if !skipsHooks { _ = await ask(inForce.effective.postgresql.beforeStop, "before_stop") }
         let outcome: StopOutcome

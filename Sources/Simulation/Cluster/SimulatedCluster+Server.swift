@@ -21,7 +21,7 @@ extension SimulatedCluster {
         }
     }
 
-    /// A primary's backends go on until the guard has killed them too. The processes of a standby end by themselves.
+    /// A primary's backends go on until the guard has killed them too. Those of a standby acknowledge nothing.
     func killPostmaster(_ node: SimulatedMember) {
         if node.isGuardFrozen { replaceStalledGuard(node, node.instance) }
         let started = node.postgres.run?.started
