@@ -75,6 +75,10 @@ struct FormerFailureTests {
         #expect(violations(.handovers(seed: 3_212_820_420)) == [])
     }
 
+    @Test func `a standby that was promoted by hand does not follow a possible twin in a pause`() {
+        #expect(violations(.make(seed: 1_450_636_893)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

@@ -58,8 +58,7 @@ enum FollowRules {
         }
         // A standby that lacks WAL which it had replayed before answers only once it has received that from the leader.
         let isKnownStandby = !world.server.mayAcknowledge && world.server.receiving.upstream != nil
-        let hasUniqueTimeline = !world.mayBeTwin && world.dataTimeline.map(world.isTwin(on:)) != true
-        guard isKnownStandby, hasUniqueTimeline, let wanted = world.wantedUpstream,
+        guard isKnownStandby, world.hasUniqueTimeline, let wanted = world.wantedUpstream,
             !isSame(world.server.receiving.upstream, wanted), world.now >= world.jobs.nextAt
         else { return waiting }
         return Verdict(

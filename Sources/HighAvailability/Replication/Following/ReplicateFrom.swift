@@ -25,8 +25,11 @@ enum Cascade {
 }
 
 extension World {
-    /// What to stream from now.
-    package var wantedUpstream: UpstreamTarget? { assignedUpstream.flatMap { mayFollow($0) ? $0 : nil } }
+    /// What to stream from now. In a pause, no rule stops a standby whose timeline only shares its number with the leader's.
+    package var wantedUpstream: UpstreamTarget? {
+        guard !isPaused || hasUniqueTimeline else { return nil }
+        return assignedUpstream.flatMap { mayFollow($0) ? $0 : nil }
+    }
 
     /// The member to stream from if our data fits its own: the one that our tags name, or else the leader.
     var assignedUpstream: UpstreamTarget? {

@@ -255,6 +255,9 @@ extension World {
         return lineage.isTwin(on: timeline, in: cluster)
     }
 
+    /// Whether nothing suggests that the leader has, or is about to have, another timeline with our number.
+    var hasUniqueTimeline: Bool { !mayBeTwin && dataTimeline.map(isTwin(on:)) != true }
+
     var isOnStrayTimeline: Bool {
         guard let timeline = dataTimeline, lineage.origin(of: timeline) == .byHand, let cluster else { return false }
         return lineage.isStray(timeline, in: cluster)
