@@ -79,6 +79,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 1_450_636_893)) == [])
     }
 
+    @Test func `a standby is judged again when its standby leader has copied a later timeline`() {
+        #expect(violations(.make(seed: 2_253_173_313)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

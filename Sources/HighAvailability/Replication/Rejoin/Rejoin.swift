@@ -120,9 +120,10 @@ package struct Rejoin: Hashable, Sendable {
         comparedWith = leaderTimeline
     }
 
-    /// The leader of a standby cluster can be rewound within its term. Data that had diverged from it is then judged again.
+    /// The leader of a standby cluster can be rewound or copied within its term. Data that had diverged from it is then
+    /// judged again.
     func hasDiverged(from fence: Fence, on leaderTimeline: Timeline) -> Bool {
-        divergedFrom == fence && leaderTimeline >= comparedWith ?? leaderTimeline
+        divergedFrom == fence && leaderTimeline == comparedWith ?? leaderTimeline
     }
 
     /// Takes the timeline of the stopped server. If the samples had an older one, the data is judged again.
