@@ -138,7 +138,10 @@ extension Agent {
         start.isForked = !state.lines(of: .forked).isEmpty
         start.isIncomplete = !state.lines(of: .incomplete).isEmpty
         let layout = await inForce.layout
-        start.wasStandby = await blocking { StandbyStamp(layout).showsPromotion }
+        start.wasStandby = await blocking { [stamp = StandbyStamp(layout)] in
+            // A running standby can be promoted before its first sample.
+            if case .down = facts { stamp.showsPromotion } else { stamp.isOwn }
+        }
         start.lastUpstream = await blocking { WrittenUpstream(layout).map(UpstreamTarget.init(written:)) }
         let directory = setup.settings.postgresql.dataDirectory
         start.isServerReady = await blocking { PostmasterFile.read(dataDirectory: directory)?.status == .ready }

@@ -83,6 +83,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 2_253_173_313)) == [])
     }
 
+    @Test func `a promotion by hand before the first sample is recorded`() {
+        #expect(violations(.make(seed: 4_051_696_418)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

@@ -172,7 +172,7 @@ public struct InstanceStart: Hashable, Sendable {
     public var isDemoted = false
     /// The timeline of our data that is not the remote cluster's with the same number.
     public var twin: Timeline?
-    /// Whether an agent has last seen this data as this member's standby, although it has no `standby.signal`.
+    /// Whether an agent has last seen this data as this member's standby, and it is running or has no `standby.signal`.
     public var wasStandby = false
     /// The server from which a stopped standby would stream if it were started with its present files.
     public var lastUpstream: UpstreamTarget?

@@ -22,7 +22,7 @@ package struct StandbyStamp: Sendable {
     }
 
     /// Whether this member has written it. Blocks.
-    var isOwn: Bool { (try? Files.readText(path)) == text }
+    package var isOwn: Bool { (try? Files.readText(path)) == text }
 
     /// A failure is no reason not to start or to follow.
     func write(mode: UInt32) {

@@ -68,8 +68,7 @@ extension SimulatedCluster {
         begin.isServerReady =
             node.postgres.run?.isReady == true || node.sickness == .recoveryHangs
             || node.postgres.run?.hasCrashedBackend == true
-        begin.wasStandby =
-            node.postgres.isPromotedByHand
+        begin.wasStandby = node.postgres.isPromotedByHand || node.postgres.run?.isPrimary == false
         begin.isIncomplete = node.isIncomplete
         begin.isForked = node.isForked
         begin.lastCall = node.lastCall

@@ -29,6 +29,7 @@ extension HAMachine {
             world.promotion.forgetCheckpoint()
             if case .promoting = world.promotion.phase { enterPromotion(.none) }
         }
+        if server.isStandby || world.isRunningStandby { world.lineage.suspectPromotion() }
         world.server.started(isAdopted: true, found: server, at: world.now)
         world.guardian.watch(isAdopted: true)
         world.logicalSlots.restarted()

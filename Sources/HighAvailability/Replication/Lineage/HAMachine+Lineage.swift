@@ -145,7 +145,7 @@ extension HAMachine {
         }
     }
 
-    /// The server was a standby, and was none when the agent started. Only the store tells whether that
+    /// The server was a standby, and may be none when it is first sampled or has ended. Only the store tells whether that
     /// promotion was an agent's, because a marker may be lost with `state_dir`.
     private mutating func explainPromotion(_ view: ClusterView) {
         guard world.lineage.isUnexplained, world.sample != nil || !world.isServerUp else { return }

@@ -41,7 +41,7 @@ package struct Lineage: Hashable, Sendable {
     package private(set) var marker: PromotionMarker?
     /// Whether the promotion of the marker may have been signalled, by this instance or an earlier one.
     private var isUsed = true
-    /// Whether the server may have been promoted by hand while no agent ran.
+    /// Whether the server may have been promoted by hand while no agent ran, or before its first sample.
     private(set) var isUnexplained = false
     /// Whether the data may never have reached the timeline of the marker.
     private var isDoubted = false
@@ -107,6 +107,10 @@ package struct Lineage: Hashable, Sendable {
 
     mutating func signalled() {
         isUsed = true
+    }
+
+    mutating func suspectPromotion() {
+        isUnexplained = true
     }
 
     mutating func explained() {

@@ -8,7 +8,7 @@ extension FaultSchedule {
         lateRefusal, lostCandidate, noStartTimeout, lostAfterPromotion, laggingAtShutdown, restartInBypass,
         roomForFormerLeader, lateTakeover, lostAfterModeChange, strictAfterModeChange, frozenGuardAfterPause,
         startByHandInPause, frozenGuardAtEnd, lostBeforeRestoredHistory, frozenGuardOfSuccessor,
-        memberKeyGoneInPause,
+        memberKeyGoneInPause, promotedBeforeFirstSample,
     ]
 
     private static let lateRefusal = FaultSchedule(
@@ -197,6 +197,26 @@ extension FaultSchedule {
         stage.wait(1000)
         cluster.takeBackPause()
         stage.waitForService(otherThan: stage.old, within: 60_000)
+    }
+
+    private static let promotedBeforeFirstSample = FaultSchedule(
+        name: "pause: a standby is started and promoted by hand before its first sample", mode: .off, placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        let standby = stage.others[0]
+        stage.pause()
+        cluster.crashPostgres(standby)
+        stage.wait(1000)
+        standby.postgres.startTakes = .seconds(2)
+        cluster.startByHand(standby)
+        stage.wait("the agent finds the server", within: .seconds(5)) { _ in standby.machine?.world.isServerUp == true }
+        standby.postgres.run?.isReady = true
+        standby.postgres.promoteTakes = .zero
+        cluster.promoteByHand(standby)
+        stage.wait(3000)
+        if standby.marker?.origin != .byHand {
+            cluster.complain("\(standby.name): its promotion by hand has no marker")
+        }
     }
 
     private static let lostBeforeRestoredHistory = FaultSchedule(
