@@ -138,7 +138,7 @@ extension Agent {
         start.isForked = !state.lines(of: .forked).isEmpty
         start.isIncomplete = !state.lines(of: .incomplete).isEmpty
         let layout = await inForce.layout
-        start.wasStandby = await blocking { [stamp = StandbyStamp(layout)] in
+        start.wasStandby = await blocking { [facts, stamp = StandbyStamp(layout)] in
             // A running standby can be promoted before its first sample.
             if case .down = facts { stamp.showsPromotion } else { stamp.isOwn }
         }
