@@ -51,6 +51,7 @@ extension HAMachine {
             }
         case .postureTaken(let posture): world.guardian.took(posture)
         case .guardServerGone: world.server.noteGone(true)
+        case .endedAsStandby: world.lineage.explained()
         case .guardIdle(let fence):
             guard case .ending(let term, _) = world.lease.phase, term.fence <= fence, !world.isServerUp else { break }
             world.server.allowWrites(false)

@@ -130,6 +130,23 @@ struct HandStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
+    /// A cold copy of a primary keeps that primary's `pg_control` until its start as a standby has succeeded.
+    @Test(arguments: [false, true])
+    func `a standby that ends before its first sample was promoted only if standby.signal is gone`(isGone: Bool) throws
+    {
+        let (cluster, _, others) = try calmCluster(ttl: .seconds(6))
+        let node = cluster[others[0]]
+        var machine = try #require(node.machine)
+        var control = try #require(node.postgres.control)
+        control.state = .shutDown
+        control.timeline = Timeline(2)
+        let moment = machine.world.moment
+        _ = machine.handle(.server(.found(FoundServer(pid: 2, isStandby: true, isStarting: true))), at: moment)
+        if !isGone { _ = machine.handle(.endedAsStandby, at: moment) }
+        _ = machine.handle(.server(.down(.initialized(control), exit: nil)), at: moment)
+        #expect((machine.world.lineage.marker?.origin == .byHand) == isGone)
+    }
+
     @Test func `data from a promotion by hand stays untouched until state_dir has recorded that`() throws {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(6))
         let node = cluster[others[0]]

@@ -99,7 +99,7 @@ final class GuardLink: Sendable {
                     isFirst = false
                     await onFirst(facts)
                 } else {
-                    events(.server(facts))
+                    await report(facts)
                 }
                 try await tellWatchdog(client)
                 let now = try await client.status()
@@ -137,7 +137,7 @@ final class GuardLink: Sendable {
                 } else if state.withLock({ $0.told != nil }), let facts = await search.lookIfEnded() {
                     // PostgreSQL has ended with the last guard. A leader must know that to release its key.
                     state.withLock { $0.told = nil }
-                    events(.server(facts))
+                    await report(facts)
                 }
                 try? await Task.sleep(for: .milliseconds(500))
             }
@@ -146,6 +146,11 @@ final class GuardLink: Sendable {
                 $0.client = nil
             }
         }
+    }
+
+    private func report(_ facts: ServerFacts) async {
+        if case .down = facts, await blocking({ [search] in search.hasStandbySignal }) { events(.endedAsStandby) }
+        events(.server(facts))
     }
 
     /// After a failed start: returns when the server either runs under the guard or has no process left.
@@ -283,7 +288,7 @@ final class GuardLink: Sendable {
             if await adopt(client) { break }
             let facts = await blocking { [search] in DataFacts.look(search.dataDirectory, search.state) }
             events(.guardServerGone)
-            events(.server(.down(facts, exit: exit)))
+            await self.report(.down(facts, exit: exit))
             let lookout = state.withLock { state in
                 state.told = nil
                 return state.lookout

@@ -22,12 +22,14 @@ struct ServerSearch: Sendable {
         return describe(process)
     }
 
+    /// PostgreSQL removes the file before a promoted standby accepts writes. Blocks briefly.
+    var hasStandbySignal: Bool { Files.exists(dataDirectory + "/standby.signal") }
+
     private func describe(_ process: RunningPostmaster) -> FoundServer {
         let file = PostmasterFile.read(dataDirectory: dataDirectory)
         let isOpen = file?.status == .ready || file?.status == .standby || file?.status == .stopping
-        // PostgreSQL removes the file before a promoted standby accepts writes.
         return FoundServer(
-            pid: process.processID, isStandby: Files.exists(dataDirectory + "/standby.signal"), isStarting: !isOpen)
+            pid: process.processID, isStandby: hasStandbySignal, isStarting: !isOpen)
     }
 
     /// Whether the files that describe the server can be read in time.

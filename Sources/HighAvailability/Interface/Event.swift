@@ -290,6 +290,8 @@ public enum Event: Hashable, Sendable {
     case guardStopping(String)
     /// No process of our PostgreSQL is left.
     case guardServerGone
+    /// The server whose end is reported next has left `standby.signal`, so it was not promoted, whatever `pg_control` says.
+    case endedAsStandby
     /// The guard has ended this term while no PostgreSQL was running, so none can start in it.
     case guardIdle(Fence)
     /// Every process of our PostgreSQL has a pending SIGKILL, so none answers a client again. Some have not exited.
