@@ -204,6 +204,7 @@ extension SimulatedCluster {
             // The agent cannot tell a promotion that shows no progress for 20 s from one that hangs. Replay may follow, and is
             // reported every 2 s.
             node.postgres.promoteTakes = min(fault.lasts, .seconds(17))
+            node.limitSilenceBeforeReplay()
             finally { node.postgres.promoteTakes = usual }
         case .hangingStop:
             node.postgres.hangsInStop = true

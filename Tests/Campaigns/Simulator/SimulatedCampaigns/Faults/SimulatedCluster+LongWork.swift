@@ -22,12 +22,24 @@ extension SimulatedCluster {
 
     /// The standbys have much WAL to replay, and the leader's host is lost.
     func beginReplayBacklog(_ fault: Fault, leader: SimulatedMember) {
-        for member in all { member.postgres.replayTakes = fault.lasts * 2 / 3 }
+        for member in all {
+            member.postgres.replayTakes = fault.lasts * 2 / 3
+            member.limitSilenceBeforeReplay()
+        }
         killHost(leader)
         after(fault.lasts) { [unowned self, unowned leader] in
             for member in self.all { member.postgres.replayTakes = .zero }
             if leader.isHostDown { self.startHost(leader) }
         }
+    }
+}
+
+extension SimulatedMember {
+    /// With a short `primary_stall_timeout`, a promotion that shows no progress for 10 s counts as hanging. The replay that would
+    /// follow has not begun by then.
+    func limitSilenceBeforeReplay() {
+        guard postgres.replayTakes > .zero, settings.stallTimeout ?? .zero > .zero else { return }
+        postgres.promoteTakes = min(postgres.promoteTakes, .seconds(7))
     }
 }
 
