@@ -87,6 +87,14 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 4_051_696_418)) == [])
     }
 
+    @Test func `a standby that was promoted by hand waits for a leader whose timeline is not known`() {
+        #expect(violations(.make(seed: 1_705_105_996)) == [])
+    }
+
+    @Test func `a promotion with a backlog is not silent for longer than the stall timeout allows`() {
+        #expect(violations(.make(seed: 1_705_105_449)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

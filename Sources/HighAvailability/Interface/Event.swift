@@ -290,7 +290,7 @@ public enum Event: Hashable, Sendable {
     case guardStopping(String)
     /// No process of our PostgreSQL is left.
     case guardServerGone
-    /// The server whose end is reported next has left `standby.signal`, so it was not promoted, whatever `pg_control` says.
+    /// The server whose end is reported next has left `standby.signal`, so a primary's `pg_control` proves no promotion.
     case endedAsStandby
     /// The guard has ended this term while no PostgreSQL was running, so none can start in it.
     case guardIdle(Fence)

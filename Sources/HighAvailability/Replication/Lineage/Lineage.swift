@@ -271,13 +271,12 @@ extension World {
     var historyDueAt: Instant { memory.leaderSince + .seconds(10) }
 
     /// A new leader records its timeline within a moment, unless it is a Patroni. A view whose history lacks the leader's
-    /// timeline may lack that record too.
+    /// timeline may lack that record too, and a leader whose timeline is not known may not have come so far.
     var mayBeTwin: Bool {
         guard let timeline = dataTimeline, let cluster else { return false }
         if lineage.awaitsHistory(on: timeline, in: cluster) { return true }
-        guard now < historyDueAt || cluster.view.currentTimeline ?? Timeline(1) < leaderTimeline ?? Timeline(1) else {
-            return false
-        }
+        let lacksHistory = leaderTimeline.map { cluster.view.currentTimeline ?? Timeline(1) < $0 } ?? true
+        guard now < historyDueAt || lacksHistory else { return false }
         return lineage.mayBeTwin(on: timeline, in: cluster)
     }
 }
