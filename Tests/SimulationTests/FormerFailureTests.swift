@@ -95,6 +95,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 1_705_105_449)) == [])
     }
 
+    @Test func `a standby with the remote timeline does not follow a leader that was promoted to its number`() {
+        #expect(violations(.make(seed: 1_875_476_396)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

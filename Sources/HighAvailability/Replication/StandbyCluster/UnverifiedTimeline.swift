@@ -101,9 +101,18 @@ extension World {
         server.receiving.notStreamingSince.map { $0 + UnverifiedTimeline.patience }
     }
 
+    /// Whether this member has its timeline from the remote cluster, and the leader has not reported the same. That one may have
+    /// been promoted by hand to the same number. Patroni reports nothing, and an archive verifies nothing.
+    private var mayBeLedByTwin: Bool {
+        guard settings.standbyCluster?.servers.isEmpty == false, let timeline = remoteTimeline, timeline.number > 1,
+            isLedByOther, let name = view?.leader?.name, view?.member(name)?.isMatriarch == true
+        else { return false }
+        return !hasFromRemote(timeline, name)
+    }
+
     /// Whether PostgreSQL may have this upstream, as far as our timeline is concerned.
     func mayFollow(_ target: UpstreamTarget) -> Bool {
-        guard let timeline = unverifiedTimeline else { return true }
+        guard let timeline = unverifiedTimeline else { return !mayBeLedByTwin }
         // The followers take what their leader streams for the remote cluster's.
         if term != nil, target.remote == nil { return false }
         guard let sample, lineage.origin(of: timeline) != .byHand else { return false }
