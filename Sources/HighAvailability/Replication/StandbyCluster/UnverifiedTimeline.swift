@@ -101,13 +101,12 @@ extension World {
         server.receiving.notStreamingSince.map { $0 + UnverifiedTimeline.patience }
     }
 
-    /// Whether this member has its timeline from the remote cluster, and the leader has not reported the same. That one may have
-    /// been promoted by hand to the same number. Patroni reports nothing, and an archive verifies nothing.
+    /// Whether this member has its timeline from the remote cluster, and the leader may have been promoted by hand to the same
+    /// number. Its member key shows a primary until the store has the record of that. A missing report alone is no such sign.
     private var mayBeLedByTwin: Bool {
-        guard settings.standbyCluster?.servers.isEmpty == false, let timeline = remoteTimeline, timeline.number > 1,
-            isLedByOther, let name = view?.leader?.name, view?.member(name)?.isMatriarch == true
-        else { return false }
-        return !hasFromRemote(timeline, name)
+        guard let timeline = remoteTimeline, isLedByOther, let name = view?.leader?.name else { return false }
+        let isPrimary = [peers[name]?.role, view?.member(name)?.role].contains(.primary)
+        return (isPrimary && leaderTimeline == timeline || isDisowned(timeline)) && !hasFromRemote(timeline, name)
     }
 
     /// Whether PostgreSQL may have this upstream, as far as our timeline is concerned.
