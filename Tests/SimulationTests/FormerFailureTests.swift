@@ -99,6 +99,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: 1_875_476_396)) == [])
     }
 
+    @Test func `a swap of sites is repeated only when the new site has a leader again`() {
+        #expect(violations(.sites(seed: 1_555_474_691)) == [])
+    }
+
     @Test func `rare orders of events break no promise`() {
         // 1313: a standby is promoted by hand while its agent is dead, and the next leader takes the same number.
         // 1902: a standby that was promoted by hand follows a leader that is about to take the same number.

@@ -66,7 +66,12 @@ final class SitesRun {
         // An agent may have exited after the end of its fault.
         for site in pair.sites { site.startAll() }
         // The manual says to run the command again.
-        if pair.sites.allSatisfy(\.isStandbySite) { swap(from: old) }
+        if pair.sites.allSatisfy(\.isStandbySite) {
+            wait("both sites have a leader") {
+                pair.sites.allSatisfy { $0.leader.flatMap($0.member)?.hasMachine == true }
+            }
+            swap(from: old)
+        }
         if old.isStandbySite {
             pair.east.tally["swaps", default: 0] += 1
         } else if faults == 0, !pair.hasFailed {
