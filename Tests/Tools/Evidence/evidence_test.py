@@ -14,6 +14,7 @@ import tempfile
 import unittest
 
 import results
+from claims import CLAIMS
 from evidence import ROOT, Evidence
 from inputs import PAGE, PRODUCT, RESULTS, VERSION_FILES, git, head, without_version
 from steps import (
@@ -331,6 +332,18 @@ class GateTests(RepositoryTests):
         self.assertEqual(self.due(), list(self.core))
         self.assertNotIn("Late repairs", self.page())
 
+    def test_a_claim_shows_the_state_of_its_steps(self):
+        def shown():
+            return re.search(r"(?m)^\| The primary keeps running .* \| (.*) \|$", self.page())[1]
+
+        self.assertEqual(shown(), "**not run**: `faults-zookeeper-store`, `soak`")
+        self.passes("soak")
+        self.evidence.record(self.core["faults-zookeeper-store"], results.FAILED, head(self.root))
+        self.assertEqual(shown(), "**failed**: `faults-zookeeper-store`; passed: `soak`")
+        self.passes("faults-zookeeper-store")
+        self.repair("2", self.core["soak"])
+        self.assertEqual(shown(), "passed†: `faults-zookeeper-store`; passed, but **due again**: `soak`")
+
     def test_a_change_of_a_test_is_no_repair(self):
         self.commit({"Tests/a.py": ""})
         self.assertFalse(self.evidence.name_repair("HEAD", [], False))
@@ -449,6 +462,15 @@ class StepTests(unittest.TestCase):
             for pattern in step.own_files:
                 found = fnmatch.filter(files, pattern)
                 self.assertTrue(any(map(step.inputs.contain, found)), f"{step.name}: {pattern}")
+
+    def test_the_claims_are_those_of_the_readme(self):
+        readme = " ".join(re.sub(r"\[(.*?)]\(.*?\)", r"\1", (ROOT / "README.md").read_text(), flags=re.S).split())
+        for claim in CLAIMS:
+            self.assertIn(claim.quotation, readme.replace("**", ""))
+            self.assertLessEqual(set(claim.steps), {step.name for step in STEPS})
+        promises = re.findall(r"- (?:\*\*)?(.*?)(?:\*\*|\.)", re.search(r"## What you get(.*?)## ", readme)[1])
+        self.assertTrue(promises)
+        self.assertLessEqual(set(promises), {claim.quotation for claim in CLAIMS})
 
     def test_what_belongs_to_the_product(self):
         for path in ("Package.swift", "Sources/A/a.swift", "examples/ansible/a.yml", "examples/packages/postinst"):

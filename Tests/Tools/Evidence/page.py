@@ -1,5 +1,6 @@
 """Writes the results of the steps as a page of the manual."""
 
+from claims import CLAIMS
 from gate import steps_after
 from results import CANNOT_RUN, FAILED, PASSED
 from steps import AFTER_ANY_REPAIR
@@ -136,6 +137,37 @@ def listed(names):
     return ", ".join(f"`{name}`" for name in names) or "none"
 
 
+def support(gate, steps):
+    """The names of the steps, in one group for each state."""
+    groups = {}
+    for step in steps:
+        result = gate.result(step)
+        if not result or result.attempt.outcome != PASSED:
+            title = f"**{result.attempt.outcome if result else 'not run'}**"
+        elif gate.is_due(step):
+            title = "passed, but **due again**"
+        else:
+            title = "passed" if gate.is_present_product(result.attempt.commit) else "passed†"
+        groups.setdefault(title, []).append(step.name)
+    return "; ".join(f"{title}: {listed(names)}" for title, names in groups.items())
+
+
+def claims(gate):
+    steps = {step.name: step for step in gate.steps}
+    rows = [[claim.quotation, claim.test, support(gate, [steps[name] for name in claim.steps])]
+            for claim in CLAIMS if steps.keys() >= set(claim.steps)]
+    if not rows:
+        return ""
+    return f"""
+## The README's claims
+
+This table shows how each claim of [the README](../../README.md) is tested, and the last result of those steps. † means
+that the product has changed since. `Tests/run.sh evidence --list` explains the names of the steps.
+
+{table(["Claim", "Test", "Steps"], *rows)}
+"""
+
+
 def late_repairs(gate):
     if not gate.repairs:
         return ""
@@ -169,7 +201,7 @@ def page(gate):
 The *core* is the set of test steps that every release must pass on one *product*: the same sources of the programs,
 the packages and the Ansible collection. To repeat it, run `sudo Tests/run.sh evidence --core --again`. See also
 [Known limitations](limitations.md).
-
+{claims(gate)}
 ## Totals
 
 The totals cover the last result of each step, also if it is from an earlier product.
