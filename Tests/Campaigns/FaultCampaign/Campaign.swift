@@ -246,6 +246,8 @@ final class Campaign {
         do {
             let steady = fault.hitsOnlyStore && record.settings.failsafe != .off ? try Steady(run) : nil
             try fault.act(run)
+            // The store's return can do harm too, and a lease that it has cost expires only then.
+            if steady != nil { pauseFor(run.lease) }
             do {
                 try steady?.require(run)
             } catch {
