@@ -243,17 +243,10 @@ final class Campaign {
         let settings = fault.isAct ? try cluster.configuration() : nil
         record.leaderBefore = run.leader.name
         record.origin = clockNow()
+        var steady: Steady?
         do {
-            let steady = fault.hitsOnlyStore && record.settings.failsafe != .off ? try Steady(run) : nil
+            if fault.hitsOnlyStore, record.settings.failsafe != .off { steady = try Steady(run) }
             try fault.act(run)
-            // The store's return can do harm too, and a lease that it has cost expires only then.
-            if steady != nil { pauseFor(run.lease) }
-            do {
-                try steady?.require(run)
-            } catch {
-                guard let cause = run.resumedEtcd?.wrongRevocation() else { throw error }
-                run.note("the primary was stopped, because \(cause) (etcd issue 15247)")
-            }
         } catch {
             record.failures.append("during the fault: \(error)")
         }
@@ -270,6 +263,7 @@ final class Campaign {
         } catch {
             record.failures.append("not everybody came back: \(error)")
         }
+        if let steady, record.failures.isEmpty { judgeSurvival(steady, run, &record) }
         // A picture that ends with the return shows nothing of what came after it.
         pauseFor(0.5)
         do { try run.writers.stop() } catch { record.failures.append("\(error)") }
@@ -318,6 +312,21 @@ final class Campaign {
             if let settings, let now = try? cluster.configuration(), now != settings {
                 record.failures.append(
                     "the dynamic configuration was left changed: \(JSONValue.object(now).serialized())")
+            }
+        }
+    }
+
+    /// The store's return can stop the primary too, as late as one lease after failsafe mode has ended.
+    private func judgeSurvival(_ steady: Steady, _ run: FaultRun, _ record: inout RunRecord) {
+        do {
+            try run.cluster.waitForFailsafeList()
+            pauseFor(run.lease)
+            try steady.require(run)
+        } catch {
+            if let cause = run.resumedEtcd?.wrongRevocation() {
+                record.notes.append("the primary was stopped, because \(cause) (etcd issue 15247)")
+            } else {
+                record.failures.append("the primary did not outlive the store: \(error)")
             }
         }
     }
