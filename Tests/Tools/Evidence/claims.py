@@ -33,27 +33,30 @@ CLAIMS = [
           "lists.",
           ("short",)),
     Claim("creates a cluster of three members with ZooKeeper, HAProxy and TLS",
-          "The playbook runs on new hosts, and a client without TLS or credentials must be refused. The faults and the "
-          "soak below use the playbook's settings for the cluster, but not the playbook itself.",
+          "The playbook runs on new hosts, and a client without TLS or credentials must be refused. The soak and most "
+          "faults below use the playbook's settings for replication and failover, but not the playbook itself. The "
+          "faults run without TLS and HAProxy.",
           ("ansible-13", "ansible")),
     Claim("A failover takes a few seconds",
           "The soak fails if writes through HAProxy stop for more than 3 s in a switchover, or 5 s after the loss of "
-          "the leader's host. It allows more if ZooKeeper's leader is lost too, or after a recent failover. The times "
-          "themselves are [a measurement](performance.md#downtime), which no step checks.",
+          "the leader's host. It allows more if ZooKeeper's leader is lost too, if the standbys have much WAL to "
+          "replay, or after a recent failover. The times themselves are [a measurement](performance.md#downtime), "
+          "which no step checks.",
           ("soak",)),
     Claim("An automatic failover loses no acknowledged commit",
           "Clients write to a cluster in quorum mode while processes, hosts, disks, networks and the store fail. One "
           "acknowledged row that the last primary lacks fails the step. Most of these faults have a lease of 4 s, and "
           "the soak has the default of 30 s. On etcd and Consul, the core includes only the faults of the store. The "
-          "simulator checks the same in each synchronous run, except after a manual failover or promotion, or a "
-          "restore from a snapshot.",
+          "simulator checks the same in each synchronous run, except after a manual failover or promotion, a restore "
+          "from a snapshot, or turning `synchronous_mode` off.",
           (*(f"faults-zookeeper-{part}" for part in FAULT_PARTS), "faults-etcd-store", "faults-consul-store", "soak",
            "seeds-first", "seeds", "planted")),
     Claim("A separate guard process stops the primary before its lease expires",
           "The leader's agent, its guard or both are killed or suspended, and its host is cut off. A step fails if "
-          "two members acknowledge new writes at the same time, also with asynchronous replication. Without the store "
-          "and failsafe mode, the primary must acknowledge nothing after its lease. A frozen host is only measured, "
-          "except in a takeover. So is a guard that is suspended together with the postmaster.",
+          "two members acknowledge new writes at the same time. Some of these faults also run with asynchronous "
+          "replication, where only fencing prevents that. If the store is down and failsafe mode is off, the primary "
+          "must acknowledge nothing after its lease has expired. A frozen host is only measured, except in a takeover. "
+          "So is a guard that is suspended together with the postmaster.",
           ("faults-zookeeper-processes", "faults-zookeeper-hosts", "faults-zookeeper-store", "async-zookeeper",
            "async-etcd", "async-consul")),
     Claim("A primary that has been unable to commit for 20 s is replaced",
