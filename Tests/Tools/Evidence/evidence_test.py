@@ -336,13 +336,14 @@ class GateTests(RepositoryTests):
         def shown():
             return re.search(r"(?m)^\| The primary keeps running .* \| (.*) \|$", self.page())[1]
 
-        self.assertEqual(shown(), "**not run**: `faults-zookeeper-store`, `soak`")
-        self.passes("soak")
+        self.assertEqual(shown(), "**not run**: `faults-zookeeper-store`, `faults-zookeeper-hosts`, `soak`")
+        self.passes("soak", "faults-zookeeper-hosts")
         self.evidence.record(self.core["faults-zookeeper-store"], results.FAILED, head(self.root))
-        self.assertEqual(shown(), "**failed**: `faults-zookeeper-store`; passed: `soak`")
+        self.assertEqual(shown(), "**failed**: `faults-zookeeper-store`; passed: `faults-zookeeper-hosts`, `soak`")
         self.passes("faults-zookeeper-store")
         self.repair("2", self.core["soak"])
-        self.assertEqual(shown(), "passed†: `faults-zookeeper-store`; passed, but **due again**: `soak`")
+        self.assertEqual(
+            shown(), "passed†: `faults-zookeeper-store`, `faults-zookeeper-hosts`; passed, but **due again**: `soak`")
 
     def test_a_change_of_a_test_is_no_repair(self):
         self.commit({"Tests/a.py": ""})
