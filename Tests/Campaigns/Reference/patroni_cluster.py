@@ -16,6 +16,10 @@ TimeoutSec=30
 [Install]
 WantedBy=multi-user.target
 """
+# As in Matriarch's unit. Otherwise a reboot can stop ZooKeeper's leader before Patroni has released the leader key.
+AFTER_STORE = """[Unit]
+After=zookeeper.service etcd.service consul.service
+"""
 
 
 class PatroniCluster(Cluster):
@@ -36,7 +40,7 @@ class PatroniCluster(Cluster):
 
     def start(self):
         for host in MEMBERS:
-            host.write("/etc/systemd/system/patroni.service", UNIT)
+            host.write("/etc/systemd/system/patroni.service", UNIT + AFTER_STORE)
         on_each(MEMBERS, lambda host: host.run("systemctl enable --now patroni"))
 
     def forget_takeovers(self):
