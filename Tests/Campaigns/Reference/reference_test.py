@@ -78,6 +78,12 @@ class TheTable(unittest.TestCase):
             self.assertIn(part, text)
         self.assertNotIn("not measured", text)
 
+    def test_the_origin_names_only_the_commits_at_which_matriarch_was_measured(self):
+        later = {"commit": "fedcba9876543210"}
+        ours, theirs = result("empty", OURS, [1, 2, 3]), result("empty", PATRONI, [1, 2, 3]) | later
+        self.assertIn("at commit `01234567`, measured", downtime.origin([ours, theirs]))
+        self.assertIn("at commit `01234567` and `fedcba98`,", downtime.origin([ours, ours | later]))
+
     def test_saving_replaces_only_the_generated_text(self):
         results = [result("empty", OURS, [1, None, 3])]
         with tempfile.TemporaryDirectory() as directory, mock.patch.multiple(
