@@ -132,8 +132,9 @@ def versions(results, program):
 
 def origin(results):
     first, last = (pick(result["date"][:10] for result in results) for pick in (min, max))
-    commits = distinct(f"`{result['commit'][:8]}`" for result in results if result["agent"] == OURS)
-    return (f"The figures are those of Matriarch {distinct(versions(results, OURS))} at commit {commits}, measured "
+    # All results are of one program, so a later commit has changed only the benchmark or the manual.
+    commit = results[0]["commit"][:8]
+    return (f"The figures are those of Matriarch {distinct(versions(results, OURS))} at commit `{commit}`, measured "
             f"{f'on {first}' if first == last else f'from {first} to {last}'} with "
             f"{distinct(result['machine'] for result in results)}. Each is the median of three rounds, with the range "
             "in parentheses. Patroni's clients and those of PostgreSQL alone connect directly. "

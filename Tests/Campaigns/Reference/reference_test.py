@@ -78,11 +78,9 @@ class TheTable(unittest.TestCase):
             self.assertIn(part, text)
         self.assertNotIn("not measured", text)
 
-    def test_the_origin_names_only_the_commits_at_which_matriarch_was_measured(self):
-        later = {"commit": "fedcba9876543210"}
-        ours, theirs = result("empty", OURS, [1, 2, 3]), result("empty", PATRONI, [1, 2, 3]) | later
-        self.assertIn("at commit `01234567`, measured", downtime.origin([ours, theirs]))
-        self.assertIn("at commit `01234567` and `fedcba98`,", downtime.origin([ours, ours | later]))
+    def test_a_cell_that_is_measured_again_does_not_change_the_programs_commit(self):
+        first, again = result("empty", OURS, [1, 2, 3]), result("slot", OURS, [1, 2, 3]) | {"commit": "fedcba9876"}
+        self.assertIn("at commit `01234567`, measured", downtime.origin([first, again]))
 
     def test_saving_replaces_only_the_generated_text(self):
         results = [result("empty", OURS, [1, None, 3])]
