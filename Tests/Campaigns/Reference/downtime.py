@@ -102,9 +102,9 @@ def cell(result, path):
         return ""
     median, least, most = (figure(pick(some), result) for pick in (statistics.median, min, max))
     text = median if min(some) == math.inf else f"{median} ({least} to {most})"
-    errors = sum(bool(one.get("error")) for one in result["rounds"])
     # If no write followed, it goes without saying that the request failed.
-    return f"{text}; an error in {errors} of {len(some)} rounds" if errors and min(some) < math.inf else text
+    errors = sum(bool(one.get("error")) and one["gaps"].get(path) is not None for one in result["rounds"])
+    return f"{text}; an error in {errors} of {len(some)} rounds" if errors else text
 
 
 def table(results):

@@ -62,6 +62,9 @@ class TheTable(unittest.TestCase):
         failed = result("empty", OURS, [1, 2, 3])
         failed["rounds"][0]["error"] = "refused"
         self.assertEqual(downtime.cell(failed, "direct"), "2.00 (1.00 to 3.00); an error in 1 of 3 rounds")
+        hung = result("empty", PATRONI, [3, None, 2])
+        hung["rounds"][1]["error"] = "timed out"
+        self.assertEqual(downtime.cell(hung, "direct"), "3.00 (2.00 to over 40)")
 
     def test_a_part_says_what_it_lacks(self):
         one = result("empty", OURS, [1, 2, 3])
