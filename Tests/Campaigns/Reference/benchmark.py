@@ -181,7 +181,7 @@ def record(due, options):
                 is_complete = False
                 continue
             measurement.record(row.name, kind.title, [measurement.one_round(one.gaps, one.complaint) for one in rounds],
-                               APPLICATION, options.limit)
+                               APPLICATION, options.limit, row.variant.bin_dir)
     return is_complete
 
 

@@ -15,6 +15,7 @@ import tempfile
 import types
 
 import downtime
+import manual
 import options
 from hosts import MEMBERS, ROOT
 
@@ -50,10 +51,12 @@ def machine():
     return f"{os.cpu_count()} processors ({model[1] if model else platform.machine()}) and {memory:.0f} GB of memory"
 
 
-def versions(agent, proxy):
+def versions(agent, proxy, bin_dir):
     query = "dpkg-query -W -f '${Package} ${Version}\\n' " + " ".join(PACKAGES)
     found = dict(re.findall(r"^(\S+) (\d\S*)$", MEMBERS[0].output(query) + proxy.output(query), re.M))
     known = {name: found[package] for package, name in PACKAGES.items() if package in found}
+    if bin_dir != manual.BIN:
+        known["PostgreSQL"] = MEMBERS[0].output(f"{bin_dir}/postgres --version").split()[2]
     if agent == downtime.PATRONI:
         known[agent] = importlib.metadata.version("patroni")
     return known | {"Linux": platform.release()}
@@ -77,12 +80,12 @@ def one_round(gaps, error=""):
     return {"gaps": gaps} | ({"error": error} if error else {})
 
 
-def record(row, agent, rounds, proxy, limit=None):
+def record(row, agent, rounds, proxy, limit=None, bin_dir=manual.BIN):
     """`proxy` is the host of HAProxy. After `limit` seconds without a write, a round was given up."""
     downtime.save([*results(), {
         "row": row, "agent": agent, "rounds": rounds, "limit": limit,
         "date": datetime.datetime.now(datetime.UTC).isoformat(timespec="seconds"), "commit": commit(),
-        "program": program(), "versions": versions(agent, proxy), "machine": machine(),
+        "program": program(), "versions": versions(agent, proxy, bin_dir), "machine": machine(),
         "load": round(os.getloadavg()[1], 1)}])
 
 
