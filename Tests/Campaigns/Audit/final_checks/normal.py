@@ -16,8 +16,8 @@ from .access import require_none
 from .intended import EXCEPTIONS
 
 CLUSTER = "the cluster"
-# A new standby counts as incomplete until it has caught up.
-UNSETTLED = ("finding ", "file state_dir/incomplete", "unarchived WAL")
+UNSETTLED = ("finding ", "unarchived WAL")
+INCOMPLETE = "file state_dir/incomplete"
 SERVER = """
 select case when not pg_is_in_recovery() and (category ~ 'Archive Recovery|Recovery Target' or name ~ '^primary_')
             then 'recovery parameter of a primary ' else 'parameter ' end || name as fact,
@@ -105,13 +105,20 @@ def differences(before, after):
                 yield f"{name}: {fact}: {now.get(fact, 'absent')!r}, but undisturbed {then.get(fact, 'absent')!r}"
 
 
+def unsettled(facts):
+    yield from (fact for fact in facts if fact.startswith(UNSETTLED))
+    # Only the leader's stream proves that a new standby has caught up, so one that does not stream keeps this record.
+    if INCOMPLETE in facts and facts.get("status.tags.nostream") != "true":
+        yield INCOMPLETE
+
+
 def record(site, seconds=120):
     """The description of a new cluster, once it has no finding and has been the same three times."""
     seen = []
 
     def is_settled():
         seen.append(now := describe(site))
-        require_none([fact for facts in now["facts"].values() for fact in facts if fact.startswith(UNSETTLED)])
+        require_none([fact for facts in now["facts"].values() for fact in unsettled(facts)])
         return len(seen) >= 3 and require_none([text for then in seen[-3:] for text in differences(then, now)])
 
     wait("the new cluster has settled", is_settled, seconds, every=1)
