@@ -130,7 +130,7 @@ extension Agent {
         let complain = { [logger] (text: String) in logger.warning("\(text)") }
         var start = InstanceStart(
             server: facts, marker: state.marker(complain: complain), cachedConfiguration: cached,
-            hasSavedSession: ["session", "session.next", Self.secondSession].contains { state.session($0) != nil },
+            hasSavedSession: StateDirectory.sessionFiles.contains { state.session($0) != nil },
             bootstrapVersion: state.bootstrapVersion(), grants: state.grants(complain: complain),
             migration: hasUnopenedStore ? nil : setup.beginning(state), slotNames: state.lines(of: .memberSlots))
         start.completeSlots = state.completeSlots()

@@ -132,6 +132,10 @@ package actor Agent {
         self.yield = yield
         self.lock = try state.open(unless: objection)
         try Self.takeRecords(state, setup, logger)
+        if try state.removeForeignSessions() {
+            logger.info(
+                "not resuming the saved session with the store, because state_dir may be a copy of another agent's")
+        }
         self.callbacks = CallbackQueue(
             stateDirectory: state.path, dataDirectory: setup.settings.postgresql.dataDirectory, logger: logger)
         do throws(PostgresError) {

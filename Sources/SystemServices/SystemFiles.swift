@@ -18,6 +18,14 @@ public enum SystemFiles {
         return bytes
     }
 
+    /// Whether a process holds an exclusive `flock` on the file.
+    package static func isLocked(_ path: String) -> Bool {
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { return false }
+        defer { close(descriptor) }
+        return flock(descriptor, LOCK_SH | LOCK_NB) != 0
+    }
+
     /// Writes all the bytes; returns false if that fails.
     public static func write(_ bytes: ArraySlice<UInt8>, to descriptor: Int32) -> Bool {
         var rest = bytes

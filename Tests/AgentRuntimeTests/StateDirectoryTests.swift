@@ -59,6 +59,33 @@ struct StateDirectoryTests {
         }
     }
 
+    @Test func `a session is resumed in its own directory, and not in a copy`() throws {
+        try withPlace { place in
+            let state = StateDirectory(path: place + "/own")
+            close(try state.open().descriptor)
+            try state.save(SavedSession(resumption: [1], origin: SessionOrigin()))
+            try FileManager.default.copyItem(atPath: state.path, toPath: place + "/copy")
+            let copy = StateDirectory(path: place + "/copy")
+            #expect(try copy.removeForeignSessions() && copy.session() == nil)
+            #expect(try !state.removeForeignSessions() && state.session() != nil)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `a session that does not name its lock is resumed only beside the guard of its agent`(hasGuard: Bool) throws {
+        try withPlace { place in
+            let state = StateDirectory(path: place)
+            let saved =
+                "{\"boot\": \"\(StateDirectory.boot)\", \"machine\": \"\(StateDirectory.machine)\", \"session\": \"01\"}"
+            try state.write("session", Array(saved.utf8))
+            let lock = open(place + "/guard.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+            defer { close(lock) }
+            if hasGuard { try #require(flock(lock, LOCK_EX) == 0) }
+            #expect(try state.removeForeignSessions() == !hasGuard)
+            #expect((state.session() != nil) == hasGuard)
+        }
+    }
+
     @Test func `a link in place of a file is replaced, not followed`() throws {
         try withPlace { place in
             let other = "\(place)/other"

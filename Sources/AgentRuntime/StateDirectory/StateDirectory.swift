@@ -220,27 +220,6 @@ package struct StateDirectory: Sendable {
         try write(list.rawValue, Array(lines.map { $0 + "\n" }.joined().utf8))
     }
 
-    /// The session saved since the last boot of this host; an older one is invalid. Earlier releases did not record how it
-    /// was opened.
-    func session(_ name: String = "session") -> SavedSession? {
-        guard let bytes = read(name), let value = try? JSONValue.parse(bytes), value["boot"]?.string == Self.boot,
-            value["machine"]?.string == Self.machine, let session = value["session"]?.string.flatMap(Self.bytes(hex:))
-        else { return nil }
-        let lifetime = value["ttl_ms"]?.integer.flatMap { $0 > 0 ? Duration.milliseconds($0).believable : nil }
-        return SavedSession(
-            resumption: session, origin: SessionOrigin(name: value["member"]?.string, lifetime: lifetime))
-    }
-
-    func save(_ session: SavedSession, as name: String = "session") throws(AgentError) {
-        var object: JSONObject = [
-            "boot": .string(Self.boot), "machine": .string(Self.machine),
-            "session": .string(Self.hex(session.resumption)),
-        ]
-        if let member = session.origin.name { object["member"] = .string(member) }
-        if let lifetime = session.origin.lifetime { object["ttl_ms"] = .integer(lifetime.milliseconds) }
-        try write(name, Array(JSONValue.object(object).serialized().utf8))
-    }
-
     static let boot = firstLine("/proc/sys/kernel/random/boot_id")
     static let machine = firstLine("/etc/machine-id")
 
@@ -248,34 +227,6 @@ package struct StateDirectory: Sendable {
         let text = String(decoding: SystemFiles.read(path, limit: 127) ?? [], as: UTF8.self)
         return text.split(whereSeparator: \.isNewline).first.map(String.init) ?? ""
     }
-
-    private static func hex(_ bytes: [UInt8]) -> String {
-        bytes.map { byte in
-            let digits = String(byte, radix: 16)
-            return digits.count == 1 ? "0" + digits : digits
-        }.joined()
-    }
-
-    private static func bytes(hex: String) -> [UInt8]? {
-        let digits = Array(hex.utf8)
-        guard digits.count % 2 == 0 else { return nil }
-        var result: [UInt8] = []
-        for index in stride(from: 0, to: digits.count, by: 2) {
-            guard let byte = UInt8(String(decoding: digits[index..<index + 2], as: UTF8.self), radix: 16) else {
-                return nil
-            }
-            result.append(byte)
-        }
-        return result
-    }
-}
-
-/// A session that the next instance of the agent can resume.
-struct SavedSession: Hashable, Sendable {
-    /// The plugin's own data.
-    var resumption: [UInt8]
-    /// It is resumed for this lifetime at most.
-    var origin: SessionOrigin
 }
 
 /// The lock on a state directory, held until the process ends, because its descriptor is never closed.

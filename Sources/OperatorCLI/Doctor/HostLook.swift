@@ -156,7 +156,7 @@ enum HostLook {
         facts.hbaFile = settings.postgresql.configDirectory + "/pg_hba.conf"
         facts.trustingLines = trustingLines(settings, facts.hbaFile)
         facts.accessRules = accessRules(settings, facts.hbaFile)
-        facts.isAgentRunning = isLocked(settings.stateDirectory + "/agent.lock")
+        facts.isAgentRunning = SystemFiles.isLocked(settings.stateDirectory + "/agent.lock")
         facts.isServerRunning = isRunning(data + "/postmaster.pid")
         facts.apiPortFailure = probes.bindingFailure(api.listen)
         for address in settings.postgresql.listenAddresses {
@@ -267,13 +267,6 @@ enum HostLook {
 
     // MARK: Processes
 
-    private static func isLocked(_ path: String) -> Bool {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return false }
-        defer { close(descriptor) }
-        return flock(descriptor, LOCK_SH | LOCK_NB) != 0
-    }
-
     private static func isRunning(_ pidFile: String) -> Bool {
         guard let pid = firstLine(pidFile).flatMap({ pid_t($0) }), pid > 0 else { return false }
         return kill(pid, 0) == 0 || errno == EPERM
@@ -282,7 +275,8 @@ enum HostLook {
     /// The agent's own guard, if it is running. Its service usually has other resource limits than this shell.
     private static func runningGuard(in state: String, after trial: HostFacts.GuardTrial) -> HostFacts.GuardTrial? {
         let lock = state + "/guard.lock"
-        guard case .ran(let lacking) = trial, isLocked(lock), let pid = firstLine(lock).flatMap({ pid_t($0) }),
+        guard case .ran(let lacking) = trial, SystemFiles.isLocked(lock),
+            let pid = firstLine(lock).flatMap({ pid_t($0) }),
             let status = text("/proc/\(pid)/status"), let stat = text("/proc/\(pid)/stat"),
             let adjustment = text("/proc/\(pid)/oom_score_adj"),
             let running = RunningGuard(status: status, stat: stat, oomAdjustment: adjustment)
