@@ -13,6 +13,9 @@ extension HAMachine {
         case .start(.primary), .promote, .restart(.primary): world.server.allowWrites(true)
         case .start(.standby), .restart(.standby):
             if world.publication.role != .uninitialized { world.publication.become(.replica) }
+            if world.wasPrimary, !world.isLedByOther, !world.isStandbyCluster {
+                world.logicalSlots.note(areOriginals: true)
+            }
             world.restore.startedFor = world.restoredPrimary == nil ? nil : world.timelineAfterRestore
         case .clone: world.publication.become(.uninitialized)
         default: break

@@ -128,7 +128,7 @@ extension HAMachine {
 
     /// Looks at the leader's slots until all copies are known to be complete.
     private mutating func keepProofs(_ wanted: [PermanentSlot], _ sample: PostgresSample) -> Instant? {
-        if !sample.isInRecovery, world.term != nil {
+        if !sample.isInRecovery && world.term != nil || world.logicalSlots.areOriginals {
             let own = wanted.filter { slot in sample.slots.contains { $0.matches(slot) && !$0.isLost } }
             world.logicalSlots.own(own.map(\.name))
         }

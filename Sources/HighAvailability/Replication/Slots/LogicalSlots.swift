@@ -20,6 +20,8 @@ package struct LogicalSlots: Hashable, Sendable {
     private var leader: Fence?
     /// The slots that the configuration has, or had while they still exist here.
     private(set) var names: Set<String> = []
+    /// Whether this standby has started on a primary's data, and no other member has led since. Its slots are no copies.
+    private(set) var areOriginals = false
     /// Copies that were incomplete when this member was promoted. No client may go on from them.
     private(set) var doomed: Set<String> = []
     /// Slots that the leader has and this standby does not, but could begin with.
@@ -107,6 +109,10 @@ package struct LogicalSlots: Hashable, Sendable {
         for name in names where !doomed.contains(name) { proofs[name] = .done }
     }
 
+    mutating func note(areOriginals: Bool) {
+        self.areOriginals = areOriginals
+    }
+
     /// Another leader removes other rows.
     mutating func follow(_ fence: Fence) {
         guard fence != leader else { return }
@@ -117,6 +123,7 @@ package struct LogicalSlots: Hashable, Sendable {
     /// The slots belong to other data, or to data that has gone on without them.
     mutating func forget() {
         leader = nil
+        areOriginals = false
         copyPause = Self.firstCopyPause
         proofs = [:]
         restarted()

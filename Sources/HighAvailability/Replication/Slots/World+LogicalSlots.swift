@@ -10,7 +10,7 @@ extension World {
             guard slot.isUsable, slot.isLastingFailover || settings.slots.permanent.contains(where: slot.matches) else {
                 return false
             }
-            if !sample.isInRecovery { return !logicalSlots.doomed.contains(slot.name) }
+            if !sample.isInRecovery || logicalSlots.areOriginals { return !logicalSlots.doomed.contains(slot.name) }
             // A former primary's own slot is about to be dropped, to make room for the copy.
             return sample.synchronizesSlots ? slot.isSynced && !hasDiverged(slot) : isProven(slot, sample)
         }.map(\.name).sorted()
