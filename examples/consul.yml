@@ -39,7 +39,7 @@ bootstrap:
     ttl: 30                           # the Consul session is shorter: 15.4 s with a retry_timeout of 10
     loop_wait: 10                     # the longest interval between checks; events are handled immediately
     retry_timeout: 10                 # loop_wait + 2 * retry_timeout <= ttl
-    maximum_lag_on_failover: 1048576
+    synchronous_mode: quorum          # commits wait for a standby, so a failover loses none; false: asynchronous
     postgresql:
       use_pg_rewind: true
       parameters:

@@ -30,6 +30,7 @@ zookeeper:
 
 bootstrap:
   dcs:
+    synchronous_mode: quorum
     postgresql: {use_pg_rewind: true}
   initdb: [data-checksums]
   pg_hba:

@@ -191,6 +191,7 @@ public struct HAMachine: Sendable {
         // Changes in PostgreSQL. Only one job runs at a time, and the standby names are the more urgent one.
         keepSlots()
         keepResumingClients()
+        keepDefaultMode()
         deadlines += [keepLogicalSlots(), keepStandbyNames(), keepBypass(), keepArchiveDelay(), keepRecords()]
 
         // Operators and callback scripts hear of the result.

@@ -181,6 +181,9 @@ extension World {
         view?.configuration ?? memory.configuration ?? settings.bootstrapConfiguration
     }
 
+    /// Whether the members that `/sync` lists have every acknowledged commit.
+    var doCommitsWait: Bool { !syncInForce.isEmpty && view?.status?.hasLocalCommits != true }
+
     /// Whether `/sync` decides who may lead. Without the mode it is only a leftover.
     var isSynchronous: Bool {
         let mode = ClusterMode(configuration: configurationInForce)

@@ -57,6 +57,7 @@ package struct World: Sendable {
     @Shared package internal(set) var backupDuty = BackupDuty()
     @Shared package internal(set) var synchrony = Synchrony()
     @Shared package internal(set) var confirmations = Confirmations()
+    var defaultModeWait = DefaultModeWait()
     @Shared package internal(set) var stateDisk = StateDisk()
     @Shared package internal(set) var callbacks = CallbackRecord()
     package internal(set) var outdatedPrograms: [OutdatedProgram] = []

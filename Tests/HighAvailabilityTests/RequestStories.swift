@@ -84,7 +84,7 @@ struct RequestStories {
         cluster.run(for: .seconds(2))
         #expect(Set([cluster.answer(first)?.code, cluster.answer(second)?.code]) == [.done, .conflict])
         #expect(answer(cluster, leader, .replaceConfiguration(["ttl": 20]))?.code == .done)
-        #expect(cluster.store.configuration?.value == ["ttl": 20])
+        #expect(cluster.store.configuration?.value == ["ttl": 20, "synchronous_mode": false])
     }
 
     @Test func `a wrong value is refused before it is stored, judged with all that is stored`() throws {

@@ -1,4 +1,4 @@
-# The primary acknowledges commits without waiting for a standby. This is the default.
+# The primary acknowledges commits without waiting for a standby.
 #
 # Guarantee: a failover loses only the commits that the new leader had not yet received.
 # Trade-off: none for commit latency or availability.

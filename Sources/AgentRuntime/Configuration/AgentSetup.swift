@@ -154,6 +154,9 @@ struct SettingsInForce: Sendable {
         self.machine.archives = !["off", "false", "no", "0"].contains(layout.parameter("archive_mode")?.lowercased())
         self.machine.differsByRole = layout.asPrimary != nil || layout.asReplica != nil
         self.machine.slots.standbySlots = standbySlotsMode
+        self.machine.hasOwnStandbyNames = (layout.parameters + (layout.asPrimary?.parameters ?? [])).contains {
+            $0.name.lowercased() == "synchronous_standby_names" && !$0.value.isEmpty
+        }
     }
 
     /// The dynamic configuration's choice, unless PostgreSQL's parameters rule it out.

@@ -97,6 +97,10 @@ public struct ClusterStatus: Hashable, Sendable {
     public var backups: [BackupRun] = []
     /// Matriarch only: the timeline on which the newest known base backup began.
     public var backupTimeline: Timeline?
+    /// Matriarch only, in the synchronous modes: some of the leader's commits do not wait for a standby.
+    package var hasLocalCommits = false
+    /// Matriarch only: the configuration has named a `synchronous_mode`. If it names none now, somebody has removed it.
+    package var hasNamedMode = false
 
     public init(optime: LSN? = nil, slots: [String: LSN] = [:], retainSlots: [String] = []) {
         self.optime = optime
@@ -128,6 +132,8 @@ public struct ClusterStatus: Hashable, Sendable {
         own["backup_timeline"] = backupTimeline.map { .integer(Int64($0.number)) }
         own["released_term"] = releasedTerm.map { .string($0.description) }
         own["lease_ms"] = lease.map { .integer($0.milliseconds) }
+        if hasLocalCommits { own["local_commits"] = true }
+        if hasNamedMode { own["named_mode"] = true }
         if !own.isEmpty { object[Member.ownField] = .object(own) }
         return .object(object)
     }
@@ -161,6 +167,8 @@ public struct ClusterStatus: Hashable, Sendable {
         status.backups = BackupRun.all(in: own?["backups"])
         status.backupTimeline = Timeline(stored: own?["backup_timeline"])
         status.releasedTerm = own?["released_term"]?.string.flatMap { Fence($0) }
+        status.hasLocalCommits = own?["local_commits"]?.bool ?? false
+        status.hasNamedMode = own?["named_mode"]?.bool ?? false
         status.lease = own?["lease_ms"]?.integer.flatMap { $0 > 0 ? Duration.milliseconds($0).believable : nil }
         if own?["acknowledged"] != nil && status.acknowledged == nil
             || own?["unfenced"] != nil && status.unfenced == nil

@@ -192,6 +192,10 @@ public struct PostgresSample: Hashable, Sendable {
     public var standbySlots: String?
     /// The server's value of `synchronous_commit`, without the settings of roles and databases.
     public var synchronousCommit = "on"
+    /// The values of `synchronous_commit` that roles and databases have.
+    package var otherSynchronousCommits: Set<SynchronousCommit> = []
+    /// Whether `recovery_min_apply_delay` is set.
+    package var hasApplyDelay = false
     /// At most 100, beginning with those that do not wait for standbys.
     public var subscriptions: [Subscription] = []
     public var pendingRestart: JSONObject?

@@ -57,7 +57,12 @@ extension PostgresSample {
         return locallyCommittingSubscription
     }
 
-    /// The same for the subscriptions only. Their catalog is replicated, so a standby knows it too.
+    /// Whether any commits are known not to wait for a standby, if only those of a role or a database.
+    package var hasLocalCommits: Bool {
+        localCommits != nil || otherSynchronousCommits.contains { !$0.waitsForStandbys }
+    }
+
+    /// Like ``localCommits``, for the subscriptions only. Their catalog is replicated, so a standby knows it too.
     package var locallyCommittingSubscription: String? {
         subscriptions.first { !$0.synchronousCommit.waitsForStandbys }.map {
             "the subscription \($0.name) has synchronous_commit = \($0.synchronousCommit.rawValue)"

@@ -33,7 +33,8 @@ extension SettingsTable {
         // Who may lead.
         SettingRow(
             "maximum_lag_on_failover", .size, default: 1_048_576,
-            "A replica with more replication lag than this cannot be promoted."),
+            "A replica with more replication lag than this cannot be promoted. With synchronous_mode, that applies only if some commits do not wait for a standby."
+        ),
         SettingRow(
             "check_timeline", .flag, default: false,
             "Do not promote a member whose timeline is older than the cluster's."),
@@ -68,7 +69,8 @@ extension SettingsTable {
         // Synchronous replication. A wrong value must not let commits go unprotected.
         SettingRow(
             "synchronous_mode", .word(["on", "off", "quorum"], synonyms: yesAndNo), default: "off", substitute: "on",
-            "Make commits wait for a synchronous standby, so that a failover loses no acknowledged commit. With quorum, commits wait for any synchronous_node_count of the standbys."
+            "Make commits wait for a synchronous standby, so that a failover loses no acknowledged commit. With quorum, commits wait for any synchronous_node_count of the standbys. "
+                + "If it is not set, the leader sets it to quorum: in a new cluster at once, and in an existing one after ten minutes. If you remove it, the leader sets it to false."
         ),
         SettingRow(
             "synchronous_mode_strict", .flag, default: false,

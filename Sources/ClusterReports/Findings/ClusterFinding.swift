@@ -40,6 +40,7 @@ package struct ClusterFinding: Hashable, Sendable {
         case noCandidate = "no_candidate"
         case noSynchronousStandby = "no_synchronous_standby"
         case synchronyPending = "synchrony_pending"
+        case defaultMode = "default_mode"
         case logicalSlot = "logical_slot"
         case unusedSlot = "unused_slot"
         case zone, partner, paused, outdated, restore, migration, switchover

@@ -9,6 +9,7 @@ extension ClusterReport {
         if !passing.isEmpty {
             found.append(ClusterFinding(.healthCheck, .ok, "health_check passes on \(passing.joined(last: "and"))"))
         }
+        found += defaultMode.map { [ClusterFinding(.defaultMode, .warning, $0, remedy: DefaultMode.remedy)] } ?? []
         if isDemotionPending {
             found.append(
                 ClusterFinding(

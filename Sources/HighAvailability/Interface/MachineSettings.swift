@@ -87,6 +87,8 @@ public struct MachineSettings: Hashable, Sendable {
     public var standbyCluster: RemoteCluster?
     public var slots = SlotSettings()
     public var synchronous = SynchronousSettings()
+    /// Whether `postgresql.parameters` has a `synchronous_standby_names`.
+    package var hasOwnStandbyNames = false
     /// Whether `archive_mode` is on.
     public var archives = true
     /// Nil if no member makes base backups by itself.

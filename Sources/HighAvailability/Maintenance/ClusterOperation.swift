@@ -4,7 +4,7 @@ package import ClusterModel
 ///
 /// Each has its own rules and its own commit point. They share only this table.
 package enum ClusterOperation: CaseIterable, Hashable, Sendable {
-    case switchover, restore, rollingRestart, migration, demotion, agentUpgrade, majorUpgrade
+    case switchover, restore, rollingRestart, migration, demotion, agentUpgrade, majorUpgrade, defaultMode
 
     package enum Stage: Comparable, Sendable {
         /// Scheduled; for a restore, reserved while the data is recovered.
@@ -29,6 +29,11 @@ package enum ClusterOperation: CaseIterable, Hashable, Sendable {
                 .demotion: .running,
             ]
         case .majorUpgrade: [.restore: .running, .migration: .running]
+        case .defaultMode:
+            [
+                .switchover: .running, .restore: .planned, .rollingRestart: .planned, .migration: .running,
+                .demotion: .running,
+            ]
         }
     }
 
@@ -52,6 +57,7 @@ package enum ClusterOperation: CaseIterable, Hashable, Sendable {
         case (.migration, _): "the cluster is moving to another store"
         case (.demotion, _): "a demotion of this site is in progress"
         case (.agentUpgrade, _), (.majorUpgrade, _): "an upgrade is in progress"
+        case (.defaultMode, _): "synchronous_mode is being set"
         }
     }
 

@@ -117,6 +117,10 @@ package struct ClusterReport: Sendable {
     /// A demotion of the site waits for its leader's checks.
     package var isDemotionPending: Bool
     package var migration: MigrationMark.State?
+    /// The announcement of a ``DefaultMode``.
+    package var defaultMode: String?
+    /// The leader that lost its key during a pause, if the election waits for it.
+    package var unfencedLeader: String?
     /// The dynamic configuration, if it was read.
     package var configuration: JSONObject?
     /// The store's keys, if the report was made from them.
@@ -173,6 +177,8 @@ package struct ClusterReport: Sendable {
         rollingRestart = own?["rolling_restart"].flatMap(RollingRestartRecord.init(json:))
         isDemotionPending = own?["demotion_pending"]?.bool == true
         migration = own?["migration"]?.string.flatMap(MigrationMark.State.init)
+        defaultMode = own?["default_mode"]?.string?.printable
+        unfencedLeader = own?["unfenced_leader"]?.string
         storedIdentifier = object[Self.identifierKey]?.string
         for index in members.indices {
             if let key = view?.member(members[index].name) { members[index].key = key }
@@ -226,6 +232,10 @@ public enum ClusterDocument {
             own["migration"] = .string(mark.state.rawValue)
         }
         own["rolling_restart"] = view.rollingRestart?.storedValue()
+        own["default_mode"] = DefaultMode(view, operations: view.operations).map { .string($0.announcement) }
+        if view.leader == nil, !mode.isSynchronous || view.sync.isEmpty || view.status?.hasLocalCommits == true {
+            own["unfenced_leader"] = view.status?.unfenced.map { .string($0.name) }
+        }
         if !own.isEmpty { document[Member.ownField] = .object(own) }
         if let request = view.failover, let scheduled = request.scheduledAt {
             var switchover: JSONObject = ["at": .string(request.scheduledText ?? scheduled.iso8601())]

@@ -170,7 +170,9 @@ package struct EditConfigCommand: AsyncParsableCommand {
     }
 
     private func change(_ before: JSONObject, _ environment: CommandEnvironment) throws -> (JSONObject, Bool) {
-        if let replace { return (try mapping(environment.readFile(replace), replace), true) }
+        if let replace {
+            return (DefaultMode.keepingMode(of: before, in: try mapping(environment.readFile(replace), replace)), true)
+        }
         var after = before
         if let apply { after = after.merging(try mapping(environment.readFile(apply), apply)) }
         for (option, prefix, texts) in [("--set", "", values), ("--pg", "postgresql.parameters.", parameters)] {

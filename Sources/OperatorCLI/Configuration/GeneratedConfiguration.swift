@@ -188,9 +188,14 @@ struct GeneratedConfiguration: Sendable {
         if let store {
             document[store] = store == "consul" ? ["host": "127.0.0.1:8500"] : ["hosts": [.string(Self.blank)]]
         }
-        document["bootstrap"] = ["dcs": ["postgresql": .object(dynamic)]]
+        document["bootstrap"] = ["dcs": ["synchronous_mode": synchronousMode, "postgresql": .object(dynamic)]]
         document["postgresql"] = .object(postgresql)
         return document
+    }
+
+    /// The mode would overwrite the server's own list of standbys, and with `remote_apply` it would make commits wait for replay.
+    private var synchronousMode: JSONValue {
+        value("synchronous_standby_names") != nil || value("synchronous_commit") == "remote_apply" ? false : "quorum"
     }
 
     /// `md5` works with both kinds of stored passwords, `scram-sha-256` only with its own.

@@ -108,6 +108,7 @@ final class DemoCluster: Sendable {
                     ttl: 5
                     loop_wait: 1
                     retry_timeout: 2
+                    synchronous_mode: quorum
                     postgresql:
                       use_pg_rewind: true
                       parameters:

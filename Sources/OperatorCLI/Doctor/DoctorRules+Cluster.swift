@@ -11,7 +11,7 @@ extension DoctorRules {
         .rollingRestart: .programs, .partner: .partner, .diskFull: .files, .storage: .files,
         .configuration: .configuration, .unreachable: .replicas, .notRunning: .replicas, .notStreaming: .replicas,
         .notFollowing: .replicas, .mismatch: .replicas, .trial: .failover,
-        .pastSilences: .lease,
+        .pastSilences: .lease, .defaultMode: .failover,
     ]
 
     /// A standby has a primary, so its cluster exists. A standby cluster is the exception: one of its standbys registers it.

@@ -32,6 +32,9 @@ extension PostgresMonitor {
         sample.synchronousCommit =
             (result["synchronous_commit"].flatMap(SynchronousCommit.init(setting:)) ?? .on).rawValue
         sample.subscriptions = (json("subscriptions")?.array ?? []).compactMap(Subscription.init(json:))
+        sample.otherSynchronousCommits = Set(
+            (json("other_commits")?.array ?? []).compactMap(\.string).compactMap(SynchronousCommit.init(setting:)))
+        sample.hasApplyDelay = result["has_delay"] == "t"
         sample.pendingRestart = json("pending")?.object
         if sample.isInRecovery { sample.receiveLSN = lsn("received") }
         if let receiver = json("receiver")?.object {

@@ -73,6 +73,9 @@ extension PostgresMonitor {
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN (\(synchronousCommitStatement)) END
             AS synchronous_commit,
           (\(subscriptionsStatement)) AS subscriptions,
+          (SELECT json_agg(DISTINCT split_part(v, '=', 2)) FROM pg_db_role_setting r, unnest(r.setconfig) AS v
+            WHERE starts_with(v, 'synchronous_commit=')) AS other_commits,
+          current_setting('recovery_min_apply_delay') <> '0' AS has_delay,
           pg_conf_load_time()::text AS loaded,
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN
             (SELECT json_object_agg(s.name, json_build_object('old_value', current_setting(s.name, true), 'new_value',

@@ -175,7 +175,8 @@ package final class SimulatedCluster {
     ) {
         self.init(ttl: ttl, seed: seed)
         for index in 1...max(1, count) {
-            var value = MachineSettings(ttl: ttl, bootstrapConfiguration: ["ttl": .integer(ttl.milliseconds / 1000)])
+            var value = MachineSettings(
+                ttl: ttl, bootstrapConfiguration: ["ttl": .integer(ttl.milliseconds / 1000), "synchronous_mode": false])
             settings(&value, "pg\(index)")
             add("pg\(index)", value)
         }

@@ -43,6 +43,11 @@ package struct ClusterPicture: Sendable {
 
     package init() {}
 
+    /// The simulated cluster must not get another mode than the real one has now.
+    fileprivate var lastingConfiguration: JSONObject {
+        DefaultMode.keepingMode(of: [DefaultMode.key: false], in: configuration)
+    }
+
     /// How long the leader may be stalled; zero: it only warns.
     package var stallLimit: Duration { Self.stallLimit(settings.stallTimeout) }
 
@@ -65,7 +70,7 @@ extension SimulatedCluster {
         jitter = .milliseconds(3)
         let version = EntryVersion(created: store.revision, number: store.revision)
         store.initialize = .init(value: picture.systemIdentifier, version: version)
-        store.configuration = .init(value: picture.configuration, version: version)
+        store.configuration = .init(value: picture.lastingConfiguration, version: version)
         store.history = .init(value: picture.history, version: version)
         var status = ClusterStatus(optime: picture.position)
         status.leaderZone = picture.members.first { $0.status.name == picture.leader }?.status.tags.zone
@@ -105,7 +110,7 @@ extension SimulatedCluster {
         let name = member.status.name
         var settings = picture.settings
         settings.tags = member.status.tags
-        settings.bootstrapConfiguration = picture.configuration
+        settings.bootstrapConfiguration = picture.lastingConfiguration
         settings.requiresWatchdog = member.lacksWatchdog
         if !member.detectsStalls { settings.stallTimeout = Duration.zero }
         if member.failsOwnCheck { settings.ownCheckFailures = 1 }

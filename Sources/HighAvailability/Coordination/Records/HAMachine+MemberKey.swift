@@ -128,6 +128,9 @@ extension World {
         if promotion.needsCheckpoint, isRunningPrimary { member.checkpointAfterPromote = false }
         member.scheduledRestart = describedRestart
         member.knowsRollingRestart = true
+        member.knowsDefaultMode = true
+        member.defaultModeObstacle = ownDefaultModeObstacle
+        member.neverLeads = settings.tags.isNoFailover
         member.serverStart = isServerUp ? sample?.postmasterStartTime : nil
         member.usesLastSettings = server.startSettings.usesLast
         member.outdatedPrograms = outdatedPrograms

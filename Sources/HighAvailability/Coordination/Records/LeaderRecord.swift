@@ -68,6 +68,9 @@ package enum LeaderRecord: Hashable, Sendable {
                 because: Verdict(
                     "majority.needsMode", .action, "turning failsafe_mode on, because failsafe_majority is on"))
         }
+        if let (configuration, why) = DefaultModeRules.change(world, now.view) {
+            return .write(ClusterChange(if: unchanged, [.putConfiguration(configuration)]), because: why)
+        }
         if let stored = now.view.configuration, world.sites.change == nil, !world.store.isCommitting(.request),
             world.partner.pending == nil || now.sample.isInRecovery,
             now.sample.isInRecovery == ClusterMode.isStandbyCluster(stored),
@@ -183,6 +186,8 @@ package enum LeaderRecord: Hashable, Sendable {
         var status = world.describedStatus(now.view, now.sample, position)
         status.leaderZone = world.settings.tags.zone
         status.acknowledged = world.acknowledgedNow
+        status.hasLocalCommits = world.isSynchronous && now.sample.hasLocalCommits
+        status.hasNamedMode = now.view.status?.hasNamedMode == true || DefaultMode.isNamed(in: now.view.configuration)
         status.unfenced = now.view.status?.unfenced
         status.stallFailovers = world.recentStallFailovers > 0 ? now.view.status?.stallFailovers : nil
         status.crashFailover = world.crashFailover
@@ -202,6 +207,8 @@ package enum LeaderRecord: Hashable, Sendable {
             status.logicalClients != now.view.status?.logicalClients
             || status.leaderZone != now.view.status?.leaderZone
             || status.lease != now.view.status?.lease
+            || status.hasLocalCommits != now.view.status?.hasLocalCommits
+            || status.hasNamedMode != now.view.status?.hasNamedMode
             || status.slotWarnings != now.view.status?.slotWarnings ?? []
             || status.failoverSlots != now.view.status?.failoverSlots ?? []
             || status.archive?.json != now.view.status?.archive?.json

@@ -167,7 +167,7 @@ extension HAMachine {
             LastHolder(
                 name: leader.name, fence: leader.fence, guardCoverage: guardCoverage,
                 wasPaused: world.isPaused || saysPaused || world.isPausedUnseen(word)),
-            isMe: leader.name == world.me, isHarmless: world.isSynchronous && !world.syncInForce.isEmpty, in: view)
+            isMe: leader.name == world.me, isHarmless: world.doCommitsWait, in: view)
         if world.election.vacancy != nil || leader.fence != before?.leader?.fence { world.election.end() }
     }
 

@@ -49,8 +49,7 @@ extension World {
     func registration(_ control: ControlData, _ view: ClusterView) -> ClusterChange {
         var change = ClusterChange(if: [], [.putInitialize(control.systemIdentifier)])
         guard view.configuration == nil else { return change }
-        let configuration = settings.bootstrapConfiguration ?? JSONObject()
-        change.add(.putConfiguration(configuration), if: .configurationVersion(view.configurationVersion))
+        change.add(.putConfiguration(configurationOfNewCluster), if: .configurationVersion(view.configurationVersion))
         return change
     }
 }

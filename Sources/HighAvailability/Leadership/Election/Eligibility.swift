@@ -31,7 +31,7 @@ package struct Eligibility {
         restored = world.restoreInForce?.timeline
         acknowledged = world.acknowledged
         // A member that `sync` names, and that has what was acknowledged, may lead however much was written besides.
-        position = acknowledged == nil ? world.view?.status?.optime : nil
+        position = acknowledged != nil && world.doCommitsWait ? nil : world.view?.status?.optime
         maximumLag = world.settings.maximumLagOnFailover
         listed = world.isFailsafeOn ? world.view?.failsafe : nil
     }
@@ -56,7 +56,7 @@ package struct Eligibility {
         timeline = view.currentTimeline
         checksTimeline = view.configuration?["check_timeline"]?.flag == true
         restored = mode.isStandbyCluster ? nil : view.promotions.restoreInForce?.timeline
-        position = sync.isEmpty ? view.status?.optime : nil
+        position = sync.isEmpty || view.status?.hasLocalCommits == true ? view.status?.optime : nil
         let key = "maximum_lag_on_failover"
         maximumLag = UInt64(
             clamping: view.configuration?[key].map { $0.lenientInteger ?? .max } ?? Int64(SettingsTable.number(key)))

@@ -103,7 +103,8 @@ extension HAMachine {
             return answer
         case .restore(let request): return handle(request, id)
         case .migrate(let migration): migrate(migration, id)
-        case .replaceConfiguration(let document):
+        case .replaceConfiguration(let replacement):
+            let document = DefaultMode.keepingMode(of: world.view?.configuration, in: replacement)
             guard ConfigurationSize.admits(document) else {
                 return OperatorAnswer(.badRequest, ConfigurationSize.refusal)
             }

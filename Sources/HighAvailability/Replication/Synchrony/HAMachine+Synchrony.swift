@@ -20,6 +20,7 @@ extension HAMachine {
         }
         noteOverride(leading.sample)
         keepNamesakes(leading)
+        askStandingStandbys(leading.view)
         // Time alone changes the next step when the first standby does not come, or when a heartbeat stays late.
         var deadlines = [world.firstStandbyUntil]
         if world.mayTakeOver {
@@ -40,6 +41,17 @@ extension HAMachine {
         }
         hurrySamples()
         return world.earliest(deadlines)
+    }
+
+    /// Commits wait for a standby until its agent is unreachable too. Without a question, only the timeout of an idle connection
+    /// would show that.
+    private mutating func askStandingStandbys(_ view: ClusterView) {
+        let standing = world.synchrony.takeStandingMembers(every: Synchrony.patience, at: world.now)
+        if standing.isEmpty { return }
+        askPeers(
+            view.members.map(\.name).filter {
+                standing.contains(SynchronousNames.fold($0)) && !world.peers.isUnreachable($0)
+            })
     }
 
     private mutating func reportSlowProof() {

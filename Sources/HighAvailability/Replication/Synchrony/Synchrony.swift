@@ -43,6 +43,8 @@ package struct Synchrony: Hashable, Sendable {
     private(set) var advancedAt: Instant = .distantPast
     /// Since when each standby has been behind without flushing anything.
     private var standstills: [String: Instant] = [:]
+    /// When the agents of such standbys were last asked whether they are there.
+    private var askedAt: Instant = .distantPast
     /// Whether the store was asked since then.
     private(set) var hasAskedStore = false
     /// When this member may give way again because of that. The pause grows, because the others may have the same trouble.
@@ -278,6 +280,13 @@ package struct Synchrony: Hashable, Sendable {
     /// Whether a standby is connected, but flushes nothing of the WAL that it lacks, as when its disk hangs.
     func standsStill(_ name: String) -> Bool {
         standstills[SynchronousNames.fold(name)].map { lastLookAt - $0 >= Self.patience } ?? false
+    }
+
+    /// The members that commits may wait for and that have confirmed nothing since the sample before, once in this interval.
+    mutating func takeStandingMembers(every interval: Duration, at now: Instant) -> Set<String> {
+        guard !standstills.isEmpty, now - askedAt >= interval, let named = written?.folded else { return [] }
+        askedAt = now
+        return Set(standstills.keys.filter(named.contains).map(StandbyLogin.memberName))
     }
 
     /// Whether a standby that is waited for had not responded at the last sample.

@@ -46,6 +46,9 @@ matriarch_is_synchronous: >-
   {{ matriarch_dynamic_settings.synchronous_mode | default('quorum') | string | lower in ['quorum', 'true', 'on', 'yes']
      and not matriarch_dynamic_settings.standby_cluster | default(none)
      and true not in matriarch_member_hosts | map('extract', hostvars, 'prepare_commits_locally') | list }}
+matriarch_mode_announcement: >-
+  A cluster whose configuration names no synchronous_mode gets quorum. A failover then loses no acknowledged commit, but each commit waits for
+  a standby, and so do the clients of failover slots.
 # A host that pauses for 1 s is not replaced, and an ordinary crash recovery ends in place.
 matriarch_fast_settings: { takeover_after: 2s, primary_start_timeout: 15 }
 matriarch_fast_parameters: { recovery_init_sync_method: syncfs }

@@ -36,9 +36,10 @@
   failed_when: false
   no_log: true
 
-- name: Note the member's name, and whether it belongs to a Citus cluster
+- name: Note the member's name and data directory, and whether it belongs to a Citus cluster
   ansible.builtin.set_fact:
     patroni_name: "{{ (patroni_file.content | default('e30=') | b64decode | from_yaml).name | default('') }}"
+    patroni_data: "{{ (patroni_file.content | default('e30=') | b64decode | from_yaml).postgresql.data_dir | default('') }}"
     patroni_has_citus: "{{ (patroni_file.content | default('e30=') | b64decode | from_yaml).citus | default(none) is truthy }}"
   no_log: true
 
@@ -58,6 +59,19 @@
   ansible.builtin.script: refuse-citus.sh {{ matriarch_patroni_unit | quote }}
   check_mode: false
   changed_when: false
+
+- name: Read Patroni's copy of the dynamic configuration
+  ansible.builtin.slurp:
+    src: "{{ patroni_data }}/patroni.dynamic.json"
+  register: patroni_dynamic
+  failed_when: false
+  no_log: true
+
+- name: Announce the replication mode
+  ansible.builtin.debug:
+    msg: "{{ matriarch_mode_announcement }} To keep replication asynchronous, run `patronictl edit-config -s synchronous_mode=false`."
+  run_once: true # noqa: run-once[task]
+  when: (patroni_dynamic.content | default('e30=') | b64decode | from_json).synchronous_mode | default(none) is none
 
 - name: Install Matriarch
   ansible.builtin.import_role:

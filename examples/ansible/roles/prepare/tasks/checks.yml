@@ -140,6 +140,15 @@
   changed_when: false
   failed_when: false
 
+- name: Announce the replication mode
+  ansible.builtin.debug:
+    msg: "{{ matriarch_mode_announcement }} To keep replication asynchronous, stop now and set synchronous_mode: false in matriarch_dynamic_settings."
+  run_once: true # noqa: run-once[task]
+  when:
+    - prepare_configuration | length > 0
+    - prepare_configuration.synchronous_mode | default(none) is none
+    - matriarch_dynamic_settings.synchronous_mode | default(none) is none
+
 - name: Refuse what does not fit the running cluster
   ansible.builtin.fail:
     msg: "{{ problems | selectattr('found') | map(attribute='text') | join(' ') }}"
