@@ -72,13 +72,14 @@ struct ResumeStories {
     }
 
     @Test func `it does not if it lacks published WAL`() throws {
-        let (cluster, leader, others) = try stoppedInPause()
+        let (cluster, leader, _) = try stoppedInPause()
         let control = try #require(cluster[leader].postgres.control)
         cluster.store.writeByHand(.putStatus(ClusterStatus(optime: LSN(control.checkpoint.bytes + 1000))))
         pause(cluster, false)
         cluster.run(for: .seconds(10))
         #expect(!cluster.said(leader, "race.resume"), "\(cluster.story())")
-        #expect(cluster.primary.map(others.contains) == true, "\(cluster.story())")
+        #expect(
+            cluster.primary.map { cluster[$0].postgres.branch.timeline } == control.timeline.next, "\(cluster.story())")
     }
 
     @Test(arguments: [.hasNothingLater, .unknown] as [DirectStartFacts.Archive])

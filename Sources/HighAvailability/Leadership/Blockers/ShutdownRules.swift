@@ -98,6 +98,13 @@ extension World {
         return view?.members.first { SynchronousNames.fold(String($0.name.prefix(63))) == name }?.name
     }
 
+    /// Whether a member that responds has more WAL than a candidate whose sender may not be terminated.
+    fileprivate var isCandidateOvertaken: Bool {
+        let names = succession.notice.map { [$0.candidate] } ?? handover?.candidates ?? []
+        let least = names.map { peers[$0]?.position ?? .zero }.min() ?? .zero
+        return peers.all.contains { !peers.isUnreachable($0.name) && $0.position ?? .zero > least }
+    }
+
     /// Whether this logical client's slot stays behind in the handover that is under way.
     fileprivate func losesSlot(of sender: PostgresSample.Sender) -> Bool {
         guard let slot = sender.logicalSlot, handover?.candidates.isEmpty == false else { return false }
@@ -121,7 +128,8 @@ extension World {
 
     /// Whether a primary that has written its shutdown checkpoint has to go on sending, because its successor lacks WAL.
     package var isSuccessorReceiving: Bool {
-        if case .confirming? = handover?.phase { true } else { false }
+        guard let handover, case .confirming = handover.phase else { return false }
+        return !withholdsKey || !handover.isCandidateStuck && !handover.candidates.isEmpty
     }
 }
 
@@ -149,7 +157,11 @@ extension HAMachine {
         else { return }
         // Otherwise the named candidate leads in any case, and needs its sender to get the last commits.
         let isDispensable = handover.candidate == nil || HandoverRules.isOptional(handover, world)
-        if isDispensable, world.now - handover.lastAdvance(since: world.now - time) > HandoverRules.takingBackLimit {
+        // The last commits depend on it if no other member has got further. The checkpoint needs the rest of the lease.
+        let isNeeded = world.leavesWithCommits && !world.isCandidateOvertaken
+        let patience = isNeeded ? LastWALRules.patience(world) / 2 : HandoverRules.takingBackLimit
+        let stuckAt = min(handover.lastAdvance(since: world.now - time) + patience, world.endOfLastWAL)
+        if isDispensable, world.now > stuckAt {
             world.succession.giveUpCandidate()
             return record(
                 "switchover.candidateStuck", .warning,

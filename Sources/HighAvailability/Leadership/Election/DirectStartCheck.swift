@@ -22,9 +22,9 @@ struct DirectStartCheck: Hashable, Sendable {
 }
 
 extension World {
-    /// The check of the present data in the present election.
+    /// The check of the present data since the last election began.
     var directStartCheck: DirectStartCheck? {
-        election.vacancy?.directStart.flatMap { $0.checkpoint == control?.checkpoint ? $0 : nil }
+        election.directStart.flatMap { $0.checkpoint == control?.checkpoint ? $0 : nil }
     }
 }
 
@@ -33,7 +33,7 @@ extension HAMachine {
         let check = DirectStartCheck(
             id: newID(), checkpoint: control.checkpoint, hasOwnWork: world.server.hasWorkedWhileDown,
             deadline: world.now + DirectStartCheck.limit + .seconds(1))
-        world.election.editVacancy { $0.directStart = check }
+        world.election.directStart = check
         emit(.checkDirectStart(check.id, hasOwnWork: check.hasOwnWork, within: DirectStartCheck.limit))
     }
 
@@ -49,7 +49,7 @@ extension HAMachine {
             case .has(let file): "the WAL archive has \(file), so the cluster may have continued from this data before"
             case .unknown: "the WAL archive has not responded in time, or lacks the WAL from before the shutdown"
             }
-        world.election.editVacancy { $0.directStart?.end(isPassed: !losses.isEmpty && obstacle == nil) }
+        world.election.directStart?.end(isPassed: !losses.isEmpty && obstacle == nil)
         guard let obstacle, !losses.isEmpty else { return }
         record(
             "race.noResume", .warning,

@@ -40,6 +40,8 @@ package struct Election: Hashable, Sendable {
     /// The leader's choice of this member as its successor. It holds through all phases, because the store may show the free
     /// key before the leader reports it.
     var candidacy: Candidacy?
+    /// A leader with a resumed session makes this check too, without an election.
+    var directStart: DirectStartCheck?
     /// A phase change that the table of legal transitions does not allow; nil if there was none.
     private(set) var illegalTransition: String?
 
@@ -81,6 +83,7 @@ package struct Election: Hashable, Sendable {
 
     mutating func compare(at now: Instant) {
         enter(.comparing(Vacancy(since: now)))
+        directStart = nil
     }
 
     mutating func editVacancy(_ edit: (inout Vacancy) -> Void) {
@@ -127,7 +130,6 @@ package struct Vacancy: Hashable, Sendable {
     private(set) var refreshedAt: Instant = .distantPast
     /// Since when this member has let a better one go first.
     var yieldingSince: Instant?
-    var directStart: DirectStartCheck?
 
     init(since: Instant) {
         self.since = since

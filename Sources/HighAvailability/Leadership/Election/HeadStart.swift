@@ -30,7 +30,18 @@ enum HeadStart {
             else { return nil }
             return holdBack(for: ofOthers, "race.holdBack", "waiting a moment for another member to take over")
         }
-        if let name = ResumeRules.awaitedMember(world), let verdict = leave(to: name, for: ResumeRules.headStart) {
+        let wouldLose = world.lacksWhatLastLeaderHas && request?.candidate != world.me
+        if let name = ResumeRules.awaitedMember(world) {
+            let time = max(ResumeRules.headStart, wouldLose ? world.settings.primaryStartTimeout : .zero)
+            if let verdict = leave(to: name, for: time) { return verdict }
+        }
+        // After a stop of the whole cluster, the last leader's agent may start a moment later than this one.
+        if wouldLose, holder == nil, let missing = world.view?.missingMembers.map(\.name), !missing.isEmpty,
+            let verdict = holdBack(
+                for: ResumeRules.headStart, "race.holdBack",
+                "this member lacks WAL or logical slots of the last leader: waiting a moment for the missing members",
+                [Fact("missing", missing)])
+        {
             return verdict
         }
         // A switchover to any member but this one.
@@ -53,5 +64,15 @@ enum HeadStart {
             world.syncInForce.hasVoter(name), !peer.hasLetGo || !world.hasLetGo || peer.position ?? .zero >= position
         else { return .zero }
         return ofChosen
+    }
+}
+
+extension World {
+    /// Whether the store shows that a promotion of this standby could lose commits or permanent slots.
+    fileprivate var lacksWhatLastLeaderHas: Bool {
+        if isStandbyCluster { return false }
+        if !unprovenSlots.isEmpty { return true }
+        guard !doCommitsWait, let position, let published = view?.status?.optime else { return false }
+        return position < published
     }
 }

@@ -13,8 +13,7 @@ enum ResumeRules {
     /// The shutdown checkpoint with a page header in its middle is shorter than this.
     private static let longestCheckpoint: UInt64 = 256
 
-    /// Whether this member claims a free leader key, unless its check fails or another one reports later WAL. It also holds
-    /// during a pause, so that the other members know it when the pause ends.
+    /// Whether this member claims a free leader key, unless its check fails or another one reports later WAL.
     static func wantsToResume(_ world: World) -> Bool {
         guard let control = world.control, control.state == .shutDown, let view = world.view else { return false }
         if world.directStartCheck?.hasFailed(at: world.now) == true { return false }
@@ -22,22 +21,31 @@ enum ResumeRules {
             && world.ownObjections.allSatisfy { $0 == .noPosition || $0.isPreference }
     }
 
-    /// What this member reports to the others. If it starts as a standby with WAL that only it has, they wait for its position.
+    /// What this member reports to the others. However it starts, it may have commits and logical slots that only it has, so
+    /// they wait until it leads or reports its position. It also holds during a pause, so that they know it when the pause ends.
     static func asksForHeadStart(_ world: World) -> Bool {
-        if wantsToResume(world) { return true }
-        return world.election.vacancy?.directStart?.hasOwnWork == true && world.jobs.failedState == nil
-            && world.sample?.hasReadOwnWAL != true
+        guard let control = world.control ?? world.server.controlBeforeStart, control.state == .shutDown,
+            let view = world.view, control.timeline >= view.currentTimeline ?? control.timeline
+        else { return false }
+        return isWilling(world) && !world.settings.tags.isNoFailover && world.rejoin.needsClone == nil
+    }
+
+    /// Nil once it is known whether this stopped primary continues its timeline.
+    static func checking(_ world: World, _ control: ControlData) -> Verdict? {
+        let facts = [Fact("timeline", control.timeline), Fact("checkpoint", control.checkpoint)]
+        let text = "checking whether this primary, which was shut down cleanly, has to continue its timeline"
+        guard let check = world.directStartCheck else {
+            return Verdict("race.checkResume", .routine, text, facts, .elect(.checkDirectStart(control)))
+        }
+        guard check.isPassed == nil, world.now < check.deadline else { return nil }
+        return .wait("race.checkResume", text, facts, until: check.deadline)
     }
 
     /// Nil if this member takes part in the election as a standby instead.
     static func claim(_ world: World, _ control: ControlData) -> Verdict? {
         guard wantsToResume(world), let vacancy = world.election.vacancy else { return nil }
+        if let verdict = checking(world, control) { return verdict }
         let facts = [Fact("timeline", control.timeline), Fact("checkpoint", control.checkpoint)]
-        let checking = "checking whether this primary, which was shut down cleanly, has to continue its timeline"
-        guard let check = world.directStartCheck else {
-            return Verdict("race.checkResume", .routine, checking, facts, .elect(.checkDirectStart(control)))
-        }
-        if check.isPassed == nil { return .wait("race.checkResume", checking, facts, until: check.deadline) }
         let reachable = world.otherMembers.filter { $0.apiURL != nil && !world.peers.isUnreachable($0.name) }
         let answerBy = vacancy.askedAt + ElectionRules.answerWait
         if world.now < answerBy,
@@ -100,7 +108,7 @@ enum ResumeRules {
             || peer.timeline == control.timeline && peer.position.map { isAfter(control, $0) } == true
     }
 
-    private static func isAfter(_ control: ControlData, _ position: LSN) -> Bool {
+    static func isAfter(_ control: ControlData, _ position: LSN) -> Bool {
         position.bytes(aheadOf: control.checkpoint) > longestCheckpoint
     }
 }

@@ -53,6 +53,9 @@ extension HAMachine {
             // A candidate that is prepared answers the notice.
             if world.reportOfCandidate == nil { askCandidates(final) }
             return true
+        case .giveUpCandidate:
+            world.succession.giveUpCandidate()
+            return true
         case .askCandidate:
             world.succession.askedCandidate(at: world.now)
             if case .confirming(let final, _, _)? = world.handover?.phase { askCandidates(final) }
@@ -173,7 +176,7 @@ extension HAMachine {
 
     private mutating func askCandidates(_ final: LSN) {
         writeFinalStatus(final)
-        askPeers(world.handover?.candidates)
+        askPeers(world.leavesWithCommits ? nil : world.handover?.candidates)
     }
 
     private mutating func releaseToCandidate(_ final: LSN) {

@@ -63,7 +63,7 @@ enum HandoverRules {
                 "switchover.hooks", "waiting for pre_switchover, hold_clients and before_stop", facts,
                 until: since + limit)
         case .preparing(let since): return preparing(world, handover, since, facts)
-        case .stopping: return stopping(world, facts)
+        case .stopping: return stopping(world, handover, facts)
         case .confirming(let final, let since, let askedAt):
             return confirming(world, handover, final, since, askedAt, facts)
         case .releasing:
@@ -237,11 +237,12 @@ enum HandoverRules {
     }
 
     /// PostgreSQL is being stopped, or has stopped.
-    private static func stopping(_ world: World, _ known: [Fact]) -> Verdict {
+    private static func stopping(_ world: World, _ handover: Handover, _ known: [Fact]) -> Verdict {
         var facts = known
         if let control = world.finalControl, world.job == nil || world.isServerUp, !world.server.mayAcknowledge {
             facts += [Fact("state", control.state.rawValue), Fact("final", control.checkpoint)]
             if control.state != .shutDown {
+                if world.withholdsKey { return LastWALRules.leave(world, handover, facts) }
                 return Verdict(
                     "switchover.notClean", .warning, "PostgreSQL did not stop cleanly: releasing the leader key",
                     facts, .releaseToCandidate(control.checkpoint))
@@ -286,7 +287,7 @@ enum HandoverRules {
                 facts + [Fact("confirmed", ready), Fact("its_position", world.peers[ready]?.position)],
                 .releaseToCandidate(final))
         }
-        let end = handover.lastAdvance(since: since) + (isOptional(handover, world) ? takingBackLimit : confirmingLimit)
+        var end = handover.lastAdvance(since: since) + (isOptional(handover, world) ? takingBackLimit : confirmingLimit)
         if isOptional(handover, world), world.now >= end || handover.isCandidateStuck {
             let why = "\(handover.candidate ?? "the candidate") did not confirm that it has received all WAL"
             return Verdict(
@@ -294,7 +295,10 @@ enum HandoverRules {
                 facts,
                 .takeBack(final, "\(why), so \(world.me) stays the leader"))
         }
-        if handover.candidates.isEmpty || world.now >= end {
+        if world.withholdsKey {
+            end = LastWALRules.end(world, handover, since: since)
+            if world.now >= end { return LastWALRules.leave(world, handover, facts) }
+        } else if handover.candidates.isEmpty || world.now >= end {
             return Verdict(
                 "switchover.releaseUnconfirmed", .warning,
                 "no candidate confirmed that it has received all WAL: releasing the leader key anyway", facts,

@@ -51,6 +51,8 @@ enum DemotionRules {
     /// again, whatever a resumed session says.
     static func isEnforced(_ world: World) -> Bool {
         guard let term = world.term, world.settings.requiresGuard, !world.isPaused else { return true }
+        // The guard has stopped the server, and the leader key waits for the next agent.
+        if world.guardian.hasEnded(term.fence), world.withholdsKey { return true }
         return world.guardian.armedTerm == term.fence
     }
 

@@ -128,7 +128,7 @@ extension HAMachine {
         // Another session may have the leader key by now.
         if world.store.change?.isMoving == true { return nil }
         guard world.failsafe.leaseLost != nil else {
-            return term.isFrozen && !needsIdleRenewal ? nil : .sessionAndLeaderKey
+            return term.isFrozen && !needsIdleRenewal && !world.sendsLastWAL ? nil : .sessionAndLeaderKey
         }
         let isKeyBack = world.isLeaderKeyOurs && world.view?.leader?.fence == term.fence && world.isViewFresh
         switch world.failsafe.retake {
@@ -220,7 +220,7 @@ extension HAMachine {
 
     /// Moves the deadlines of the present term, and tells the guard.
     private mutating func extend(_ term: Term, to deadlines: LeaseDeadlines, sent: Instant) {
-        if term.isFrozen { return }
+        if term.isFrozen, !world.sendsLastWAL || world.now >= term.deadlines.finish { return }
         // A renewal that was sent after F, or answered after Q, never counts.
         let known = world.deadlines(of: term)
         if sent > known.finish || world.now > known.quit {

@@ -48,6 +48,7 @@ extension HAMachine {
             record(
                 "lease.resumed", .action, "this member still holds the leader key through the resumed session",
                 [Fact("fence", leader.fence)])
+            world.lease.resume()
             prove(leader.fence)
         // A release waits for the store's response. Otherwise a delayed release could delete a key that was acquired later.
         case .acquiring, .releasing, .proving, .held, .ending: break

@@ -77,6 +77,8 @@ package struct Lease: Hashable, Sendable {
     private(set) var endingMode: StopMode = .immediate
     /// After a failed promotion this member does not compete until then.
     private(set) var sitOutUntil: Instant = .distantPast
+    /// Whether the leader key came with the session of an earlier agent, and not by a ``Claim``.
+    private(set) var isResumed = false
     /// Consul refuses the key for seconds after its holder was lost.
     private var retry = Backoff(first: .milliseconds(100), longest: .milliseconds(800))
 
@@ -108,7 +110,12 @@ package struct Lease: Hashable, Sendable {
     /// `keepsProof`: the term may begin with the session's last renewal, which this member has kept fresh for it.
     mutating func acquire(_ id: EffectID, keepsProof: Bool = false) {
         enter(.acquiring(id))
+        isResumed = false
         if !keepsProof { earlyProof = nil }
+    }
+
+    mutating func resume() {
+        isResumed = true
     }
 
     /// The store tells whose the key is.

@@ -60,7 +60,8 @@ extension HAMachine {
             leave(0, "exited during a pause; PostgreSQL keeps running")
         case .leave:
             // The next agent can resume a session that still has the leader key, unless a request to end it is on its way.
-            send(.closeSession(abandon: world.isLeaderKeyOurs && StoppingRules.hasWaitedInVain(world)))
+            let keepsKey = world.withholdsKey || StoppingRules.hasWaitedInVain(world)
+            send(.closeSession(abandon: world.isLeaderKeyOurs && keepsKey))
             leave(0, "stopped")
         default: break
         }

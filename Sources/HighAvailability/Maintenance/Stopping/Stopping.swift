@@ -48,6 +48,8 @@ package struct Stopping: Hashable, Sendable {
 extension World {
     /// When a stopping agent no longer waits for the other members before it stops PostgreSQL.
     var endOfWaitsBeforeStop: Instant { afterStopRequest(tenths: 3) }
+    /// When it stops sending WAL, and keeps the leader key instead.
+    var endOfLastWAL: Instant { afterStopRequest(tenths: 7) }
     /// When it no longer waits for the next primary.
     var endOfWaitsAfterStop: Instant { afterStopRequest(tenths: 9) }
 

@@ -65,6 +65,11 @@ enum LeaderRules {
         case .shutDownInRecovery, .inArchiveRecovery, .unrecognized: wasPrimary = false
         }
         let isCurrent = timeline >= current && !world.isTwin(on: timeline)
+        if isCurrent, control.state == .shutDown, world.lease.isResumed, mayBeReverted(world),
+            let verdict = ResumeRules.checking(world, control)
+        {
+            return verdict
+        }
         if wasPrimary, isCurrent, !needsNewTimeline(world, control), AcknowledgedRules.mayStartAsPrimary(world, control)
         {
             if let verdict = PartnerRules.beforeWrites(world) { return verdict }
@@ -87,11 +92,18 @@ enum LeaderRules {
             .startJob(.start(.standby(nil))))
     }
 
-    /// An agent that has not seen the crash cannot tell it from a revert to a snapshot, after which the timeline may have been
-    /// continued before. A promotion loses nothing that the crash has left. In a pause, nothing is promoted.
+    /// An agent that has not seen the server end cannot tell that from a revert to a snapshot, after which the timeline may have
+    /// been continued before. In a pause, nothing is promoted.
+    private static func mayBeReverted(_ world: World) -> Bool {
+        !world.server.mayHaveWritten && !world.isPaused && !world.isMakingCluster
+    }
+
+    /// A promotion loses nothing that a crash has left. After a clean shutdown ``ResumeRules`` decides, and has done so already
+    /// unless the leader key came with a resumed session.
     private static func needsNewTimeline(_ world: World, _ control: ControlData) -> Bool {
         if world.server.isDemoted { return true }
-        return !world.server.mayHaveWritten && control.state != .shutDown && !world.isPaused && !world.isMakingCluster
+        guard mayBeReverted(world) else { return false }
+        return control.state != .shutDown || world.lease.isResumed && world.directStartCheck?.isPassed != true
     }
 
     private static func primary(_ world: World, _ term: Term, _ sample: PostgresSample) -> Verdict? {
