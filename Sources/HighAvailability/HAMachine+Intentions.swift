@@ -21,11 +21,12 @@ extension HAMachine {
         case .stopDiverged, .copyAgain, .demote, .stopTwin, .stopForked, .stopPromoted, .disown, .avoidUpstream,
             .seekRewindTurn:
             carryOutRejoin(intention)
-        case .registerAgain, .beginInitialize, .registerBootstrap, .undoBootstrap:
+        case .beginInitialize, .registerBootstrap, .undoBootstrap:
             carryOutBootstrap(intention)
         case .runPrePromote, .beginPromotion, .promote, .failPromotion, .repeatPromotion: carryOutPromotion(intention)
         case .beginHandover, .handOver, .handOverKey, .cancelHandover, .clearFailover, .lastSteps,
-            .stopForHandover, .stopAgain, .confirmHandover, .askCandidate, .askLagging, .releaseToCandidate, .takeBack:
+            .stopForHandover, .stopAgain, .confirmHandover, .askCandidate, .giveUpCandidate, .askLagging,
+            .releaseToCandidate, .takeBack:
             carryOutHandover(intention)
         }
     }

@@ -47,6 +47,8 @@ extension HAMachine {
         status.health = world.health.status
         status.hasPassedLogin = world.loginProof.hasPassed
         status.claimsRewind = world.rewindTurn.isClaimed
+        status.lostCluster = world.lostCluster
+        status.stopsIsolatedAfter = world.stopsIsolatedAfter
         status.view = world.view
         status.storeLastSeen = world.store.lastSeen
         status.storeSilentSince = world.store.unwatchedSince
@@ -133,6 +135,8 @@ extension HAMachine {
         status.failsLogins = world.health.status.stall?.isOfLogins == true
         status.hasPassedLogin = world.loginProof.hasPassed
         status.claimsRewind = world.rewindTurn.isClaimed
+        status.lostCluster = world.lostCluster
+        status.stopsIsolatedAfter = world.stopsIsolatedAfter
         status.timeline = world.reportedTimeline
         status.position = world.isSampleOld ? nil : sample?.position
         status.tags = world.publishedTags

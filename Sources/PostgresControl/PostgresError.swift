@@ -34,6 +34,8 @@ package struct PostgresError: Error, Hashable, Sendable, CustomStringConvertible
     package var isOfLogin = false
     /// Whether the server asks for a password, and got a wrong one or none.
     package var isOfPassword = false
+    /// Whether each address of the server has refused the connection.
+    package var isConnectionRefused = false
 
     package init(_ kind: Kind, _ message: String, sqlState: String? = nil) {
         self.kind = kind

@@ -17,6 +17,13 @@ struct PauseStories {
         cluster.run(for: .seconds(1))
     }
 
+    /// Checks that no time ends the wait for a silent leader of a pause, and that an operator's order does.
+    private func order(_ name: String, _ cluster: SimulatedCluster) throws {
+        try #require(cluster.run(until: { $0.leader != nil }, within: .seconds(120)) == nil, "\(cluster.story())")
+        cluster.ask(name, .failover(candidate: name))
+        try #require(cluster.run(until: { $0.leader == name }, within: .seconds(10)) != nil, "\(cluster.story())")
+    }
+
     /// After an upgrade from release 0.1, the new agent offers an earlier deadline than the guard has.
     @Test(arguments: [true, false])
     func `a deadline that the guard refuses is a warning only outside a pause`(isPaused: Bool) throws {
@@ -118,7 +125,7 @@ struct PauseStories {
         #expect(cluster.violations.isEmpty)
     }
 
-    @Test func `the leader is cut off in a pause that ends elsewhere: the others wait for a lease`()
+    @Test func `the leader is cut off in a pause that ends elsewhere: the others wait for an operator`()
         throws
     {
         let (cluster, leader, others) = try paused()
@@ -130,7 +137,7 @@ struct PauseStories {
         pause(cluster, false)
         #expect(cluster.leader == nil)
         #expect(others.contains { cluster.said($0, "race.unfencedHolder") }, "\(cluster.story())")
-        #expect(cluster.run(until: { $0.leader != nil }, within: .seconds(30)) != nil, "\(cluster.story())")
+        try order(others[0], cluster)
         let heir = try #require(cluster.leader)
         cluster.run(for: .seconds(2))
         #expect(cluster[heir].machine?.status.unfencedWarning?.contains(leader) == true)
@@ -146,12 +153,12 @@ struct PauseStories {
 
     @Test(arguments: [false, true])
     func `the warning about a lost leader ends when a standby has its address`(keepsAddress: Bool) throws {
-        let (cluster, leader, _) = try paused()
+        let (cluster, leader, others) = try paused()
         let node = cluster[leader]
         cluster.killHost(node)
         cluster.run(for: .seconds(10))
         pause(cluster, false)
-        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(30)) != nil, "\(cluster.story())")
+        try order(others[0], cluster)
         let heir = cluster[try #require(cluster.leader)]
         cluster.run(for: .seconds(2))
         #expect(heir.machine?.status.unfencedWarning?.contains(leader) == true)
@@ -162,21 +169,6 @@ struct PauseStories {
         try #require(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(60)) != nil, "\(cluster.story())")
         cluster.run(for: .seconds(10))
         #expect((heir.machine?.status.unfencedWarning == nil) == keepsAddress, "\(cluster.story())")
-    }
-
-    @Test func `asking again does not restart the wait for an unreachable leader of the pause`() throws {
-        let (cluster, leader, others) = try paused(.seconds(10))
-        let node = cluster[leader]
-        cluster.killHost(node)
-        cluster.run(for: .seconds(15))
-        node.settings.tags.values["nofailover"] = true
-        node.isolated = Set(others)
-        cluster.startHost(node)
-        cluster.run(for: .seconds(15))
-        try #require(cluster.leader == nil && cluster.store.members[leader] != nil, "\(cluster.story())")
-        pause(cluster, false)
-        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
-        #expect(others.contains { cluster.said($0, "race.unfencedHolder") }, "\(cluster.story())")
     }
 
     @Test func `data of another cluster in a pause: the leader key comes free for a failover`() throws {
@@ -221,8 +213,8 @@ struct PauseStories {
         cluster.run(for: .seconds(60))
         #expect(cluster.leader == nil, "\(cluster.story())")
         #expect(cluster.primary == leader)
-        // An operator stops it, and it does not answer any more.
-        cluster.killHost(node)
+        // An operator stops it, and its host refuses connections.
+        cluster.crashPostgres(node)
         #expect(
             cluster.run(until: { others.contains($0.primary ?? "") }, within: .seconds(30)) != nil,
             "\(cluster.story())")
@@ -261,15 +253,23 @@ struct PauseStories {
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 
-    @Test func `the leader's host dies during a pause: another member leads soon after it`() throws {
-        let (cluster, leader, others) = try paused()
+    @Test(arguments: [false, true])
+    func `the leader's host dies during a pause: another member leads at once only if commits wait`(doWait: Bool)
+        throws
+    {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(3)) { settings, _ in
+            guard doWait else { return }
+            settings.synchronous = SynchronousSettings(mode: .quorum, isStrict: false, count: 1)
+            settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
+        }
+        pause(cluster, true)
         cluster.killHost(cluster[leader])
         cluster.run(for: .seconds(10))
         #expect(cluster.leader == nil)
         pause(cluster, false)
-        let took = try #require(
-            cluster.run(until: { others.contains($0.primary ?? "") }, within: .seconds(30)), "\(cluster.story())")
-        #expect(took < .seconds(10))
+        if !doWait { try order(others[0], cluster) }
+        let took = cluster.run(until: { others.contains($0.primary ?? "") }, within: .seconds(10))
+        #expect(took != nil, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.violations)")
     }
 

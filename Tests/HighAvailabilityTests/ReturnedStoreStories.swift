@@ -101,29 +101,38 @@ struct ReturnedStoreStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
-    @Test func `without failsafe mode an emptied store costs one restart in place`() throws {
-        let (cluster, leader, _) = try calmCluster(ttl: .seconds(4))
+    @Test(arguments: [3, 2])
+    func `without failsafe mode an emptied store costs one restart in place`(members: Int) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(4))
+        if members == 2 { cluster.killHost(cluster[others[0]]) }
         cluster.stopStore()
         cluster.run(for: .milliseconds(500))
         cluster.emptyStore()
         #expect(
-            cluster.run(until: { $0.isHealthy(3) && $0.leader == leader }, within: .seconds(30)) != nil,
+            cluster.run(until: { $0.isHealthy(members) && $0.leader == leader }, within: .seconds(30)) != nil,
             "\(cluster.story())")
         #expect(cluster.store.initialize?.value == cluster[leader].postgres.identifier)
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
-    @Test func `standbys without a leader register an emptied cluster after one lease`() throws {
-        let (cluster, leader, _) = try calmCluster(ttl: .seconds(4))
-        cluster.killHost(cluster[leader])
+    @Test(arguments: [true, false])
+    func `a leader whose lease has expired before the loss waits for a missing member that could have led`(
+        mayLead: Bool
+    ) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(4))
+        let missing = cluster[others[0]]
+        missing.settings.tags.values["nofailover"] = .bool(!mayLead)
+        cluster.restartAgent(missing)
+        cluster.run(for: .seconds(30))
         cluster.stopStore()
-        cluster.run(for: .seconds(1))
-        let emptied = cluster.now
+        cluster.run(for: .seconds(20))
+        cluster.killHost(missing)
         cluster.emptyStore()
-        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(60)) != nil, "\(cluster.story())")
-        #expect(cluster.now - emptied > .seconds(3))
-        #expect(cluster.storeCopy.initialize != nil)
-        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+        let took = cluster.run(until: { $0.primary != nil }, within: .seconds(120))
+        #expect((took == nil) == mayLead, "\(cluster.story())")
+        cluster.startHost(missing)
+        #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(60)) != nil, "\(cluster.story())")
+        #expect(cluster.primary == leader && cluster.violations.isEmpty, "\(cluster.story())")
     }
 
     @Test func `synchronous standbys leave an emptied store to the last leader, which has reached it after them`()
@@ -148,22 +157,7 @@ struct ReturnedStoreStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
-    @Test func `a member that remembers the cluster registers it for those that have started since`() throws {
-        let (cluster, leader, others) = try calmCluster(ttl: .seconds(4))
-        cluster.killHost(cluster[leader])
-        cluster.stopStore()
-        cluster.run(for: .seconds(1))
-        // The better of the two knows nothing any more when the store is back; the other defers to it.
-        cluster.killAgent(cluster[others[0]])
-        cluster.emptyStore()
-        cluster.start(cluster[others[0]])
-        try #require(cluster.run(until: { $0.primary != nil }, within: .seconds(60)) != nil, "\(cluster.story())")
-        #expect(cluster.store.initialize?.value == cluster[others[0]].postgres.identifier)
-        #expect(cluster.store.configuration?.value["ttl"]?.integer == 4, "\(cluster.story())")
-        #expect(cluster.violations.isEmpty, "\(cluster.story())")
-    }
-
-    @Test func `if no member remembers the emptied cluster, all wait for an operator`() throws {
+    @Test func `without its last leader, an emptied cluster waits for an operator`() throws {
         let (cluster, _, others) = try calmCluster(ttl: .seconds(4))
         for name in cluster.names { cluster.killHost(cluster[name]) }
         cluster.emptyStore()
@@ -172,8 +166,8 @@ struct ReturnedStoreStories {
         cluster.run(for: .seconds(60))
         #expect(cluster.primary == nil, "\(cluster.story())")
         for name in others {
-            let advice = cluster.decisions(name, "adopt.waitForPrimary").last?.text
-            #expect(advice?.contains("matriarch failover") == true, "\(cluster.story())")
+            let advice = cluster.decisions(name, "store.lostCluster").last?.text
+            #expect(advice?.contains("matriarch list") == true, "\(cluster.story())")
         }
         cluster.ask(others[1], .failover(candidate: others[1]))
         #expect(cluster.run(until: { $0.primary == others[1] }, within: .seconds(30)) != nil, "\(cluster.story())")
@@ -223,6 +217,8 @@ struct ReturnedStoreStories {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(10))
         for name in cluster.names { cluster.killHost(cluster[name]) }
         cluster.emptyStore()
+        // As release 0.5.0 has left it.
+        cluster[leader].grants?.cluster = nil
         cluster.startHost(cluster[leader])
         try #require(cluster.run(until: { $0.said(leader, "store.returned") }, within: .seconds(20)) != nil)
         let now = try #require(cluster[leader].machine?.world.now)
@@ -238,7 +234,7 @@ struct ReturnedStoreStories {
     }
 
     @Test func `a former primary waits one lease before it registers a cluster whose keys were deleted`() throws {
-        let (cluster, leader, others) = try calmCluster(ttl: .seconds(4))
+        let (cluster, leader, _) = try calmCluster(ttl: .seconds(4))
         for name in cluster.names { cluster.killHost(cluster[name]) }
         cluster.run(for: .seconds(10))
         // The store itself goes on, and its numbers with it.
@@ -246,11 +242,10 @@ struct ReturnedStoreStories {
         cluster.store.configuration = nil
         cluster.store.status = nil
         let deleted = cluster.now
-        cluster.startHost(cluster[leader])
+        for name in cluster.names { cluster.startHost(cluster[name]) }
         try #require(cluster.run(until: { $0.primary == leader }, within: .seconds(60)) != nil, "\(cluster.story())")
         #expect(cluster.now - deleted > .seconds(3.9), "\(cluster.story())")
         #expect(cluster.said(leader, "store.returned") && cluster.said(leader, "adopt.register"))
-        for name in others { cluster.startHost(cluster[name]) }
         #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(30)) != nil, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
@@ -301,24 +296,20 @@ struct ReturnedStoreStories {
         cluster.cutStore(cluster[leader])
         cluster.cut(former, from: [cluster[leader]], oneWay: false)
         cluster.emptyStore()
+        // Nothing else holds back a member whose `state_dir` is from release 0.5.0.
+        former.grants?.cluster = nil
         cluster.startHost(former)
         cluster.run(for: .seconds(30))
         #expect(cluster.said(first, "failsafe.grantedElsewhere"), "\(cluster.story())")
         #expect(cluster.primary == leader, "\(cluster.story())")
         cluster.killHost(cluster[leader])
-        if dies {
-            // The last report of a grant counts for one lease and no longer.
-            cluster.killHost(cluster[grantor])
-            let took = try #require(
-                cluster.run(until: { $0.said(first, "adopt.behind") }, within: .seconds(60)), "\(cluster.story())")
-            #expect(took > .seconds(3.9))
-            // It has heard of a newer timeline, so only an operator can give that up.
-            #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) == nil, "\(cluster.story())")
-            cluster.ask(first, .failover(candidate: first))
-            #expect(cluster.run(until: { $0.primary == first }, within: .seconds(20)) != nil, "\(cluster.story())")
-        } else {
-            #expect(cluster.run(until: { $0.primary == grantor }, within: .seconds(60)) != nil, "\(cluster.story())")
-        }
+        // The last report of a grant counts for one lease and no longer.
+        if dies { cluster.killHost(cluster[grantor]) }
+        // A newer timeline is known, so only an operator can give that up.
+        #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(60)) == nil, "\(cluster.story())")
+        let chosen = dies ? first : grantor
+        cluster.ask(chosen, .failover(candidate: chosen))
+        #expect(cluster.run(until: { $0.primary == chosen }, within: .seconds(20)) != nil, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 

@@ -34,7 +34,7 @@ struct TakeoverStories {
     func `a lost host costs the silence and a moment`(mode: SynchronousSettings.Mode, members: Int) throws {
         let (cluster, old, _) = try cluster(mode, members: members)
         cluster.killHost(cluster[old])
-        let limit: Duration = members == 2 ? .seconds(4) : .milliseconds(2500)
+        let limit: Duration = members == 2 ? .milliseconds(5500) : .milliseconds(3500)
         #expect(replaced(cluster, old, within: limit) != nil, "\(cluster.story())")
         #expect(
             cluster.store.sync?.value.ended == nil || cluster.run(until: { $0.store.sync?.value.ended == nil }) != nil)
@@ -107,7 +107,7 @@ struct TakeoverStories {
     @Test func `the next leader may be lost soon, too`() throws {
         let (cluster, old, _) = try cluster(members: 5)
         cluster.killHost(cluster[old])
-        #expect(replaced(cluster, old, within: .seconds(3)) != nil, "\(cluster.story())")
+        #expect(replaced(cluster, old, within: .seconds(4)) != nil, "\(cluster.story())")
         let second = try #require(cluster.leader)
         cluster.run(for: .milliseconds(700))
         cluster.killHost(cluster[second])

@@ -89,7 +89,7 @@ struct UnfencedStories {
         pause(cluster, false)
         cluster.run(for: .seconds(30))
         #expect(cluster.leader == nil, "\(cluster.story())")
-        cluster.killHost(cluster[leader])
+        cluster.crashPostgres(cluster[leader])
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
         cluster.run(for: .seconds(2))
         #expect(cluster.storeCopy.status?.value.unfenced == nil)
@@ -114,7 +114,7 @@ struct UnfencedStories {
         pause(cluster, false)
         cluster.run(for: .seconds(30))
         #expect(cluster.leader == nil, "\(cluster.story())")
-        cluster.killHost(cluster[leader])
+        cluster.crashPostgres(cluster[leader])
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
     }
 
@@ -146,7 +146,7 @@ struct UnfencedStories {
         if [.everything, .name].contains(rule.shared) { old.name = other.name }
         if [.everything, .bothAddresses, .serverAddress].contains(rule.shared) { old.connURL = other.connURL }
         if [.everything, .bothAddresses, .restAddress].contains(rule.shared) { old.apiURL = other.apiURL }
-        machine.world.memory.noteUnfenced(UnfencedHolder(old, at: machine.world.now))
+        machine.world.memory.noteUnfenced(UnfencedHolder(old))
         for peer in machine.world.peerAddresses {
             if peer.apiURL == other.apiURL {
                 machine.handle(status.answering(for: peer.name))
@@ -177,7 +177,7 @@ struct UnfencedStories {
     func `an answer under another name does not show that the old primary has stopped`(isForeign: Bool) throws {
         var (machine, status) = try standbys()
         let old = UnfencedLeader(name: "old", connURL: "postgres://old/postgres", apiURL: "http://old:8008/patroni")
-        machine.world.memory.noteUnfenced(UnfencedHolder(old, at: machine.world.now))
+        machine.world.memory.noteUnfenced(UnfencedHolder(old))
         if isForeign { status.systemIdentifier = "42" }
         machine.handle(status.answering(for: old.name))
         #expect(machine.world.peers.isUnreachable(old.name))

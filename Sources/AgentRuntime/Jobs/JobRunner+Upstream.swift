@@ -136,7 +136,7 @@ extension JobRunner {
             case .notAccepting, .notAuthorized, .statementFailed, .malformed, .refused:
                 return .refuses(error.description)
             case .unreachable, .timedOut, .connectionLost, .cancelled, .file, .program:
-                return .silent(error.description)
+                return .silent(error.description, isDown: error.isConnectionRefused)
             }
         }
     }

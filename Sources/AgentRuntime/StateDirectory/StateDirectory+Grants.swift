@@ -30,6 +30,7 @@ extension StateDirectory {
         record.sync = value["sync"].map { SyncState.read(Array($0.serialized().utf8)).state }.flatMap {
             $0.isEmpty ? nil : $0
         }
+        record.cluster = RememberedCluster(json: value["cluster"])
         record.leadership = isThisBoot ? value["leadership"].flatMap(Self.leadership) : nil
         if until <= 0 {
             record.until = .distantPast
@@ -50,6 +51,7 @@ extension StateDirectory {
         if let list = record.list { object["list"] = Self.value(list) }
         if record.isUnlisted { object["unlisted"] = true }
         if let sync = record.sync { object["sync"] = sync.storedValue() }
+        object["cluster"] = record.cluster?.json
         if let saved = record.leadership {
             object["leadership"] = [
                 "term": .string(saved.fence.description), "lease_ms": .integer(saved.lease.milliseconds),

@@ -309,6 +309,10 @@ public struct PeerStatus: Hashable, Sendable {
     public var failsafeList: String?
     /// Matriarch only: how many members it has removed from the roster since its agent started.
     public var removals: Int64 = 0
+    /// Matriarch only: what the member remembers of its cluster, while the store does not know that cluster.
+    package var lostCluster: RememberedCluster?
+    /// Matriarch only: how long the member, as the leader, may reach nobody before it stops PostgreSQL.
+    package var stopsIsolatedAfter: Duration?
     public var systemIdentifier: String?
 
     public init(name: String, askedAt: Instant, state: MemberState = .unknown) {

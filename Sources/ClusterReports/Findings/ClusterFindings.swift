@@ -100,10 +100,11 @@ extension ClusterReport {
             found.append(ClusterFinding(.noLeader, of: name, .critical, "\(name): \(text)", brief: text))
         } else if leader == nil, !lacksStore {
             found.append(
-                ClusterFinding(
-                    .noLeader, .critical, "The cluster has no leader",
-                    remedy: "unless an election is under way, `matriarch explain` shows why no member takes over",
-                    brief: members.isEmpty ? "no members" : "no leader"))
+                lostClusterFinding ?? unfencedLeaderFinding
+                    ?? ClusterFinding(
+                        .noLeader, .critical, "The cluster has no leader",
+                        remedy: "unless an election is under way, `matriarch explain` shows why no member takes over",
+                        brief: members.isEmpty ? "no members" : "no leader"))
         }
         if Partnership.isReplaced(configuration) {
             found.append(

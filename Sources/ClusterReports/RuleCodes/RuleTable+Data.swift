@@ -48,6 +48,10 @@ extension RuleTable {
         The data directory is empty, and the agent does not initialize it while the cluster is paused.
         Run `matriarch resume`.
 
+        bootstrap.besideData
+        The cluster is not registered in the store, but another member has a database. This member has none, and does not create a new cluster beside it.
+        `matriarch list` shows what the other member waits for. If you do want a new cluster, stop its agent.
+
         bootstrap.storeLost
         The store has lost the cluster's keys. This member knows that the cluster exists, so it does not bootstrap a new one.
         Start the last primary, and check that this member's data directory is mounted. If you do want a new cluster, stop this agent, remove the file `grants` from `state_dir`, and start it again.

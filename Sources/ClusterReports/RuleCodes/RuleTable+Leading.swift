@@ -290,7 +290,18 @@ extension RuleTable {
 
         race.unfencedHolder
         A former primary may still accept writes: it lost the leader key during a pause, or it is the server from which this standby was streaming. The election waits, to prevent a split brain.
-        Stop its PostgreSQL, or start its agent. If it does not respond for one `ttl`, another member is promoted. If it was renamed, or another member has its address, all members must respond. If one is lost and no primary is running, run `matriarch failover --candidate NAME`.
+        Stop its PostgreSQL, or start its agent. If it was renamed, or another member has its address, all members must respond. No time ends the wait for a host that does not respond. If you know that no primary is running, run `matriarch failover --candidate NAME`.
+
+        sync.modeAhead
+        The configuration names no `synchronous_mode`. The leader sets it to `quorum` once all members have been healthy for ten minutes, unless the message names something that holds that up.
+        To keep replication asynchronous, run `matriarch edit-config -s synchronous_mode=false`.
+
+        sync.modeSet
+        The configuration named no `synchronous_mode`, so the leader has set it to `quorum`. Commits now wait for a standby.
+
+        sync.modeRemoved
+        Somebody has removed `synchronous_mode` from the configuration, so the leader has set it to `false`. A failover can lose commits.
+        If that was not intended, run `matriarch edit-config -s synchronous_mode=quorum`.
 
         sync.elect sync.cleared
         The leader records in `/sync` which standbys are eligible for a failover, or empties `/sync` because `synchronous_mode` is off.

@@ -147,6 +147,14 @@ extension RuleTable {
         The store has lost data, or has gone back to an older state.
         Keep all agents running. They restore the keys.
 
+        store.lostCluster
+        The store has lost the cluster's keys, and no primary is running. Only the last leader registers the cluster again, once every member that could have led after it has responded.
+        Start all members. If a host or its `state_dir` is lost for good, run the `matriarch failover` command that `matriarch list` shows.
+
+        stop.keepKey
+        The agent has exited without releasing the leader key, because commits do not wait for a standby and none had received all WAL.
+        Start the agent again before the lease expires. Otherwise a standby can be promoted without the last commits.
+
         store.register store.rebuilt
         This member restores the keys that the store has lost.
 

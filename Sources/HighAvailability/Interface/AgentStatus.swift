@@ -18,6 +18,8 @@ public struct AgentStatus: Sendable {
     /// See ``PeerStatus``.
     public var hasPassedLogin = false
     public var claimsRewind = false
+    package var lostCluster: RememberedCluster?
+    package var stopsIsolatedAfter: Duration?
     /// The last view of the store.
     public var view: ClusterView?
     public var storeLastSeen: WallTime?

@@ -74,8 +74,8 @@ public struct UpstreamFacts: Hashable, Sendable {
 /// The answer to the question why nothing can be streamed from a server.
 public enum UpstreamAnswer: Hashable, Sendable {
     case facts(UpstreamFacts)
-    /// It cannot be asked, and why.
-    case silent(String)
+    /// It cannot be asked, and why. `isDown`: its host has refused the connection, so no server listens there.
+    case silent(String, isDown: Bool = false)
     /// It runs, and does not let us ask, and why.
     case refuses(String)
 
@@ -87,7 +87,7 @@ public enum UpstreamAnswer: Hashable, Sendable {
     var trouble: String? {
         switch self {
         case .facts: nil
-        case .silent(let why), .refuses(let why): why
+        case .silent(let why, _), .refuses(let why): why
         }
     }
 }

@@ -65,8 +65,6 @@ package enum Intention: Hashable, Sendable {
     case stopPromoted(Timeline)
     /// Tell the other members that this timeline of theirs is not the remote cluster's.
     case disown(Timeline)
-    /// Write the keys of this cluster again that the store has lost.
-    case registerAgain(String)
     case beginInitialize
     /// `post_bootstrap` has succeeded: register the cluster.
     case registerBootstrap(ControlData)
@@ -91,6 +89,8 @@ package enum Intention: Hashable, Sendable {
     case stopAgain
     case confirmHandover(LSN)
     case askCandidate
+    /// Waits no longer for the candidate to receive the last WAL.
+    case giveUpCandidate
     /// Asks the candidates again, because they were too far behind or not ready.
     case askLagging
     case releaseToCandidate(LSN)

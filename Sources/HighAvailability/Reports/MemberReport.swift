@@ -178,6 +178,8 @@ extension MemberReport {
         if status.hasLetGo { own["let_go"] = true }
         if status.hasPassedLogin { own["passed_login"] = true }
         if status.claimsRewind { own["claims_rewind"] = true }
+        own["lost_cluster"] = status.lostCluster?.json
+        own["stops_isolated_ms"] = status.stopsIsolatedAfter.map { .integer($0.milliseconds) }
         if let ballot = status.ballot { own["ballot"] = .string(ballot.description) }
         if let term = status.silentTerm { own["silent_term"] = .string(term.description) }
         if status.keepsTimeline { own["keeps_timeline"] = true }
@@ -272,6 +274,8 @@ extension PeerStatus {
             status.failsLogins = own["stall"]?["logins"]?.bool ?? false
             status.hasPassedLogin = own["passed_login"]?.bool ?? false
             status.claimsRewind = own["claims_rewind"]?.bool ?? false
+            status.lostCluster = RememberedCluster(json: own["lost_cluster"])
+            status.stopsIsolatedAfter = own["stops_isolated_ms"]?.integer.map { Duration.milliseconds($0).believable }
             status.isInRecovery = status.isInRecovery ?? own["was_in_recovery"]?.bool
             status.replayWait = ReplayWait(json: own["replay_wait"])
             status.walClients = (own["wal_clients"]?.array ?? []).prefix(100).compactMap(WALClient.init(json:))

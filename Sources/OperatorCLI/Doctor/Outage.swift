@@ -18,10 +18,13 @@ struct Outage: Hashable, Sendable {
     private static let election = Duration.seconds(1)
     private static let noticingCrash = Duration.seconds(1)
 
+    /// The standbys wait until a leader that is only cut off has stopped, and vote meanwhile.
+    private static func promotion(after takeover: Duration) -> Duration { takeover * 4 / 3 + election * 2 }
+
     static func estimate(_ fault: Fault) -> Outage {
         switch fault {
-        case .lostHost(let lease, let takeover?) where takeover + election < lease:
-            Outage(duration: takeover + election, end: .takeover)
+        case .lostHost(let lease, let takeover?) where promotion(after: takeover) < lease:
+            Outage(duration: promotion(after: takeover), end: .takeover)
         case .lostHost(let lease, _): Outage(duration: lease, end: .leaseExpiry)
         case .crash(let recovery, let limit?) where limit < recovery:
             Outage(duration: limit + noticingCrash + election, end: .failover)

@@ -56,6 +56,11 @@ struct PauseOptions: ParsableArguments {
             let limit = seconds("loop_wait") + (paused ? seconds("retry_timeout") : 1)
             if wait { try await Self.waitFor(paused, access, seconds: limit) }
             CommandEnvironment.current.writeLine("Success: cluster management is \(paused ? "paused" : "resumed")")
+            guard !paused, report.unfencedLeader != nil, var now = try? await access.fullReport() else { return }
+            now.isPaused = false
+            if let finding = now.unfencedLeaderFinding {
+                CommandEnvironment.current.complain("warning: \(finding.sentence)")
+            }
         }
     }
 

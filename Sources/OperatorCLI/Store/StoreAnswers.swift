@@ -83,12 +83,13 @@ actor StoreAnswers {
     ) async throws -> APIAnswer {
         var view = first
         for _ in 0..<Self.attempts {
-            let new = merges ? (view.configuration ?? [:]).merging(document) : document
+            let stored = view.configuration ?? [:]
+            let new = merges ? stored.merging(document) : DefaultMode.keepingMode(of: stored, in: document)
             guard ConfigurationSize.admits(new) else {
                 return APIAnswer(status: 400, body: "the configuration has more than \(ConfigurationSize.limit)")
             }
             // As a member would.
-            let refusals = ConfigurationChange(from: view.configuration ?? [:], to: new).refusals
+            let refusals = ConfigurationChange(from: stored, to: new).refusals
             if !refusals.isEmpty { return APIAnswer(status: 422, body: refusals.joined(separator: "\n")) }
             let change = ClusterChange(
                 if: [.configurationVersion(view.configurationVersion)], [.putConfiguration(new)])

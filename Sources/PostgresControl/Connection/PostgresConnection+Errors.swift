@@ -35,6 +35,9 @@ extension PostgresConnection {
         var error = PostgresError(kind, "\(place): \(text)", sqlState: state)
         error.isOfLogin = true
         error.isOfPassword = needsPassword || state == "28P01"
+        // libpq reports each address in a line of its own, and has no code for the cause.
+        let attempts = String(cString: PQerrorMessage(handle)).split(separator: "\n").filter { $0.first != "\t" }
+        error.isConnectionRefused = !attempts.isEmpty && attempts.allSatisfy { $0.hasSuffix("Connection refused") }
         return error
     }
 

@@ -10,7 +10,6 @@ package enum Excuse: String, CaseIterable, Sendable {
     case serverUnheard = "the agent had not been told yet of a server that an operator had started or promoted"
     case promotedInPause = "an operator had promoted a standby during a pause"
     case overruled = "an operator had chosen another leader beside a primary from a pause"
-    case unreachableSincePause = "a primary from a pause was unreachable when another leader was elected"
     case replacedLeader = "the standbys had ended the leader's term, and its lease had not expired yet"
     case replacedPromotion = "a promotion completed after the standbys had ended its term"
     case sessionShortened = "the store had shortened a session, and the guard of a stopped server had not been told"
@@ -40,7 +39,8 @@ package enum Excuse: String, CaseIterable, Sendable {
     case lostAwaitedList = "the store had lost the list of the standbys that the logical client waits for"
     case unknownTerm = "the store had lost a term of which the next leader had never been told"
     case lostPromotionRecord = "the store had lost the record of a promotion"
-    case forgottenCluster = "no agent knew the cluster that the store had lost, so an operator ordered a failover"
+    case forgottenCluster =
+        "the store had lost the cluster, and a member could not tell who led last, so an operator ordered a failover"
 
     // MARK: Recovery
 

@@ -45,11 +45,6 @@ extension SimulatedCluster {
         }
         if writer != nil, hasResidual { residualDoubles += 1 }
         if writer != nil, hasByHand { doublesByHand += 1 }
-        for member in all where member.isUnfenced && member.postgres.isWritable {
-            if member.isServerFrozen || all.contains(where: { !$0.isHostDown && !reachable($0, member) }) {
-                member.hiddenAt = now
-            }
-        }
         for member in all where member.settings.hasPostBootstrap && !member.postgres.isPrepared {
             if let identifier = member.postgres.identifier, store.initialize?.value == identifier {
                 complain("\(member.name): the cluster is registered before post_bootstrap has succeeded")

@@ -44,7 +44,7 @@ extension SimulatedCluster {
         }
     }
 
-    /// No guard stops a primary from a pause. So no other leader is elected as long as it answers.
+    /// No guard stops a primary from a pause. So no other leader is elected as long as it runs.
     private func judgeCommitSincePause(_ member: SimulatedMember) {
         guard let other = leader.flatMap(self.member), other !== member, other.canAcknowledge,
             !isExcused(.promotedInPause, if: member.hasServerByHand || other.hasServerByHand)

@@ -38,7 +38,6 @@ extension SimulatedCluster {
         node.replaced = nil
         node.passedOver = nil
         for other in all where other !== node && other.isUnfenced {
-            if now - ttl < other.hiddenAt { other.passedOver = .unreachableSincePause }
             if isNamed || node.hasServerByHand { other.passedOver = .overruled }
         }
         let bound = store.status?.value.optime.map {
@@ -93,7 +92,7 @@ extension SimulatedCluster {
             let last = store.terms.dropLast().last { $0.name == old.name || $0.name == node.name }
             // A strict primary leaves `/sync` as it was until it has a standby.
             let isSuccessor = last?.name == node.name && sync.standbys.contains(node.name)
-            if !isSuccessor, !isExcused(.outdatedSync, if: last?.name != old.name && exchangedAt != .distantPast) {
+            if !isSuccessor, !isExcused(.outdatedSync, if: last?.name != old.name && wasStoreSetBack) {
                 complain("\(node.name) leads again as the primary that it was, although \(old.name) has replaced it")
             }
         }

@@ -14,10 +14,6 @@ package struct Witness {
     package private(set) var isPaused = false
     /// Whether the leader's member key said that it is paused, when this member last read it.
     package private(set) var isLeaderPaused = false
-    /// Whether it has read the cluster's system identifier in the store.
-    package private(set) var hasSeenCluster = false
-    /// When it last lost its connection to the store. An answer to an earlier request may be outdated.
-    private var disconnectedAt = Instant.distantPast
     /// Whether the last sample of its PostgreSQL showed a standby.
     private(set) var hasSeenStandby = false
     /// When the last grant that another member has given it expires, by its own clock.
@@ -80,7 +76,6 @@ package struct Witness {
             hasUnusableData = start.isHalfRewound
             hasHeardOfFork = start.isForked
         case .store(let link, .view(_, let view)) where link.store == home: note(view)
-        case .store(let link, .disconnected) where link.store == home: disconnectedAt = now
         case .store(_, .committed(let id, _)), .store(_, .exchanged(let id, _, _)):
             if claim?.id == id { claim?.isAnswered = true }
         case .sample(let sample): hasSeenStandby = sample.isInRecovery
@@ -109,7 +104,6 @@ package struct Witness {
         restoredTimeline = view.promotions.restoreInForce?.timeline
         crashFailover = view.status?.crashFailover
         if view.configuration != nil { isPaused = view.isPaused }
-        if view.systemIdentifier != nil, view.requestedAt >= disconnectedAt { hasSeenCluster = true }
         guard let leader = view.leader else { return }
         newestTerm = max(newestTerm, leader.fence)
         if let term = handover?.notice.term, term < leader.fence { handover = nil }

@@ -136,6 +136,7 @@ extension SimulatedCluster {
         requestsCountFrom = max(now, stoppedAt + Self.outageNoticed)
         lastListed = store.failsafeList ?? lastListed
         change(&store)
+        if store.initialize != nil { wasStoreSetBack = true }
         tally["stores exchanged", default: 0] += 1
         startStore(electsLeader: false)
         signalAll()

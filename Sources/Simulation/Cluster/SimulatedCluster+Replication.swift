@@ -119,9 +119,11 @@ extension SimulatedCluster {
     func examine(_ node: SimulatedMember, _ target: UpstreamTarget) -> UpstreamAnswer {
         // A server that is only known from `primary_conninfo` has its address for a name.
         guard let source = member(target.name) ?? HostAddress(target.name).flatMap({ member($0.host) }),
-            let run = source.postgres.run, run.isReady, !source.isServerFrozen,
-            source.takesConnections, reachable(node, source), let identifier = source.postgres.identifier
-        else { return .silent("connection refused") }
+            !source.isHostDown, !source.isHostPaused, reachable(node, source)
+        else { return .silent("timed out") }
+        guard let run = source.postgres.run else { return .silent("connection refused", isDown: true) }
+        guard run.isReady, !source.isServerFrozen, source.takesConnections, let identifier = source.postgres.identifier
+        else { return .silent("timed out") }
         var facts = UpstreamFacts(
             systemIdentifier: identifier, timeline: source.postgres.branch.timeline, position: source.postgres.lsn,
             isInRecovery: !run.isPrimary, history: source.postgres.history, hasWAL: keepsWAL(source, for: node))

@@ -130,6 +130,8 @@ package final class SimulatedCluster {
             [:]
     /// When the store's data was last replaced.
     var exchangedAt = Instant.distantPast
+    /// Whether the store has ever come back with older keys of the cluster.
+    var wasStoreSetBack = false
     /// Whether a delayed transaction still takes effect after its session was resumed on another connection.
     package var requestsOutliveConnections = false
     /// Requests sent before this instant went to servers that no longer exist.

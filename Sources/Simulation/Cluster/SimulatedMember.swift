@@ -197,8 +197,6 @@ package final class SimulatedMember {
     package var wallOffset: Duration = .zero
     /// Its last term, if the standbys have ended it.
     var replaced: ReplacedTerm?
-    /// When it last ran a primary without a guard that another member could not reach.
-    var hiddenAt = Instant.distantPast
     /// Why another member was allowed to take the leader key while no guard enforced a lease here.
     var passedOver: Excuse?
     var absence = Absence()

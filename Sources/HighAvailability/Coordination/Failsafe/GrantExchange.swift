@@ -66,6 +66,8 @@ public struct GrantRecord: Hashable, Sendable {
     public var leadership: SavedLeadership?
     /// The key `sync` as it was last seen while a member led, because the store may go back to an older one.
     public var sync: SyncState?
+    /// The cluster as it was last seen while a member led, because the store may lose it.
+    package var cluster: RememberedCluster?
 
     public init(
         holder: String = "", until: Instant = .distantPast, lasts: Duration = .zero, round: UInt64 = 0,

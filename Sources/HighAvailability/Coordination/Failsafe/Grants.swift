@@ -38,6 +38,7 @@ package struct Grants: Hashable, Sendable {
     private(set) var isFailing = false
     /// The last write of the record, while it is under way.
     private var write: EffectID?
+    private(set) var hasUnsavedCluster = false
     /// When to write again, after a failure.
     private(set) var retryAt: Instant?
     private(set) var pending: [EffectID: PendingGrant] = [:]
@@ -132,6 +133,12 @@ package struct Grants: Hashable, Sendable {
         return sync != record.sync
     }
 
+    mutating func remember(clusterIn view: ClusterView) {
+        guard let cluster = RememberedCluster(view, after: record.cluster), cluster != record.cluster else { return }
+        record.cluster = cluster
+        hasUnsavedCluster = true
+    }
+
     mutating func remember(isUnlisted: Bool) {
         record.isUnlisted = isUnlisted
     }
@@ -154,6 +161,7 @@ package struct Grants: Hashable, Sendable {
 
     mutating func beginWrite(_ id: EffectID, newestFence: Fence) {
         record.newestFence = newestFence
+        hasUnsavedCluster = false
         write = id
         retryAt = nil
     }

@@ -120,7 +120,8 @@ extension HAMachine {
             } ?? false
         world.grants.note(isUnlisted: isUnlisted, at: world.now)
         // The newest term is kept on disk. With it, the next instance notices a store that went back.
-        if rememberSync() || world.grants.record.newestFence < world.memory.newestFence { persistGrant() }
+        let hasNewTerm = world.grants.record.newestFence < world.memory.newestFence
+        if rememberSync() || hasNewTerm || world.grants.hasUnsavedCluster { persistGrant() }
         return world.earliest(
             world.liveGrant?.until, world.grants.heard.values.map(\.until).min(), world.grants.retryAt, nextQuestion)
     }

@@ -54,10 +54,7 @@ extension HAMachine {
     }
 
     mutating func notePeerSilent(_ name: String, _ why: String) {
-        let wasWritable = world.isOccupantWritable(at: name)
         let isNews = world.peers.missed(name, why, at: world.now)
-        // It was there until now.
-        if isNews || wasWritable { world.memory.heardUnfenced(name, at: world.now) }
         lookAtStandbys()
         world.grants.fellSilent(name, at: world.now)
         if isNews, world.view?.leader?.name == name { leaderStoppedAnswering("\(name) does not respond: \(why)") }

@@ -98,26 +98,6 @@ extension HAMachine {
         }
     }
 
-    /// No member leads, and the store no longer knows this cluster. Members that have started since do not know it
-    /// either, and wait for the keys. A member that remembers them writes them again for all, and only then do they
-    /// compete by the same rules.
-    mutating func registerAgain(_ identifier: String) {
-        guard let view = world.view, let loss = world.rollback.loss, !world.store.isCommitting(.register) else {
-            return
-        }
-        var change = world.lostKeys(loss, view)
-        change.conditions += [.leaderAbsent, .initializeAbsent]
-        change.writes.append(.putInitialize(identifier))
-        if view.failsafe == nil, let list = loss.before.failsafeList { change.writes.append(.putFailsafe(list.stored)) }
-        // The position of the last leader keeps members out that are too far behind it.
-        if view.status == nil, let status = loss.before.status {
-            change.add(.putStatus(status), if: .statusVersion(view.statusVersion))
-        }
-        world.addEra(to: &change, view)
-        noteEra(in: change)
-        commit(change, .register)
-    }
-
     /// A transaction with an era may arrive at any later time, so that era is not used again.
     mutating func noteEra(in change: ClusterChange) {
         for case .putEra(let era) in change.writes { world.rollback.tries(era) }

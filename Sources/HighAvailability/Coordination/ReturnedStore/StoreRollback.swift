@@ -34,6 +34,8 @@ package struct StoreRollback: Hashable, Sendable {
     private(set) var lowerRevision: StoreRevision?
     /// The era that our last attempt to take the leader key was to begin. It may have begun although we got no answer.
     private(set) var triedEra: UInt32 = 0
+    /// Until when the lease of a lost term would have lasted; nil once the store has shown the cluster again.
+    private var leaseEnd: Instant?
 
     package init() {}
 
@@ -47,6 +49,13 @@ package struct StoreRollback: Hashable, Sendable {
     mutating func end() {
         loss = nil
     }
+
+    mutating func note(leaseEnd: Instant?) {
+        self.leaseEnd = leaseEnd
+    }
+
+    /// Whether the loss itself has ended this member's term, so that no other member can have led before it.
+    var hasEndedTerm: Bool { loss.map { $0.seenAt < leaseEnd ?? .distantPast } ?? false }
 
     mutating func listed() {
         unlisted = nil

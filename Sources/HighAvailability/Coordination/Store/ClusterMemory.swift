@@ -130,16 +130,10 @@ package struct ClusterMemory: Hashable, Sendable {
         if unfenced?.leader != holder.leader { unfenced = holder }
     }
 
-    mutating func waitAnew(at now: Instant) {
-        unfenced?.answered(at: now)
-    }
-
-    /// A former leader, or its PostgreSQL, has answered.
-    ///
-    /// - Parameter isHarmless: nil if only its presence is known.
-    mutating func heardUnfenced(_ name: String, isHarmless: Bool? = nil, at now: Instant) {
-        if leftBehind?.name == name, isHarmless == true { leftBehind = nil }
-        if unfenced?.name == name { unfenced?.answered(isHarmless: isHarmless, at: now) }
+    /// A former leader, or its PostgreSQL, has shown whether it accepts writes.
+    mutating func heardUnfenced(_ name: String, isHarmless: Bool) {
+        if leftBehind?.name == name, isHarmless { leftBehind = nil }
+        if unfenced?.name == name { unfenced?.isHarmless = isHarmless }
     }
 }
 

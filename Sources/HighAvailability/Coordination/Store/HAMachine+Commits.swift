@@ -46,15 +46,12 @@ extension HAMachine {
         case .record(.status) where outcome.isCommitted:
             // The view shows what we wrote already.
             return settleRemovals()
-        case .failover, .finalStatus, .request, .register, .unfenced, .formerSync:
+        case .failover, .finalStatus, .request, .unfenced, .formerSync:
             world.store.reads.distrust(before: world.now)
         case .removeMember, .registerBootstrap, .record, .clearMigration, nil: break
         }
         settleRequests(commit: id, outcome)
-        if !outcome.isCommitted {
-            world.upkeep.wait(until: world.now + .milliseconds(500))
-            if purpose == .register { world.lease.wait(until: world.now + .milliseconds(200)) }
-        }
+        if !outcome.isCommitted { world.upkeep.wait(until: world.now + .milliseconds(500)) }
         world.upkeep.changed(at: world.now)
         world.store.reads.want()
     }

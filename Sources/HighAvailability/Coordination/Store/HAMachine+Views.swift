@@ -121,8 +121,6 @@ extension HAMachine {
             world.confirmations.forgetServer()
             readDataAgain()
         }
-        // Nobody was asked during the pause.
-        if !isPaused { world.memory.waitAnew(at: world.now) }
         record(
             isPaused ? "pause.begin" : "pause.end", .action,
             isPaused ? "PAUSE: the agent no longer starts or stops PostgreSQL" : "the pause has ended")
@@ -131,10 +129,15 @@ extension HAMachine {
 
     mutating func noteLeader(_ view: ClusterView, before: ClusterView?) {
         judgeOwnKey(view)
+        if view.systemIdentifier != nil { world.rollback.note(leaseEnd: nil) }
         guard let leader = view.leader else { return noteNoLeader(view, before: before) }
         // A store that went back shows a leader that no member follows.
         if world.isLeaderOfThePast { return }
-        if leader.name != world.me { world.rollback.end() }
+        if leader.name != world.me {
+            world.rollback.end()
+            world.logicalSlots.note(areOriginals: false)
+        }
+        if !world.isOld(leader.fence) { world.grants.remember(clusterIn: view) }
         settleUnlisted()
         world.memory.heard(of: leader.fence)
         if before?.leader?.fence != leader.fence {

@@ -32,8 +32,6 @@ package enum CommitPurpose: Hashable, Sendable {
     case lastRelease
     /// Removes a switchover or failover request.
     case failover
-    /// Writes again what a store has lost, while no member leads.
-    case register
     /// What an operator asked for.
     case request
     /// The key `migration` of the store that the cluster leaves: announced, changed to `moved`, taken back, or cleared.

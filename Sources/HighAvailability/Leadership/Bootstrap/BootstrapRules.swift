@@ -42,6 +42,13 @@ enum BootstrapRules {
                 "the store has lost this cluster's keys: waiting for the primary to restore them; to create a new cluster instead, restart this agent"
             )
         case .absent:
+            if let other = view.members.first(where: { $0.name != world.me && $0.showsData }) {
+                return Verdict(
+                    "bootstrap.besideData", .warning,
+                    "not bootstrapping a new cluster, because \(other.name) has a database: waiting until the cluster is registered; "
+                        + "to create a new cluster instead, stop the agent of \(other.name)",
+                    [Fact("member", other.name)])
+            }
             guard world.settings.bootstrapConfiguration != nil else {
                 return .wait("bootstrap.notAllowed", "waiting for a leader: no bootstrap section is configured here")
             }
@@ -257,4 +264,9 @@ enum BootstrapRules {
         let isStandbyLeader = member?.role == .standbyLeader && member?.state == .running
         return isPrimary || isStandbyLeader
     }
+}
+
+extension Member {
+    /// Whether the key shows that the member has a database, running or not.
+    fileprivate var showsData: Bool { timeline != nil || role.map { $0 != .uninitialized } == true }
 }

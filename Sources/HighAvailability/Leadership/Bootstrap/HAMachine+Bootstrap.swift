@@ -60,7 +60,6 @@ extension HAMachine {
     /// The steps of a new cluster.
     mutating func carryOutBootstrap(_ intention: Intention) -> Bool {
         switch intention {
-        case .registerAgain(let identifier): registerAgain(identifier)
         case .beginInitialize:
             if !world.store.isCommitting(.initialize), !world.bootstrap.isAwaitingVersion {
                 commit(ClusterChange(if: [.initializeAbsent], [.beginInitialize]), .initialize)

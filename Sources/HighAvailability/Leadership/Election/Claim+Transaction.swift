@@ -186,12 +186,12 @@ extension World {
     /// The dynamic configuration with which a cluster begins: the last one that was seen, or `bootstrap.dcs`.
     var firstConfiguration: JSONObject? { memory.configuration ?? settings.bootstrapConfiguration }
 
-    /// The `/sync` that returns together with the leader key, if the store has lost it; nil: none is needed, or none is
-    /// known. Without it, members that have started since could lead without what a former primary has acknowledged.
+    /// The `/sync` that returns together with the leader key, if the store has lost it; nil: none is needed.
+    /// Without it, members that have started since could lead without what a former primary has acknowledged.
     func syncToRegister(_ view: ClusterView) -> SyncState? {
         guard isSynchronous, view.sync.isEmpty else { return nil }
         if !syncInForce.isEmpty { return syncInForce }
-        // No member knows any more which standbys have everything. The former primary has it.
-        return wasPrimary ? SyncState(leader: me) : nil
+        // No member knows any more which standbys have everything. The last leader has it.
+        return SyncState(leader: me)
     }
 }

@@ -13,7 +13,8 @@ import ClusterModel
 ///    leader's own server (``PredecessorRules``).
 /// 2. **The member has every acknowledged commit**, in the synchronous modes. The key `sync` names it, its WAL reaches the
 ///    published position, and with a quorum enough voters have left the last leader and are not ahead of it. It also has
-///    everything that logical replication clients have received, if they wait for the members in that key.
+///    everything that logical replication clients have received, if they wait for the members in that key. If the store has
+///    lost the cluster, the member is its last leader (``LostClusterRules``).
 /// 3. **Its host can hold the lease**: guard, watchdog, `state_dir` and disks work.
 /// 4. **All this is still true when the key is taken.** The transaction compares the version of each key on which the decision
 ///    depends.
@@ -108,7 +109,7 @@ struct Claim {
     /// Reason 1, and the votes of reason 2. Adds the evidence to `facts`.
     private func unsafe(_ world: World, _ facts: inout [Fact]) -> Verdict? {
         if let verdict = FailsafeRules.granted(world) ?? FailsafeRules.grantedElsewhere(world) { return verdict }
-        if let verdict = FailsafeRules.returned(world) { return verdict }
+        if let verdict = FailsafeRules.returned(world) ?? LostClusterRules.doubt(world) { return verdict }
         if case .handedOver(let release) = grounds {
             // The leader has stopped, and has named the members with all of its WAL in `sync`, so that they need no votes. A
             // leader with a majority has rewritten the key `failsafe` too, which this member has not read yet.

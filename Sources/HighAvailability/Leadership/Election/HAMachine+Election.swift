@@ -32,10 +32,7 @@ extension HAMachine {
         if let vacancy = world.election.vacancy {
             // The store does not notify about the members' keys.
             if vacancy.isOutdated(at: now) { world.store.reads.wantMembers(at: now) }
-            // The next failure of a pause's leader would count as a sign of life, and restart the wait for it.
-            for member in vacancy.unasked(among: members) where member.name != world.unfencedName {
-                world.peers.forgetIfUnreachable(member.name)
-            }
+            for member in vacancy.unasked(among: members) { world.peers.forgetIfUnreachable(member.name) }
         }
         world.election.editVacancy { $0.ask(members, at: now) }
         world.server.samples.due(at: now)
@@ -104,7 +101,7 @@ extension HAMachine {
         case .elected, .named, .handedOver, .ordered, .primary, .standbyCluster, .inherited:
             // No warning of a second primary is due, even if an operator has ended the wait.
             if world.isUnfencedServerAccountedFor, let name = world.unfencedName {
-                world.memory.heardUnfenced(name, isHarmless: true, at: world.now)
+                world.memory.heardUnfenced(name, isHarmless: true)
             }
             world.callbacks.leads(because: reason)
             if authorization.isPrepared { return acquireAsCandidate(id, authorization) }

@@ -6,7 +6,8 @@ extension HAMachine {
     private static let storePatience: Duration = .milliseconds(200)
 
     mutating func keepLeaderHealth() -> Instant? {
-        world.leaderHealth.note(deposed: world.view?.sync.ended, at: world.now)
+        let answerTime = world.view?.sync.ended == nil ? .zero : world.isolatedAnswerTime(of: world.view?.sync.leader)
+        world.leaderHealth.note(deposed: world.view?.sync.ended, answerTime: answerTime, at: world.now)
         let leader = world.watchedLeader
         world.leaderHealth.watch(leader?.fence)
         guard let leader else { return nil }

@@ -3,7 +3,7 @@ import ClusterModel
 /// The leader's side of a takeover: a leader that reaches neither the store nor any standby may have been replaced.
 ///
 /// No commit completes on it, but its clients would read stale rows until the lease expires. So it stops PostgreSQL, and keeps the
-/// term, in which it starts PostgreSQL again if nobody has taken over. No promise of safety depends on this.
+/// term, in which it starts PostgreSQL again if nobody has taken over. The standbys wait for that stop, but no commit depends on it.
 struct Isolation: Hashable, Sendable {
     /// No other agent is heard, so the store and the standbys' servers are asked.
     struct Search: Hashable, Sendable {
@@ -15,7 +15,9 @@ struct Isolation: Hashable, Sendable {
 
     static let askInterval: Duration = .seconds(1)
     /// Added to the standbys' delay, so that a leader that they would not have replaced has time to get an answer.
-    private static let grace: Duration = .milliseconds(1500)
+    fileprivate static let grace: Duration = .milliseconds(1500)
+    /// How long the sessions take to end. The new leader's claim and promotion add to that.
+    fileprivate static let stopTakes: Duration = .milliseconds(100)
 
     private(set) var search: Search?
     /// When this leader decided to stop PostgreSQL; nil if it may run.
@@ -49,12 +51,11 @@ struct Isolation: Hashable, Sendable {
         guard let term = world.term else { return nil }
         let facts = [Fact("fence", term.fence)]
         if world.isolation.isStopped { return stayStopped(world, facts) }
-        guard let search = world.isolation.search, let view = world.view, world.isRunningPrimary,
+        guard let search = world.isolation.search, let patience = world.stopsIsolatedAfter, world.isRunningPrimary,
             world.job?.job.onlyWritesSettings ?? true
         else { return nil }
         let contactAt = max(search.contactAt, world.store.lastSeenAt)
-        let delay = TakeoverReadiness.timeout(world.takeoverTimeout, standbys: world.otherMembers.count, view)
-        return world.later(contactAt + delay + grace)
+        return world.later(contactAt + patience)
             ?? Verdict(
                 "takeover.isolated", .warning,
                 "stopping PostgreSQL, because a standby may have taken over: the store and all standbys are unreachable",
@@ -73,6 +74,19 @@ struct Isolation: Hashable, Sendable {
 }
 
 extension World {
+    /// How long this leader may reach nobody before it stops PostgreSQL; nil if it does not do that.
+    var stopsIsolatedAfter: Duration? {
+        guard mayTakeOver, term != nil, let view else { return nil }
+        return TakeoverReadiness.timeout(takeoverTimeout, standbys: otherMembers.count, view) + Isolation.grace
+    }
+
+    /// How long after its last heartbeat a leader that reaches nobody may still answer clients. It may have been cut off just
+    /// before the next heartbeat.
+    func isolatedAnswerTime(of leader: String?) -> Duration {
+        let patience = leader.flatMap { peers[$0]?.stopsIsolatedAfter } ?? takeoverTimeout + Isolation.grace
+        return heartbeatInterval + patience + Isolation.stopTakes
+    }
+
     /// Whether none of the other agents is heard, although they could take over.
     fileprivate var mayBeReplacedUnheard: Bool {
         guard mayTakeOver, let view, term?.isFrozen == false, isSynchronous, !isGranted else { return false }
@@ -121,8 +135,8 @@ extension HAMachine {
         if world.handover != nil { _ = perform(.cancelHandover("the store and all standbys are unreachable")) }
         // It is started again even if a pause has begun meanwhile.
         world.server.noteOwnStop(at: world.now)
-        // The job that stops it has to wait for this one.
-        if world.job != nil { stopServer(.fast) }
+        // The job that stops it would wait for another one, and for `before_stop`.
+        stopServer(.fast)
         announceDemotion(because: "the store and all standbys are unreachable")
         return true
     }

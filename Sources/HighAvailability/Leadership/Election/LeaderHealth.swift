@@ -52,6 +52,8 @@ package struct LeaderHealth: Hashable, Sendable {
     struct Deposition: Hashable, Sendable {
         var term: Fence
         var seenAt: Instant
+        /// When it has stopped PostgreSQL, if it reaches nobody and its agent works.
+        var stoppedAt: Instant
     }
 
     package init() {}
@@ -109,11 +111,22 @@ package struct LeaderHealth: Hashable, Sendable {
         return outage != told
     }
 
+    /// Since when nothing has been heard of the leader; nil if it answers.
+    private var silentSince: Instant? {
+        switch state {
+        case .answering: nil
+        case .late(let since, _), .unreachable(let since, _): since
+        }
+    }
+
     /// The store shows that the standbys have deposed a leader.
-    mutating func note(deposed ended: EndedTerm?, at now: Instant) {
+    ///
+    /// - Parameter answerTime: how long after its last heartbeat it may answer clients.
+    mutating func note(deposed ended: EndedTerm?, answerTime: Duration, at now: Instant) {
         takeovers.removeAll { now - $0 > Self.caution }
         guard let ended, ended.fence != deposed?.term else { return }
-        deposed = Deposition(term: ended.fence, seenAt: now)
+        let since = (term == ended.fence ? silentSince : nil) ?? now
+        deposed = Deposition(term: ended.fence, seenAt: now, stoppedAt: since + answerTime)
         takeovers.append(now)
     }
 

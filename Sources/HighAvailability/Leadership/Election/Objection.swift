@@ -148,11 +148,10 @@ package enum Objection: Hashable, Comparable, Sendable {
                 world.memory.unfenced?.isOnlyUpstream == true
                     ? "this standby has received WAL from \(holder), which may still accept writes: waiting until it does not "
                         + "respond as a primary, or an operator orders a failover"
-                    : "\(holder) lost the leader key during a pause and may still accept writes: waiting until it is known to be stopped or a standby, "
-                        + "or neither it nor its PostgreSQL has responded for \(world.settings.ttl.milliseconds / 1000) s, or an operator "
-                        + "orders a failover",
-                [Fact("holder", holder)]
-            ).until(world.earliest(world.memory.unfenced.map { $0.heardAt + world.settings.ttl }))
+                    : "\(holder) lost the leader key during a pause and may still accept writes: waiting until it is known to be stopped "
+                        + "or a standby. If you know that its PostgreSQL is down, run `matriarch failover --candidate` with the member "
+                        + "that has the latest data",
+                [Fact("holder", holder)])
         }
     }
 

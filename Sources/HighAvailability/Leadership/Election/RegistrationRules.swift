@@ -1,12 +1,9 @@
 import ClusterModel
 
-/// The store does not know the cluster, and no member leads. The primary registers the cluster.
+/// The store does not know the cluster, and no member leads. The primary registers the cluster, or the last leader if
+/// ``LostClusterRules`` allows it.
 enum RegistrationRules {
     static func unregistered(_ world: World, _ view: ClusterView) -> Verdict? {
-        // Other members may have led after a former primary. It would take the cluster back to a time before them.
-        let ahead = world.control.flatMap { newerTimeline(world, than: world.timeline(of: $0)) }
-        // A primary that the lost `sync` did not name may lack acknowledged commits.
-        let isExcluded = !world.syncInForce.admits(world.me) && !world.isOrderedToLead
         switch view.initialize {
         case .identifier: return nil
         case .inProgress where world.bootstrap.version == nil:
@@ -14,40 +11,45 @@ enum RegistrationRules {
                 "bootstrap.wait",
                 "waiting for another member to finish the bootstrap; if that member has failed, delete the key 'initialize' in the store"
             )
-        // The store has lost the cluster, and we remember it. Members that have started since do not, and wait until it
-        // is registered.
-        case .absent where isExcluded || !world.isRunningPrimary && (!world.wasPrimary || ahead != nil):
-            guard let identifier = world.systemIdentifier,
-                identifier == world.rollback.loss?.before.systemIdentifier
-            else { break }
-            if let verdict = MigrationRules.elsewhere(world) ?? leftToLastLeader(world) { return verdict }
-            return Verdict(
-                "store.register", .action, "registering the cluster again, because the store has lost it",
-                [Fact("system_identifier", identifier)], .registerAgain(identifier))
         case .absent, .inProgress, .invalid: break
         }
         guard let identifier = world.systemIdentifier else { return nil }
         if let verdict = MigrationRules.elsewhere(world) { return verdict }
         let facts = [Fact("system_identifier", identifier)]
-        guard world.wasPrimary else {
-            if world.isStandbyCluster, world.isRunningStandby {
-                return Claim(.standbyCluster, registering: identifier).authorize(
-                    Verdict(
-                        "adopt.standbyCluster", .action,
-                        "registering this existing standby cluster and taking the leader key", facts), world)
-            }
-            // No member knows how many others there are, and how much they have. An operator does.
-            if let request = view.failover, request.candidate == world.me, request.scheduledAt == nil,
-                world.isRunningStandby
-            {
-                return Claim(.ordered, settling: request, registering: identifier).authorize(
-                    Verdict(
-                        "adopt.candidate", .action,
-                        "registering this existing cluster and taking the leader key as requested", facts), world)
-            }
-            if let data = world.dataDirectory, let verdict = ElectionRules.whileDown(world, data) { return verdict }
-            return waitForPrimary(world, facts)
+        return world.wasPrimary ? asPrimary(world, view, identifier, facts) : asStandby(world, view, identifier, facts)
+    }
+
+    private static func asStandby(_ world: World, _ view: ClusterView, _ identifier: String, _ facts: [Fact]) -> Verdict
+    {
+        if let data = world.dataDirectory, let verdict = ElectionRules.whileDown(world, data) { return verdict }
+        let order = world.isOrderedToLead ? view.failover : nil
+        guard world.isRunningStandby else { return LostClusterRules.doubt(world) ?? waitForPrimary(world, facts) }
+        if world.isStandbyCluster {
+            return Claim(.standbyCluster, settling: order, registering: identifier).authorize(
+                Verdict(
+                    "adopt.standbyCluster", .action,
+                    "registering this existing standby cluster and taking the leader key", facts), world)
         }
+        // No member knows how many others there are, and how much they have. An operator does.
+        if let request = view.failover, request.candidate == world.me, request.scheduledAt == nil {
+            return Claim(.ordered, settling: request, registering: identifier).authorize(
+                Verdict(
+                    "adopt.candidate", .action,
+                    "registering this existing cluster and taking the leader key as requested", facts), world)
+        }
+        guard world.lostCluster != nil else { return waitForPrimary(world, facts) }
+        return LostClusterRules.doubt(world)
+            ?? Claim(.elected, registering: identifier).authorize(
+                Verdict(
+                    "store.register", .action, "registering the cluster again, because this member was its last leader",
+                    facts), world)
+    }
+
+    private static func asPrimary(_ world: World, _ view: ClusterView, _ identifier: String, _ facts: [Fact]) -> Verdict
+    {
+        if let verdict = LostClusterRules.doubt(world) { return verdict }
+        // Other members may have led after a former primary. It would take the cluster back to a time before them.
+        let ahead = world.control.flatMap { newerTimeline(world, than: world.timeline(of: $0)) }
         if let ahead, !world.isOrderedToLead {
             return Verdict(
                 "adopt.behind", .warning,
@@ -114,26 +116,6 @@ enum RegistrationRules {
         return Verdict(
             "adopt.waitForPrimary", .warning,
             "the cluster is not registered in the store: waiting for its primary. \(advice)", facts)
-    }
-
-    /// Only the last leader knows that it has not changed `sync` since this member read it. If it is back, it gets as long to
-    /// register the cluster as an old leader key counts.
-    private static func leftToLastLeader(_ world: World) -> Verdict? {
-        guard let name = world.syncInForce.leader, name != world.me, !world.isOrderedToLead,
-            let until = world.oldKeyExpiry, world.now < until, mayRegister(name, world)
-        else { return nil }
-        return .wait(
-            "store.returned",
-            "waiting until \(name) registers the cluster again, because only the last leader knows which standbys have all commits",
-            [Fact("leader", name), Fact("for_ms", milliseconds: until - world.now)], until: until)
-    }
-
-    /// Either sign suffices, because the member key can be newer than the view, and the member can be cut off from this one alone.
-    /// A running standby registers at once if it remembers the cluster, and otherwise never, so only the election counts its position.
-    private static func mayRegister(_ name: String, _ world: World) -> Bool {
-        if let member = world.view?.member(name), member.role != .replica || member.state != .running { return true }
-        guard let peer = world.peers[name], !world.peers.isUnreachable(name) else { return false }
-        return peer.systemIdentifier == world.systemIdentifier && peer.isInRecovery != true
     }
 
     /// A member that answers, and reports a running primary on a timeline not older than ours.

@@ -329,14 +329,15 @@ extension World {
             return "a new leader would have no standby, and synchronous_mode_strict is on"
         }
         // In the synchronous modes, an eligible standby has every acknowledged commit.
-        guard acknowledged == nil else { return nil }
+        if acknowledged != nil, doCommitsWait { return nil }
         let flushed = [health.report.flushed, confirmations.reached, view?.status?.optime].compactMap(\.self).max()
         let lag = (flushed ?? .zero).bytes(aheadOf: clusterPosition(of: best))
         if lag > settings.maximumLagOnFailover {
             return "the replication lag of the healthy standbys exceeds maximum_lag_on_failover"
         }
         // A site that has not set `primary_stall_timeout` has not agreed to lose commits for a stall.
-        guard settings.stallTimeout == nil, syncAfterStall.isEmpty, !stall.isOwnCheck, !isStandbyCluster,
+        guard settings.stallTimeout == nil, syncAfterStall.isEmpty || !doCommitsWait, !stall.isOwnCheck,
+            !isStandbyCluster,
             let doubt = doubtAboutCommits(lag: lag, in: stall)
         else { return nil }
         let remedy = "set primary_stall_timeout or run `matriarch failover`"

@@ -152,11 +152,13 @@ extension World {
     /// How often the others want to hear from this member. Where takeovers are allowed, the leader also replaces standbys that
     /// it does not hear, and members that were lost with it are not waited for.
     var beatsEvery: Duration? {
-        guard let observedTimeout, isSynchronous, !syncInForce.standbys.isEmpty, term != nil || mayTakeOver else {
+        guard observedTimeout != nil, isSynchronous, !syncInForce.standbys.isEmpty, term != nil || mayTakeOver else {
             return nil
         }
-        return max(.milliseconds(50), observedTimeout / 3)
+        return heartbeatInterval
     }
+
+    var heartbeatInterval: Duration { max(.milliseconds(50), (observedTimeout ?? .zero) / 3) }
 
     /// Whether a leader must replace this synchronous standby: cut off from the others, it may soon depose the leader.
     func isMissed(_ name: String) -> Bool {

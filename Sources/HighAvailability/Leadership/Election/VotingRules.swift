@@ -82,9 +82,17 @@ enum VotingRules {
         else { return nil }
         let facts = [Fact("leader", sync.leader), Fact("fence", ended.fence)]
         if isElected {
-            if world.hasLetGo || !world.isRunningStandby { return nil }
+            guard world.hasLetGo || !world.isRunningStandby else {
+                return .wait(
+                    "race.letGo", "disconnecting from the last primary before taking the leader key", facts,
+                    until: until)
+            }
+            // Its clients would read stale rows.
+            guard let stoppedAt = world.leaderHealth.deposed?.stoppedAt, world.now < stoppedAt else { return nil }
             return .wait(
-                "race.letGo", "disconnecting from the last primary before taking the leader key", facts, until: until)
+                "race.endedTerm",
+                "waiting until \(sync.leader ?? "the last leader") has stopped PostgreSQL, in case it is only cut off",
+                facts + [Fact("for_ms", milliseconds: stoppedAt - world.now)], until: min(stoppedAt, until))
         }
         return .wait(
             "race.endedTerm",

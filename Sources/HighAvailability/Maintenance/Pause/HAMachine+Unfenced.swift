@@ -37,7 +37,7 @@ extension HAMachine {
         guard let view = world.view, view.leader == nil, !world.isPaused,
             let holder = view.status?.unfenced ?? world.leaderInPause, holder.name != world.me
         else { return }
-        world.memory.noteUnfenced(UnfencedHolder(holder, at: world.now))
+        world.memory.noteUnfenced(UnfencedHolder(holder))
     }
 
     /// The record may be missing if this agent has never seen a leader, or if the store has lost data. Then there is one more
@@ -49,7 +49,7 @@ extension HAMachine {
             let address = world.lastLeaderAddress ?? sample.upstreamAddress, world.member(serving: address) == nil
         else { return }
         let server = UnfencedLeader(name: "\(address)", connURL: "postgres://\(address)/postgres", apiURL: nil)
-        world.memory.noteUnfenced(UnfencedHolder(server, isOnlyUpstream: true, at: world.now))
+        world.memory.noteUnfenced(UnfencedHolder(server, isOnlyUpstream: true))
     }
 }
 

@@ -5,24 +5,15 @@ package struct UnfencedHolder: Hashable, Sendable {
     let leader: UnfencedLeader
     /// Whether it is only known as the server from which this standby was streaming. It is waited for while it answers.
     let isOnlyUpstream: Bool
-    /// When its agent or its PostgreSQL last answered; at first, when its key was missed.
-    private(set) var heardAt: Instant
     /// Whether it last said that it accepts no writes.
-    private(set) var isHarmless = false
+    var isHarmless = false
 
     package var name: String { leader.name }
     var serverAddress: HostAddress? { leader.connURL.flatMap { ServiceURL($0) }?.address }
 
-    init(_ leader: UnfencedLeader, isOnlyUpstream: Bool = false, at now: Instant) {
+    init(_ leader: UnfencedLeader, isOnlyUpstream: Bool = false) {
         self.leader = leader
         self.isOnlyUpstream = isOnlyUpstream
-        heardAt = now
-    }
-
-    /// `isHarmless`: nil if only its presence is known.
-    mutating func answered(isHarmless: Bool? = nil, at now: Instant) {
-        heardAt = now
-        if let isHarmless { self.isHarmless = isHarmless }
     }
 }
 
@@ -30,11 +21,11 @@ extension HAMachine {
     /// Takes what a member says of itself. A former leader that accepts no writes is no danger any more.
     mutating func noteUnfenced(_ status: PeerStatus) {
         if let former = world.memory.leftBehind, world.isAccountedFor(former) {
-            world.memory.heardUnfenced(former.name, isHarmless: true, at: world.now)
+            world.memory.heardUnfenced(former.name, isHarmless: true)
         }
         let isUnfenced = world.memory.unfenced?.name == status.name
         guard isUnfenced ? world.isUnfencedHolderBelieved : world.memory.leftBehind?.name == status.name else { return }
-        world.memory.heardUnfenced(status.name, isHarmless: world.isHarmless(status), at: world.now)
+        world.memory.heardUnfenced(status.name, isHarmless: world.isHarmless(status))
     }
 }
 
@@ -73,9 +64,9 @@ extension World {
     /// The former leader that this member must wait for before it competes, if there is one.
     ///
     /// With synchronous replication there is none: its commits need a standby that has left its stream. Otherwise it is
-    /// waited for until neither its agent nor its PostgreSQL has answered for a whole lease.
+    /// waited for until it is known to accept no writes. Silence does not show that, because it may only be cut off.
     var awaitedUnfencedHolder: String? {
-        guard let holder = memory.unfenced, !isStandbyCluster, !isSynchronous || syncInForce.isEmpty else { return nil }
+        guard let holder = memory.unfenced, !isStandbyCluster, !doCommitsWait else { return nil }
         let name = holder.name
         let asked = election.askedAt ?? .distantPast
         if let peer = peers[name], isHarmless(peer), peer.askedAt >= asked, isUnfencedHolderBelieved { return nil }
@@ -89,11 +80,10 @@ extension World {
             return nil
         }
         if isRenameSettled { return nil }
-        // It has been asked, and was silent.
-        guard case .silent? = answer else { return name }
+        guard case .silent(_, let isDown)? = answer else { return name }
         if holder.isOnlyUpstream { return nil }
         let isAgentGone = holder.leader.apiURL == nil || peers.isUnreachable(name) && !isOccupantWritable(at: name)
-        return now - holder.heardAt >= settings.ttl && isAgentGone && !mayStream(from: holder) ? nil : name
+        return isDown && isAgentGone && !mayStream(from: holder) ? nil : name
     }
 
     /// Whether the agent with the former leader's name speaks for its PostgreSQL. If its key gives another address, it may be

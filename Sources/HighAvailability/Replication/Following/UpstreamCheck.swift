@@ -96,15 +96,12 @@ extension HAMachine {
 
     mutating func upstreamExamined(_ id: EffectID, _ answer: UpstreamAnswer) {
         let asked = world.server.receiving.check.target
-        // A former leader that may take writes must not seem silent between two questions.
+        // The election waits for the answer of a former leader that may take writes.
         var longest = world.unfencedServer == nil ? .seconds(60) : world.settings.ttl / 4
         // An upstream that has other data by now must not pass for the one that answered.
         if world.unverifiedTimeline != nil { longest = min(longest, world.settings.loopWait) }
         guard world.server.receiving.check.answered(id, answer, world.moment, longest: longest) else { return }
-        if let asked, answer.isThere {
-            world.memory.heardUnfenced(
-                asked.name, isHarmless: world.isForeign(answer) ? true : nil, at: world.now)
-        }
+        if let asked, world.isForeign(answer) { world.memory.heardUnfenced(asked.name, isHarmless: true) }
         if let asked, asked.remote != nil { remoteExamined(asked, answer) }
         // PostgreSQL may be waiting before its next attempt, or for a host that was down.
         if case .facts = answer, world.isStandbyLeader, world.server.receiving.notStreamingSince != nil {

@@ -97,7 +97,7 @@ enum SiteChangeRules {
         case .facts(let theirs)? where theirs.apiURL == nil:
             return unverified(change, "\(remote.text) is not managed by this release of Matriarch", unchecked)
         case .facts?: return nil
-        case .silent(let why)?, .refuses(let why)?:
+        case .silent(let why, _)?, .refuses(let why)?:
             let why = "cannot connect to \(remote.text): \(why)"
             return world.partner(in: change).isBinding ? loss(change, why) : unverified(change, why, unchecked)
         }

@@ -118,7 +118,7 @@ enum StandbyClusterRules {
         }
         var why = ""
         switch world.server.receiving.check.answer(of: wanted) {
-        case .silent(let trouble)?, .refuses(let trouble)?: why = ": \(trouble)"
+        case .silent(let trouble, _)?, .refuses(let trouble)?: why = ": \(trouble)"
         case .facts(let theirs)? where theirs.systemIdentifier != sample.systemIdentifier:
             why = ": it belongs to another cluster (system identifier \(theirs.systemIdentifier))"
         case .facts(let theirs)? where theirs.isInRecovery == true && remote.servers.count > 1:

@@ -1,0 +1,68 @@
+import ClusterModel
+
+/// The store has lost a cluster that its members remember, and no primary runs. Nobody guesses who has the last commits.
+///
+/// Only the leader of the newest term registers the cluster again, because it has them all. And it knows that its term is the
+/// newest only when every member that could have led after it has said so. No time ends these waits, but an operator's order does.
+enum LostClusterRules {
+    /// Why this member may not take the leader key; nil if it may, or if the cluster is registered.
+    static func doubt(_ world: World) -> Verdict? {
+        guard world.view?.systemIdentifier == nil, !world.isRunningPrimary, !world.isOrderedToLead else { return nil }
+        guard let cluster = world.lostCluster else {
+            // This member has lost its `state_dir`, which looks like an adoption.
+            let others = world.peers.all.compactMap(\.lostCluster)
+            guard others.contains(where: { $0.systemIdentifier == world.systemIdentifier }) else { return nil }
+            return waiting("only other members remember it: waiting for its last leader", [])
+        }
+        let facts = [Fact("leader", cluster.leader), Fact("fence", cluster.term)]
+        if cluster.term < world.memory.newestFence {
+            return waiting("another member knows a later term: waiting for its leader", facts)
+        }
+        if cluster.leader != world.me { return waiting("waiting for its last leader, \(cluster.leader)", facts) }
+        let awaited = world.rollback.hasEndedTerm ? [] : cluster.awaitedMembers(answer: world.recentAnswer)
+        let ahead = world.peers.all.filter { isAhead($0, world) }.map(\.name).min()
+        if awaited.isEmpty, ahead == nil { return nil }
+        guard let vacancy = world.election.vacancy else { return ElectionRules.begin }
+        if let ahead { return waiting("\(ahead) has later data than this member", facts).askingAgain(world) }
+        let answerBy = vacancy.since + ElectionRules.unfencedWait
+        if world.now < answerBy {
+            return Verdict.wait("race.asking", "waiting for the other members' terms", facts, until: answerBy)
+                .askingAgain(world)
+        }
+        return waiting("waiting for \(awaited.joined(separator: ", ")), which may have led since", facts)
+            .askingAgain(world)
+    }
+
+    private static func waiting(_ why: String, _ facts: [Fact]) -> Verdict {
+        Verdict(
+            "store.lostCluster", .warning,
+            "the store has lost this cluster: \(why). `matriarch list` shows the command that ends the wait", facts)
+    }
+
+    /// A promotion by hand or by Patroni leaves no term, and neither does a revert of this member to a snapshot. The members of a
+    /// standby cluster all get their WAL from the remote one.
+    private static func isAhead(_ peer: PeerStatus, _ world: World) -> Bool {
+        guard !world.isStandbyCluster, world.mayHaveOurData(peer), let own = world.dataTimeline,
+            let theirs = world.timeline(of: peer)
+        else { return false }
+        if theirs != own { return theirs > own }
+        if peer.mayBeRunningPrimary, !world.peers.isUnreachable(peer.name) { return true }
+        guard let position = peer.position else { return false }
+        if let control = world.control { return control.state == .shutDown && ResumeRules.isAfter(control, position) }
+        return world.position.map { $0 < position } ?? false
+    }
+}
+
+extension World {
+    /// The cluster that this member remembers, while the store does not know it. After pg_upgrade the data is another cluster's.
+    var lostCluster: RememberedCluster? {
+        guard let view, view.systemIdentifier == nil, let cluster = grants.record.cluster,
+            systemIdentifier ?? cluster.systemIdentifier == cluster.systemIdentifier
+        else { return nil }
+        return cluster
+    }
+
+    fileprivate func recentAnswer(of name: String) -> PeerStatus? {
+        peers.isUnreachable(name) ? nil : peers.answer(of: name, since: now - Vacancy.answersLast)
+    }
+}
