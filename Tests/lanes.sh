@@ -8,7 +8,7 @@
 # So does the short list of faults, whose lease of 4 s expires on an overloaded machine.
 
 # The system tests of the short selection. Each takes about a quarter of a minute of processor time for each cluster.
-SHORT_SYSTEM='Cluster|Diverged|Harness|InPlaceRestore|PatroniName|Stop|Switchover|Synchronous|VanishedData|Watchdog'
+SHORT_SYSTEM='Cluster|ColdStart|Diverged|Harness|InPlaceRestore|PatroniName|Stop|Switchover|Synchronous|VanishedData|Watchdog'
 # The other parts that only the long selection runs.
 LONG='faults|plugins-build|version-17|demo-zookeeper|.*\.(Range|Takeover)Tests|.*\.ClusterTests/(bootstrap|freezeEnsembleLeader|switchover)'
 LONG+='|StoreTests\..*(ZooKeeper(EncryptionConformance|RollingTests|LifetimeRealTimeTests)|EtcdEnsembleConformance|Consul(Cluster|Reload)Tests)'

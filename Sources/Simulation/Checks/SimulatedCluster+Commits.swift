@@ -6,7 +6,7 @@ package struct AcknowledgedWrites {
     /// The highest position acknowledged on each branch, when, and whether synchronous standbys had it by then.
     var highest: [Int: (lsn: LSN, at: Instant, isSynchronous: Bool)] = [:]
     package var count = 0
-    var lostBytes: UInt64 = 0
+    package internal(set) var lostBytes: UInt64 = 0
     /// When an operator changed `synchronous_mode`. Nil once a primary has made commits wait since.
     var modeChangedAt: Instant?
 }

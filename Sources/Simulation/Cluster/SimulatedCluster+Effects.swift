@@ -163,6 +163,8 @@ extension SimulatedCluster {
                 node.sessions[left.place] = left.session
             }
             killAgent(node)
+            // A guard that has no server to watch exits with its agent.
+            if code == 0, node.postgres.run == nil, !node.isGuardFrozen { node.guardian = ModelGuard() }
             if code != 0 || isHealed { restartLater(node) }
         // Without its agent, the guard stops a server in the end, unless the cluster is paused. Here the exit stops it.
         }

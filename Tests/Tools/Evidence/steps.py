@@ -16,7 +16,7 @@ SOAK_SEEDS = range(1, 5)
 # A run with two sites takes ten times as long as the others.
 SEEDS_OF_MODES = {
     "takeovers": 2000, "majorities": 2000, "handovers": 2000, "restores": 2000, "backups": 2000, "sites": 200,
-    "logical": 2000, "lasting": 2000, "residual": 2000}
+    "logical": 2000, "lasting": 2000, "residual": 2000, "emptied": 2000}
 BUILD_PACKAGES = """ROOT=$PWD && source Tests/setup.sh && ensure_installed 'rpm|command -v rpmbuild' &&
 examples/packages/build.sh "$PACKAGES"
 """
@@ -27,7 +27,7 @@ CORE_MINUTES = {
     "short": 20, "long": 26, "planted": 14,
     "seeds-first": 11, "seeds": 93, "seeds-takeovers": 16, "seeds-majorities": 10, "seeds-handovers": 4,
     "seeds-restores": 7, "seeds-backups": 13, "seeds-sites": 2, "seeds-logical": 9, "seeds-lasting": 5,
-    "seeds-residual": 11, "seeds-schedules": 3,
+    "seeds-residual": 11, "seeds-emptied": 2, "seeds-schedules": 3,
     "faults-zookeeper-operators": 19, "faults-zookeeper-processes": 22, "faults-zookeeper-store": 40,
     "faults-zookeeper-hosts": 23, "faults-zookeeper-stalls": 22, "faults-etcd-store": 40, "faults-consul-store": 44,
     "async-zookeeper": 9, "async-etcd": 9, "async-consul": 9, "faults-3.9": 9,

@@ -47,6 +47,8 @@ struct Seeds: ParsableCommand {
     var takeovers = false
     @Flag(help: "Runs of another kind: the leader loses the store and goes on by majority, while members come and go.")
     var majorities = false
+    @Flag(help: "Runs of another kind: in the default mode, the store is emptied while hosts and agents restart.")
+    var emptied = false
     @Flag(help: "Runs of another kind: something breaks in the middle of a switchover.") var handovers = false
     @Flag(help: "Runs of another kind: something breaks during an in-place restore or its undo.") var restores = false
     @Flag(help: "Runs of another kind: scheduled backup commands run during long faults.") var backups = false
@@ -85,7 +87,7 @@ struct Seeds: ParsableCommand {
         else { return nil }
         let kinds: [(isChosen: Bool, kind: ExcuseReport.Kind)] = [
             (lasting, .lasting), (handovers, .handovers), (restores, .restores), (majorities, .majorities),
-            (takeovers, .takeovers), (backups, .backups), (sites, .sites),
+            (takeovers, .takeovers), (backups, .backups), (sites, .sites), (emptied, .emptied),
         ]
         return kinds.first(where: \.isChosen)?.kind ?? .ordinary
     }
@@ -131,6 +133,7 @@ struct Seeds: ParsableCommand {
         if restores { return .restores(seed: seed, store: store) }
         if backups { return .backups(seed: seed, store: store) }
         if sites { return .sites(seed: seed, store: store) }
+        if emptied { return .emptied(seed: seed, store: store) }
         if majorities { return .majorities(seed: seed, store: store) }
         if takeovers { return .takeovers(seed: seed, store: store) }
         var limits = Scenario.Limits()

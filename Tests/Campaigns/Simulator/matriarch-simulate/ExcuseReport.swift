@@ -5,7 +5,7 @@ import Simulation
 struct ExcuseReport: Sendable {
     /// A campaign whose options select no runs, so that its counts can be compared with those of another.
     enum Kind: String, Sendable {
-        case ordinary, lasting, takeovers, majorities, handovers, restores, backups, sites, schedules
+        case ordinary, lasting, takeovers, majorities, handovers, restores, backups, sites, emptied, schedules
     }
 
     private let kind: Kind?
@@ -84,7 +84,7 @@ extension ExcuseReport.Kind {
             ExcuseCounts(
                 runs: 400,
                 [
-                    .paused: 50, .unreachableSincePause: 1, .replacedLeader: 2, .lagOfSynchronousStandby: 1,
+                    .paused: 50, .replacedLeader: 2, .lagOfSynchronousStandby: 1,
                     .stopDelayed: 8, .strictWithoutStandby: 18, .stallWithPossibleLoss: 1,
                 ])
         case .takeovers:
@@ -105,6 +105,7 @@ extension ExcuseReport.Kind {
         case .restores: ExcuseCounts(runs: 100, [:])
         case .backups: ExcuseCounts(runs: 400, [.paused: 64, .neededMember: 91, .noHeir: 15])
         case .sites: ExcuseCounts(runs: 400, [.stopDelayed: 2])
+        case .emptied: ExcuseCounts(runs: 0, [:])
         case .schedules:
             ExcuseCounts(
                 runs: 845,

@@ -79,16 +79,24 @@ extension SimulatedCluster {
         }
     }
 
-    /// The store was emptied, and no running agent remembers the cluster, so all members wait for a primary. An
-    /// operator orders a failover to the member with the most data.
+    /// Whether the leader of the last term can know, from the members' records, that it has the last commits.
+    private func isLastLeaderCertain(_ living: [SimulatedMember]) -> Bool {
+        guard let last = store.terms.last, let holder = member(last.name), holder.name == last.name,
+            let known = holder.grants?.cluster, known.leader == last.name, known.term == last.fence, holder.canLead
+        else { return false }
+        return all.allSatisfy { node in
+            living.contains { $0 === node } && node.grants?.cluster != nil && known.members[node.name] != nil
+                && node.postgres.branch.timeline <= holder.postgres.branch.timeline
+        } && known.members.count == all.count
+    }
+
+    /// The store was emptied, and a member or its record is missing, so all members wait. An operator orders a failover to the
+    /// member with the most data.
     func orderFailoverIfForgotten(_ living: [SimulatedMember]) {
         // Of the members that remember a pause, only a running primary registers the cluster.
         func isPaused(_ node: SimulatedMember) -> Bool { node.machine?.world.isPaused == true }
-        let hasPrimary = living.contains { $0.postgres.run?.isPrimary == true }
         guard store.initialize == nil, store.leader == nil,
-            !living.contains(where: {
-                $0.hasMachine && $0.witness.hasSeenCluster && (hasPrimary || !isPaused($0))
-            })
+            !isLastLeaderCertain(living) || living.contains(where: isPaused)
         else { return }
         let able = living.filter {
             $0.machine != nil && store.members[$0.name] != nil && !$0.settings.tags.isNoFailover

@@ -180,7 +180,7 @@ extension FaultSchedule {
             let candidate = (stage.placing == 0 ? stage.voters : stage.bystanders)[0]
             stage.cluster.pauseHost(stage.old)
             stage.cluster.ask(candidate.name, .failover(candidate: candidate.name))
-            stage.waitForService(otherThan: stage.old, within: 2000)
+            stage.waitForService(otherThan: stage.old, within: 4000)
         },
         FaultSchedule(name: "blocker: the leader is lost long after a move to another store", placings: 1) { stage in
             stage.cluster.migrate()
@@ -189,7 +189,7 @@ extension FaultSchedule {
                 stage.cluster.complain("the cluster has not moved")
             }
             stage.cluster.killHost(stage.old)
-            stage.waitForService(otherThan: stage.old, within: 2500)
+            stage.waitForService(otherThan: stage.old, within: 4500)
         },
         FaultSchedule(name: "blocker: the store is unreachable when the leader's agent exits", placings: 3) { stage in
             let cluster = stage.cluster

@@ -82,6 +82,8 @@ extension FaultSchedule.Stage {
     fileprivate func replaceIsolatedLeader(crashesFirst: Bool) {
         cluster.cut(old, from: others, oneWay: false)
         cluster.cutStore(old)
+        // Otherwise it would stop by itself before a standby is promoted.
+        configure { settings, member in if member === old { settings.takeoverAfter = .seconds(25) } }
         if crashesFirst {
             old.postgres.startFailures = 3
             cluster.crashPostgres(old)

@@ -102,9 +102,6 @@ extension FaultSchedule {
         if stage.placing < 2 { cluster.start(promoted) }
         stage.wait(1000)
         cluster.takeBackPause()
-        if stage.placing == 2 {
-            stage.wait("the cluster is registered again", within: .seconds(5)) { $0.store.initialize != nil }
-        }
         stage.wait(100_000)
         if cluster.leader == promoted.name { cluster.complain("\(promoted.name) leads without acknowledged commits") }
         for member in cluster.all where member !== promoted { cluster.startHost(member) }

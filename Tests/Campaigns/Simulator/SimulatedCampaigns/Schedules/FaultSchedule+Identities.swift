@@ -29,7 +29,7 @@ extension FaultSchedule {
             stage.wait(2000)
             cluster.takeBackPause()
             stage.waitForOperator()
-            cluster.killHost(stage.old)
+            cluster.crashPostgres(stage.old)
             stage.waitForService(otherThan: stage.old, within: 45_000)
         },
         FaultSchedule(name: "the leader of a pause is renamed while no primary runs", mode: .off, placings: 3) {

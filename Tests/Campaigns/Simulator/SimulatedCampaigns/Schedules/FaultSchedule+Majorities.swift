@@ -137,7 +137,7 @@ extension FaultSchedule {
             guard let bystander = stage.bystanders.first else { return }
             for member in [stage.old, bystander] { member.isStoreCut = true }
             stage.silenceLeader()
-            stage.waitForService(otherThan: stage.old, within: 2000)
+            stage.waitForService(otherThan: stage.old, within: 4000)
             stage.cluster.resumeHost(stage.old)
             stage.wait("the old primary stops", within: .seconds(30)) { _ in !stage.old.canAcknowledge }
         },

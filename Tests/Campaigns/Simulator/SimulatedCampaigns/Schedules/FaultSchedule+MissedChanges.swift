@@ -21,6 +21,8 @@ extension FaultSchedule {
         stage.others.forEach(cluster.killHost)
         cluster.emptyStore()
         stage.old.grants = nil
+        // As release 0.5.0 has left them. Otherwise the former primary would wait for the last leader in any case.
+        for member in stage.others { member.grants?.cluster = nil }
         let early = stage.others.filter { member in !late.contains { $0 === member } }
         early.forEach(cluster.startHost)
         stage.wait(5000)
@@ -54,8 +56,8 @@ extension FaultSchedule {
         if cluster.all.count(where: \.canAcknowledge) > 1 {
             cluster.complain("two members acknowledge after the pause")
         }
-        // The wait ends with the primary.
         cluster.crashPostgres(stage.old)
+        cluster.ask(stage.others[0].name, .failover(candidate: stage.others[0].name))
         stage.waitForService(otherThan: stage.old, within: 60_000)
     }
 

@@ -189,7 +189,9 @@ extension FaultSchedule {
     ) { stage in
         let cluster = stage.cluster
         stage.configure { settings, _ in settings.takeoverAfter = nil }
-        cluster.killHost(stage.old)
+        stage.old.isSupervised = false
+        cluster.killAgent(stage.old)
+        cluster.crashPostgres(stage.old)
         cluster.ask(stage.others[0].name, .patchConfiguration(["pause": true]))
         cluster.store.writeByHand(.removeMember(stage.old.name))
         cluster.signalAll()

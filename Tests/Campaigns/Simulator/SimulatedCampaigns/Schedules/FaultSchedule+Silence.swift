@@ -1,0 +1,90 @@
+import ClusterModel
+import HighAvailability
+import Simulation
+
+/// Schedules in which a member that matters is silent, and no time may pass for evidence.
+extension FaultSchedule {
+    static let silences = [formerPrimaryFirst, newHostBesideData, primaryOfPause, isolatedLeader]
+
+    /// With placing 1, a standby that has missed the failover answers the former primary. With placing 2, the other members answer
+    /// without their records. With placing 3, that standby is the first instead, and the last leader has acknowledged commits alone.
+    private static let formerPrimaryFirst = FaultSchedule(
+        name: "silence: the store is emptied after a failover, and the former primary returns first",
+        writeEvery: .milliseconds(200), placings: 4
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.killHost(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 60_000)
+        stage.wait(5000)
+        let standby = stage.others.filter { !cluster.holdsLeaderKey($0) }
+        let last = stage.others.filter(cluster.holdsLeaderKey)
+        standby.forEach(cluster.killHost)
+        stage.wait(40_000)
+        last.forEach(cluster.killHost)
+        cluster.emptyStore()
+        if stage.placing == 1 { for member in standby { member.grants = stage.old.grants } }
+        if stage.placing == 2 { for member in stage.others { member.grants = nil } }
+        let first = [[stage.old], [stage.old] + standby, cluster.all, standby][stage.placing]
+        first.forEach(cluster.startHost)
+        stage.wait(200_000)
+        if let leader = cluster.leader { cluster.complain("\(leader) has taken a cluster back on a guess") }
+        cluster.all.filter(\.isHostDown).forEach(cluster.startHost)
+        stage.wait(5000)
+        if stage.placing == 2 { for member in last { cluster.ask(member.name, .failover(candidate: member.name)) } }
+        stage.waitForService(otherThan: stage.old, within: 120_000)
+    }
+
+    private static let newHostBesideData = FaultSchedule(
+        name: "silence: the store is emptied, and the leader's host returns without its disk", members: 2,
+        writeEvery: .seconds(1), placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        let survivor = stage.others[0]
+        cluster.all.forEach(cluster.killHost)
+        cluster.emptyStore()
+        stage.old.postgres = ModelPostgres()
+        stage.old.grants = nil
+        stage.old.marker = nil
+        cluster.startHost(survivor)
+        stage.wait("it has a member key", within: .seconds(10)) { $0.store.members[survivor.name] != nil }
+        cluster.startHost(stage.old)
+        stage.wait(100_000)
+        if cluster.store.initialize != nil { return cluster.complain("a new cluster is created beside the data") }
+        cluster.ask(survivor.name, .failover(candidate: survivor.name))
+        stage.waitForService(otherThan: stage.old, within: 60_000)
+    }
+
+    /// The checks of every step find a second writer. Once the primary's host refuses connections, the election goes on.
+    private static let primaryOfPause = FaultSchedule(
+        name: "silence: the primary of a pause is cut off, and the pause ends", mode: .off, writeEvery: .seconds(1),
+        placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.ask(stage.old.name, .patchConfiguration(["pause": true]))
+        stage.wait("the guard is suspended", within: .seconds(30)) { _ in stage.old.isUnfenced }
+        stage.wait(11_000)
+        cluster.cutStore(stage.old)
+        cluster.cut(stage.old, from: stage.others, oneWay: false)
+        stage.wait(40_000)
+        cluster.ask(stage.others[0].name, .patchConfiguration(["pause": .null]))
+        stage.wait(200_000)
+        cluster.killAgent(stage.old)
+        cluster.crashPostgres(stage.old)
+        cluster.join(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 20_000)
+    }
+
+    /// The placing moves the cut between two heartbeats.
+    private static let isolatedLeader = FaultSchedule(
+        name: "silence: the leader reaches nobody, and stops before a standby is promoted", placings: 8
+    ) { stage in
+        let cluster = stage.cluster
+        stage.wait(stage.placing * 45)
+        cluster.cutStore(stage.old)
+        cluster.cut(stage.old, from: stage.others, oneWay: false)
+        stage.wait("a standby is promoted", within: .seconds(5)) { _ in
+            stage.others.contains { $0.postgres.run?.isPrimary == true }
+        }
+        if stage.old.servesNewClients { cluster.complain("\(stage.old.name) still answers beside the new primary") }
+    }
+}
