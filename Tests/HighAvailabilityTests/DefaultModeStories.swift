@@ -58,6 +58,17 @@ struct DefaultModeStories {
         #expect(cluster.run(until: { mode($0) == "quorum" }, within: .seconds(60)) != nil, "\(cluster.story())")
     }
 
+    @Test func `the leader sees the end of an obstacle of which the store does not notify it`() throws {
+        let (cluster, leader, others) = try existingCluster()
+        let standby = cluster[others[0]]
+        for hasOwnList in [true, false] {
+            standby.settings.hasOwnStandbyNames = hasOwnList
+            cluster.deliver(standby, .settings(standby.settings))
+            cluster.run(for: .seconds(40))
+            #expect((cluster[leader].machine?.world.defaultModeWait.dueAt == nil) == hasOwnList, "\(cluster.story())")
+        }
+    }
+
     struct Hindrance: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let change: @Sendable (inout ClusterView) -> Void

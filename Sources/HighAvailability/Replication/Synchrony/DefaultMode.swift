@@ -7,6 +7,8 @@ package struct DefaultMode: Hashable, Sendable {
     package static let key = "synchronous_mode"
     /// How long nothing must have held the change up.
     static let delay: Duration = .seconds(600)
+    /// How often the leader reads the members' keys until then.
+    static let readInterval: Duration = .seconds(30)
     package static let remedy =
         "to stay asynchronous, run `matriarch edit-config -s synchronous_mode=false`; to change now, set it to quorum"
 

@@ -74,8 +74,9 @@ extension HAMachine {
             record("sync.modeAhead", .warning, "\(mode.announcement); \(DefaultMode.remedy)")
         }
         // The store does not notify about the members' keys.
-        if let dueAt, world.store.reads.sentAt < dueAt, world.store.reads.membersAt == nil {
-            world.store.reads.wantMembers(at: dueAt)
-        }
+        guard world.term != nil, world.store.reads.membersAt == nil else { return }
+        let readAt = world.store.reads.sentAt
+        let next = readAt + DefaultMode.readInterval
+        world.store.reads.wantMembers(at: dueAt.flatMap { $0 > readAt ? min($0, next) : nil } ?? next)
     }
 }
