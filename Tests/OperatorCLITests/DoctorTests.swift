@@ -228,7 +228,7 @@ import Testing
         Row(
             testDescription: "a lost host with takeovers",
             store: { $0.takeover = TakeoverFacts(after: .seconds(2), timeout: .seconds(2)) }, area: .lease,
-            grade: .fine, says: "stops writes for about 3 s"),
+            grade: .fine, says: "stops writes for about 4.7 s"),
         // The archive
         Row(
             testDescription: "no backup", host: { $0.archive = archive { $0.content.backups = [] } }, area: .archive,
@@ -610,7 +610,7 @@ import Testing
             store: {
                 $0.shortest = .init(
                     asked: .seconds(3), granted: .seconds(4), wishedInterval: .seconds(1), intervalsBehind: 0)
-                $0.takeover = TakeoverFacts(after: .seconds(2), timeout: .seconds(2))
+                $0.takeover = TakeoverFacts(after: .seconds(1), timeout: .seconds(1))
             }, area: .lease, grade: .fine, says: "lowering ttl would not help: takeover_after"),
         Row(
             testDescription: "a shorter ttl that gains a little",
@@ -618,11 +618,11 @@ import Testing
                 $0.shortest = .init(
                     asked: .seconds(3), granted: .seconds(4), wishedInterval: .seconds(1), intervalsBehind: 0)
                 $0.takeover = TakeoverFacts(after: .seconds(9), timeout: .seconds(9))
-            }, area: .lease, grade: .fine, says: "about 4 s instead of 10 s", remedy: "ttl=4"),
+            }, area: .lease, grade: .fine, says: "about 4 s instead of 14 s", remedy: "ttl=4"),
         Row(
             testDescription: "a takeover that is slower than the lease",
             store: { $0.takeover = TakeoverFacts(after: .seconds(40), timeout: .seconds(40)) }, area: .lease,
-            grade: .fine, says: "stops writes for up to 30 s", remedy: "about 3 s"),
+            grade: .fine, says: "stops writes for up to 30 s", remedy: "about 4.7 s"),
         Row(
             testDescription: "servers that tick too slowly for the sessions that they grant",
             store: {
