@@ -116,7 +116,7 @@ struct ReturnedStoreStories {
     }
 
     @Test(arguments: [true, false])
-    func `a leader whose lease has expired before the loss waits for a missing member that could have led`(
+    func `a leader whose lease has expired before the loss waits for a missing member, whatever its tags`(
         mayLead: Bool
     ) throws {
         let (cluster, leader, others) = try calmCluster(ttl: .seconds(4))
@@ -129,7 +129,7 @@ struct ReturnedStoreStories {
         cluster.killHost(missing)
         cluster.emptyStore()
         let took = cluster.run(until: { $0.primary != nil }, within: .seconds(120))
-        #expect((took == nil) == mayLead, "\(cluster.story())")
+        #expect(took == nil, "\(cluster.story())")
         cluster.startHost(missing)
         #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(60)) != nil, "\(cluster.story())")
         #expect(cluster.primary == leader && cluster.violations.isEmpty, "\(cluster.story())")
@@ -152,7 +152,7 @@ struct ReturnedStoreStories {
         cluster.run(for: .seconds(2))
         cluster.startHost(cluster[leader])
         try #require(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(60)) != nil, "\(cluster.story())")
-        #expect(cluster.said(leader, "adopt.register"), "\(cluster.story())")
+        #expect(cluster.said(leader, "store.register"), "\(cluster.story())")
         #expect(!others.contains { cluster.said($0, "store.register") }, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
@@ -245,7 +245,7 @@ struct ReturnedStoreStories {
         for name in cluster.names { cluster.startHost(cluster[name]) }
         try #require(cluster.run(until: { $0.primary == leader }, within: .seconds(60)) != nil, "\(cluster.story())")
         #expect(cluster.now - deleted > .seconds(3.9), "\(cluster.story())")
-        #expect(cluster.said(leader, "store.returned") && cluster.said(leader, "adopt.register"))
+        #expect(cluster.said(leader, "store.returned") && cluster.said(leader, "store.register"))
         #expect(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(30)) != nil, "\(cluster.story())")
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }

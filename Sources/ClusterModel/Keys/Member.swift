@@ -120,12 +120,11 @@ public struct Member: Hashable, Sendable {
     public var lease: Duration?
     /// Matriarch only: whether the member takes part in a ``RollingRestartRecord``.
     public var knowsRollingRestart = false
-    /// Matriarch only: whether the member's release gives the mode `quorum` to a cluster that names none.
+    /// Matriarch only: whether the member's release gives the mode `quorum` to a cluster that names none. Such a release also
+    /// keeps a ``RememberedCluster``.
     package var knowsDefaultMode = false
     /// Matriarch only: the setting of the member's server that keeps such a cluster from getting that mode.
     package var defaultModeObstacle: String?
-    /// Matriarch only: the member's own tags forbid a promotion. `tags` also says so while it only cannot lead for a time.
-    package var neverLeads = false
     /// Matriarch only: the start time of its running PostgreSQL.
     public var serverStart: String?
     /// Matriarch only: PostgreSQL did not start with the configured settings, so the member uses those of the last start.
@@ -199,7 +198,6 @@ public struct Member: Hashable, Sendable {
         if knowsRollingRestart { own["rolling_restart"] = true }
         if knowsDefaultMode { own["default_mode"] = true }
         own["default_mode_obstacle"] = defaultModeObstacle.map(JSONValue.string)
-        if neverLeads { own["never_leads"] = true }
         if let serverStart { own["server_start"] = .string(serverStart) }
         if usesLastSettings { own["last_settings"] = true }
         if !outdatedPrograms.isEmpty { own["outdated"] = .array(outdatedPrograms.map { .string($0.rawValue) }) }
@@ -320,7 +318,6 @@ public struct Member: Hashable, Sendable {
         member.knowsRollingRestart = own?["rolling_restart"]?.bool ?? false
         member.knowsDefaultMode = own?["default_mode"]?.bool ?? false
         member.defaultModeObstacle = own?["default_mode_obstacle"]?.string
-        member.neverLeads = own?["never_leads"]?.bool ?? false
         member.serverStart = own?["server_start"]?.string
         member.usesLastSettings = own?["last_settings"]?.bool ?? false
         member.outdatedPrograms = OutdatedProgram.all(in: own?["outdated"])

@@ -8,18 +8,28 @@ extension ClusterReport {
             return nil
         }
         let isLeaderBack = member(cluster.leader)?.status?.lostCluster == cluster
-        let awaited = (isLeaderBack ? [] : [cluster.leader]) + cluster.awaitedMembers { member($0)?.status?.peer }
-        let text = "The store has lost the cluster's keys. Only the last leader, \(cluster.leader), registers it again"
-        guard !awaited.isEmpty else {
-            return ClusterFinding(
-                .noLeader, .critical, text.printable,
-                remedy: "if that takes longer than ttl, `matriarch explain` shows why; to go on regardless, \(order)",
-                brief: "no leader")
+        let others = cluster.awaitedMembers(keys: view?.members ?? []) { member($0)?.status?.peer }
+        let awaited = (isLeaderBack ? [] : [cluster.leader]) + others
+        let last = cluster.leader.printable
+        let text = "The store has lost the cluster's keys. Only the last leader, \(last), registers it again"
+        func finding(_ more: String, _ remedy: String) -> ClusterFinding {
+            ClusterFinding(.noLeader, .critical, text + more, remedy: remedy, brief: "no leader")
         }
-        let names = awaited.joined(last: "and").printable
-        return ClusterFinding(
-            .noLeader, .critical, "\(text.printable). The cluster waits for \(names), which may have later commits",
-            remedy: "start \(names); if a host or its state_dir is lost for good, \(order)", brief: "no leader")
+        guard !awaited.isEmpty else {
+            return finding(
+                "",
+                "that takes about ttl. If `matriarch explain` shows that \(last) cannot lead, give up the commits that only it "
+                    + "has: \(order(without: cluster.leader))")
+        }
+        let down = awaited.filter { member($0)?.status == nil }.joined(last: "and").printable
+        guard !down.isEmpty else {
+            return finding(
+                ". It does not, because \(awaited.joined(last: "and").printable) cannot tell who led last",
+                order(lastLeader: cluster.leader))
+        }
+        return finding(
+            ". The cluster waits for \(down), which may have later commits",
+            "start \(down); if a host is lost for good, \(order(lastLeader: cluster.leader))")
     }
 
     /// Nil as soon as that leader's agent reports that it accepts no writes.
@@ -30,17 +40,26 @@ extension ClusterReport {
             .noLeader, .critical,
             "The cluster has no leader. \(shown) lost the leader key during the pause and may still accept writes, so no standby "
                 + "is promoted until its agent responds or its host refuses connections to PostgreSQL",
-            remedy: "make sure that PostgreSQL on \(shown) is down, and \(order)", brief: "no leader")
+            remedy: "make sure that PostgreSQL on \(shown) is down, and \(order())", brief: "no leader")
     }
 
-    /// The failover to the member that has the latest data of those that respond.
-    private var order: String {
-        func rank(_ status: MemberReport) -> (Timeline, LSN) {
-            // A primary that is down reports no position, but has all WAL of its timeline.
-            let hasLedLast = status.lostCluster?.leader == status.name
-            return (status.timeline ?? Timeline(0), status.position ?? (hasLedLast ? .last : .zero))
+    /// The failover to the member that has the latest data of those that respond. It names none while that is not known.
+    private func order(lastLeader: String? = nil, without excluded: String? = nil) -> String {
+        let able = members.compactMap(\.status).filter {
+            $0.name != excluded && $0.state != .startFailed && (!$0.tags.isNoFailover || $0.name == lastLeader)
         }
-        let able = members.compactMap(\.status).filter { $0.timeline != nil && !$0.tags.isNoFailover }
-        return "run `matriarch failover --candidate \(able.max { rank($0) < rank($1) }?.name.shellArgument ?? "NAME")`"
+        let newest = able.compactMap(\.timeline).max()
+        // A primary that is down reports no position, but has all WAL of its timeline.
+        let positions = able.filter { $0.timeline != nil && $0.timeline == newest }.map {
+            (name: $0.name, position: $0.position ?? ($0.name == lastLeader ? LSN.last : nil))
+        }
+        let unknown = positions.filter { $0.position == nil }.map(\.name)
+        guard let best = positions.max(by: { $0.position ?? .zero < $1.position ?? .zero }),
+            unknown.isEmpty || best.position == .last || positions.count == 1
+        else {
+            return "run `matriarch failover --candidate` with the member that has the latest data. "
+                + "`matriarch list` names it once PostgreSQL is running on the members that respond"
+        }
+        return "run `matriarch failover --candidate \(best.name.shellArgument)`"
     }
 }

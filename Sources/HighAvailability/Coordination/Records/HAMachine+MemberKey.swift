@@ -130,7 +130,6 @@ extension World {
         member.knowsRollingRestart = true
         member.knowsDefaultMode = true
         member.defaultModeObstacle = ownDefaultModeObstacle
-        member.neverLeads = settings.tags.isNoFailover
         member.serverStart = isServerUp ? sample?.postmasterStartTime : nil
         member.usesLastSettings = server.startSettings.usesLast
         member.outdatedPrograms = outdatedPrograms

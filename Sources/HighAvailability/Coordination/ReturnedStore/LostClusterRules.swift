@@ -12,25 +12,51 @@ enum LostClusterRules {
             // This member has lost its `state_dir`, which looks like an adoption.
             let others = world.peers.all.compactMap(\.lostCluster)
             guard others.contains(where: { $0.systemIdentifier == world.systemIdentifier }) else { return nil }
-            return waiting("only other members remember it: waiting for its last leader", [])
+            return waiting("only other members remember it, so this one does not register it", [])
         }
         let facts = [Fact("leader", cluster.leader), Fact("fence", cluster.term)]
         if cluster.term < world.memory.newestFence {
             return waiting("another member knows a later term: waiting for its leader", facts)
         }
         if cluster.leader != world.me { return waiting("waiting for its last leader, \(cluster.leader)", facts) }
-        let awaited = world.rollback.hasEndedTerm ? [] : cluster.awaitedMembers(answer: world.recentAnswer)
-        let ahead = world.peers.all.filter { isAhead($0, world) }.map(\.name).min()
-        if awaited.isEmpty, ahead == nil { return nil }
+        if world.rollback.hasEndedTerm, !world.peers.all.contains(where: { isAhead($0, world) }) { return nil }
+        if cluster.members.isSubset(of: [world.me]), world.peerAddresses.isEmpty { return nil }
         guard let vacancy = world.election.vacancy else { return ElectionRules.begin }
-        if let ahead { return waiting("\(ahead) has later data than this member", facts).askingAgain(world) }
-        let answerBy = vacancy.since + ElectionRules.unfencedWait
-        if world.now < answerBy {
-            return Verdict.wait("race.asking", "waiting for the other members' terms", facts, until: answerBy)
-                .askingAgain(world)
+        return evidence(world, cluster, since: vacancy.since, facts)?.askingAgain(world)
+    }
+
+    /// What the last leader still has to hear from the others.
+    private static func evidence(_ world: World, _ cluster: RememberedCluster, since: Instant, _ facts: [Fact])
+        -> Verdict?
+    {
+        if let ahead = world.peers.all.filter({ isAhead($0, world) }).map(\.name).min() {
+            return waiting("\(ahead) has later data than this member", facts)
         }
-        return waiting("waiting for \(awaited.joined(separator: ", ")), which may have led since", facts)
-            .askingAgain(world)
+        let awaited = cluster.awaitedMembers(keys: world.otherMembers, answer: world.recentAnswer)
+        guard awaited.isEmpty else {
+            let answerBy = since + ElectionRules.unfencedWait
+            return world.now < answerBy
+                ? .wait("race.asking", "waiting for the other members' terms", facts, until: answerBy)
+                : waiting("waiting for \(awaited.joined(separator: ", ")), which may have led since", facts)
+        }
+        // The others wait for one lease before they start their servers.
+        let startedBy = since + world.settings.ttl + ResumeRules.headStart
+        let isStarting = cluster.members.compactMap(world.recentAnswer).contains { peer in
+            peer.timeline == world.dataTimeline && peer.position == nil && peer.state != .startFailed
+        }
+        guard isStarting, mayBeReverted(world), world.now < startedBy else { return nil }
+        return .wait("race.asking", "waiting for the other members' WAL positions", facts, until: startedBy)
+    }
+
+    /// Whether this crashed primary has to start as a standby, because only that shows where its WAL ends.
+    static func needsPosition(_ world: World) -> Bool {
+        guard let control = world.control, let cluster = world.lostCluster else { return false }
+        return control.state != .shutDown && mayBeReverted(world) && !cluster.members.isSubset(of: [world.me])
+    }
+
+    /// An agent that has not seen its primary end cannot tell that from a revert to a snapshot.
+    private static func mayBeReverted(_ world: World) -> Bool {
+        !world.server.mayHaveWritten && !world.isStandbyCluster
     }
 
     private static func waiting(_ why: String, _ facts: [Fact]) -> Verdict {
@@ -49,7 +75,8 @@ enum LostClusterRules {
         if peer.mayBeRunningPrimary, !world.peers.isUnreachable(peer.name) { return true }
         guard let position = peer.position else { return false }
         if let control = world.control { return control.state == .shutDown && ResumeRules.isAfter(control, position) }
-        return world.position.map { $0 < position } ?? false
+        // What a standby has received may end in the middle of a record, which the recovery of a crashed primary leaves out.
+        return world.position.map { position.bytes(aheadOf: $0) > peer.replayBacklog } ?? false
     }
 }
 

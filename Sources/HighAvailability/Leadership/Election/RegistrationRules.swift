@@ -16,7 +16,8 @@ enum RegistrationRules {
         guard let identifier = world.systemIdentifier else { return nil }
         if let verdict = MigrationRules.elsewhere(world) { return verdict }
         let facts = [Fact("system_identifier", identifier)]
-        return world.wasPrimary ? asPrimary(world, view, identifier, facts) : asStandby(world, view, identifier, facts)
+        return world.wasPrimary && !LostClusterRules.needsPosition(world)
+            ? asPrimary(world, view, identifier, facts) : asStandby(world, view, identifier, facts)
     }
 
     private static func asStandby(_ world: World, _ view: ClusterView, _ identifier: String, _ facts: [Fact]) -> Verdict

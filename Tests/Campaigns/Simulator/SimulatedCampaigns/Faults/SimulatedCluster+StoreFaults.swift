@@ -85,7 +85,7 @@ extension SimulatedCluster {
             let known = holder.grants?.cluster, known.leader == last.name, known.term == last.fence, holder.canLead
         else { return false }
         return all.allSatisfy { node in
-            living.contains { $0 === node } && node.grants?.cluster != nil && known.members[node.name] != nil
+            living.contains { $0 === node } && node.grants?.cluster != nil && known.members.contains(node.name)
                 && node.postgres.branch.timeline <= holder.postgres.branch.timeline
         } && known.members.count == all.count
     }

@@ -4,7 +4,7 @@ import Simulation
 
 /// Schedules in which a member that matters is silent, and no time may pass for evidence.
 extension FaultSchedule {
-    static let silences = [formerPrimaryFirst, newHostBesideData, primaryOfPause, isolatedLeader]
+    static let silences = [formerPrimaryFirst, revertedLeader, newHostBesideData, primaryOfPause, isolatedLeader]
 
     /// With placing 1, a standby that has missed the failover answers the former primary. With placing 2, the other members answer
     /// without their records. With placing 3, that standby is the first instead, and the last leader has acknowledged commits alone.
@@ -34,6 +34,28 @@ extension FaultSchedule {
         stage.waitForService(otherThan: stage.old, within: 120_000)
     }
 
+    /// With placing 1, the standbys start later than the leader.
+    private static let revertedLeader = FaultSchedule(
+        name: "silence: the store is emptied, and the last leader returns as a snapshot",
+        writeEvery: .milliseconds(200),
+        placings: 2
+    ) { stage in
+        let cluster = stage.cluster
+        var snapshot = stage.old.postgres
+        snapshot.crash()
+        stage.wait(5000)
+        cluster.all.forEach(cluster.killHost)
+        cluster.emptyStore()
+        stage.old.postgres = snapshot
+        cluster.startHost(stage.old)
+        stage.wait(stage.placing * 20_000)
+        stage.others.forEach(cluster.startHost)
+        stage.wait(200_000)
+        if let leader = cluster.leader { return cluster.complain("\(leader) leads beside members with later WAL") }
+        cluster.ask(stage.others[0].name, .failover(candidate: stage.others[0].name))
+        stage.waitForService(otherThan: stage.old, within: 60_000)
+    }
+
     private static let newHostBesideData = FaultSchedule(
         name: "silence: the store is emptied, and the leader's host returns without its disk", members: 2,
         writeEvery: .seconds(1), placings: 1
@@ -45,6 +67,7 @@ extension FaultSchedule {
         stage.old.postgres = ModelPostgres()
         stage.old.grants = nil
         stage.old.marker = nil
+        stage.wait(3000)
         cluster.startHost(survivor)
         stage.wait("it has a member key", within: .seconds(10)) { $0.store.members[survivor.name] != nil }
         cluster.startHost(stage.old)
