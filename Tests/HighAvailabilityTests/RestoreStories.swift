@@ -43,6 +43,16 @@ struct RestoreStories {
         #expect(try reserve(cluster, on: first.member, above: reserved) == first)
     }
 
+    @Test func `an agent that restarts after the commit point starts the restored timeline itself`() throws {
+        let (cluster, leader, _) = try calmCluster()
+        cluster.write()
+        cluster.restoreInPlace(cluster.recovered(on: cluster[leader], back: 50_000), on: cluster[leader])
+        let restore = try wait(cluster, for: .committed)
+        cluster.restartAgent(cluster[leader])
+        try #require(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(120)) != nil, "\(cluster.story())")
+        #expect(cluster[leader].postgres.branch.timeline == restore.timeline, "\(cluster.story())")
+    }
+
     @Test func `requests that do not fit the record are refused`() throws {
         let (cluster, leader, others) = try calmCluster()
         #expect(try ask(cluster, leader, .cutOver("r1")).code == .notFound)

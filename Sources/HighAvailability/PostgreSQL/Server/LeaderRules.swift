@@ -65,7 +65,7 @@ enum LeaderRules {
         case .shutDownInRecovery, .inArchiveRecovery, .unrecognized: wasPrimary = false
         }
         let isCurrent = timeline >= current && !world.isTwin(on: timeline)
-        if isCurrent, control.state == .shutDown, world.lease.isResumed, mayBeReverted(world),
+        if isCurrent, control.state == .shutDown, isUnchecked(world), mayBeReverted(world),
             let verdict = ResumeRules.checking(world, control)
         {
             return verdict
@@ -98,12 +98,17 @@ enum LeaderRules {
         !world.server.mayHaveWritten && !world.isPaused && !world.isMakingCluster
     }
 
-    /// A promotion loses nothing that a crash has left. After a clean shutdown ``ResumeRules`` decides, and has done so already
-    /// unless the leader key came with a resumed session.
+    /// A promotion loses nothing that a crash has left. After a clean shutdown ``ResumeRules`` decides.
     private static func needsNewTimeline(_ world: World, _ control: ControlData) -> Bool {
         if world.server.isDemoted { return true }
         guard mayBeReverted(world) else { return false }
-        return control.state != .shutDown || world.lease.isResumed && world.directStartCheck?.isPassed != true
+        return control.state != .shutDown || isUnchecked(world) && world.directStartCheck?.isPassed != true
+    }
+
+    /// Whether the leader key came without an election. No primary has run yet on the timeline of a restore that is being
+    /// installed, and only a primary archives its history file.
+    private static func isUnchecked(_ world: World) -> Bool {
+        world.lease.isResumed && world.restoreInForce?.state != .committed
     }
 
     private static func primary(_ world: World, _ term: Term, _ sample: PostgresSample) -> Verdict? {
