@@ -83,7 +83,7 @@ extension World {
         guard case .silent(_, let isDown)? = answer else { return name }
         if holder.isOnlyUpstream { return nil }
         let isAgentGone = holder.leader.apiURL == nil || peers.isUnreachable(name) && !isOccupantWritable(at: name)
-        return isDown && isAgentGone && !mayStream(from: holder) ? nil : name
+        return isDown && isAgentGone && !isRenameInDoubt && !mayStream(from: holder) ? nil : name
     }
 
     /// Whether the agent with the former leader's name speaks for its PostgreSQL. If its key gives another address, it may be

@@ -4,7 +4,7 @@ import ClusterModel
 ///
 /// That leader may have been renamed. It may also have lost its address, and still accept writes. Nothing tells these apart, so
 /// no member speaks for it. The election goes on if all known members respond and none runs a primary. Otherwise it waits for an
-/// operator, unless the recorded server does not respond: then the former leader is waited for like a lost host.
+/// operator.
 extension World {
     var isUnfencedAddressTaken: Bool { !takersOfUnfencedAddress.isEmpty }
 
@@ -17,6 +17,9 @@ extension World {
 
     /// Whether the address is taken, and no primary can be left.
     var isRenameSettled: Bool { isUnfencedServerAccountedFor && doubtfulMembers.isEmpty }
+
+    /// Whether the address is taken, and a member may be running a primary.
+    var isRenameInDoubt: Bool { isUnfencedAddressTaken && !doubtfulMembers.isEmpty }
 
     /// Whether the address is taken, and the recorded server is a standby or this member's own.
     var isUnfencedServerAccountedFor: Bool {
@@ -31,7 +34,7 @@ extension World {
     var doubtAfterRename: String? {
         guard isUnfencedAddressTaken, let name = memory.unfenced?.name else { return nil }
         switch unfencedAnswer {
-        case .silent? where !isOccupantWritable(at: name): return nil
+        case .silent(_, isDown: false)? where !isOccupantWritable(at: name): return nil
         case .refuses?: return "the server at its address refuses replication connections from this member"
         case .facts(let facts)? where facts.isInRecovery != true: return "a primary responds at its address"
         default: break

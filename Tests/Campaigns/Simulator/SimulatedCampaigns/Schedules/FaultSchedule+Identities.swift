@@ -30,6 +30,8 @@ extension FaultSchedule {
             cluster.takeBackPause()
             stage.waitForOperator()
             cluster.crashPostgres(stage.old)
+            // The standby's former name stays a member that does not respond.
+            if stage.placing % 2 == 0 { cluster.ask(other.name, .failover(candidate: other.name)) }
             stage.waitForService(otherThan: stage.old, within: 45_000)
         },
         FaultSchedule(name: "the leader of a pause is renamed while no primary runs", mode: .off, placings: 3) {
