@@ -188,8 +188,7 @@ class PeerCluster(Cluster):
             "scope": "peer", "name": host.name, **self.servers[0].section(self.servers), "watchdog": {"mode": "off"},
             "restapi": {"listen": "0.0.0.0:8008", "connect_address": f"{host.address}:8008"},
             "bootstrap": {
-                "dcs": {"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "synchronous_mode": False,
-                        "postgresql": {"use_pg_rewind": True}},
+                "dcs": {"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "postgresql": {"use_pg_rewind": True}},
                 "initdb": [{"encoding": "UTF8"}, {"locale": "C"}, "data-checksums", {"wal-segsize": "1"}]},
             "postgresql": {
                 "listen": "0.0.0.0:5432", "connect_address": f"{host.address}:5432", "data_dir": str(host.data),

@@ -7,6 +7,7 @@ Exit status: 0 if all faults pass, 1 if one fails, 2 if the arguments are wrong 
 
 import argparse
 import concurrent.futures
+import dataclasses
 import fnmatch
 import json
 import os
@@ -56,7 +57,9 @@ def run_trial(options):
     """Runs as process 1 of new namespaces, with which all hosts, networks and mounts end. Prints the outcome."""
     fault = FAULTS[options.trial]
     command = [options.patroni] if options.record else [options.bin / "matriarch", "run"]
-    cluster = PeerCluster(options, command, fault.setup)
+    # Both agents get the mode that Patroni has by default.
+    setup = dataclasses.replace(fault.setup, dynamic={"synchronous_mode": False} | fault.setup.dynamic)
+    cluster = PeerCluster(options, command, setup)
     try:
         print(json.dumps(Trial(cluster).run(lambda trial: fault.act(trial, *fault.arguments))))
     finally:
