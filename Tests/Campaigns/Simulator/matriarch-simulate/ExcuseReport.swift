@@ -108,11 +108,12 @@ extension ExcuseReport.Kind {
         case .emptied: ExcuseCounts(runs: 0, [:])
         case .schedules:
             ExcuseCounts(
-                runs: 845,
+                runs: 978,
                 [
-                    .residualRisk: 10, .paused: 21, .serverByHand: 4, .replacedLeader: 172, .orderedFailover: 30,
-                    .lagOfSynchronousStandby: 4, .synchronyTurnedOff: 30, .onlyAwaitedMembersAreDown: 1,
-                    .unknownTerm: 43, .unlistedName: 1, .behindPublishedPosition: 24, .notInFailsafeList: 1,
+                    .residualRisk: 10, .paused: 27, .serverByHand: 7, .promotedInPause: 2, .replacedLeader: 180,
+                    .orderedFailover: 30, .lagOfSynchronousStandby: 4, .synchronyTurnedOff: 30,
+                    .onlyAwaitedMembersAreDown: 1, .unknownTerm: 44, .unlistedName: 1, .behindPublishedPosition: 24,
+                    .notInFailsafeList: 1,
                 ])
         }
     }

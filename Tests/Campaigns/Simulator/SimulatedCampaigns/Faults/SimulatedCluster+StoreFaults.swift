@@ -104,7 +104,11 @@ extension SimulatedCluster {
         }
         guard let best = mostAdvanced(able) else { return }
         excuse(.forgottenCluster)
-        ask(best.name, .failover(candidate: best.name))
+        let order = ask(best.name, .failover(candidate: best.name))
+        after(.seconds(1)) { [unowned self, name = best.name] in
+            guard answer(order)?.text.contains("--others-are-down") == true else { return }
+            ask(name, .failoverWithoutOthers(candidate: name))
+        }
     }
 
     func beginMigration(_ fault: Fault) {

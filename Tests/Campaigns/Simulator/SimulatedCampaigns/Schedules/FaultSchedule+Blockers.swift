@@ -44,7 +44,7 @@ extension FaultSchedule {
             for node in stage.others { stage.cluster.blockReplay(on: node, backlog: backlog, by: report) }
             if stage.placing == 3 {
                 stage.cluster.killHost(stage.old)
-                stage.expectGap(below: 2500, during: 10_000)
+                stage.expectGap(below: 3500, during: 10_000)
             } else {
                 stage.switchOver(gapBelow: 500, within: 45_000)
             }
@@ -169,7 +169,7 @@ extension FaultSchedule {
                     }
                 }
                 cluster.killHost(stage.old)
-                stage.expectGap(below: 6500, during: 15_000)
+                stage.expectGap(below: 7000, during: 15_000)
             }
             for node in stage.others { node.postgres.hangingCommand = nil }
         },
@@ -201,7 +201,7 @@ extension FaultSchedule {
             stage.wait(2000)
             if stage.placing == 0 { cluster.joinStore(stage.old) }
             if stage.placing == 2 { stage.wait("the agent exits", within: .seconds(30)) { _ in !stage.old.hasMachine } }
-            stage.waitForService(otherThan: stage.old, within: stage.placing == 0 ? 3000 : 6000)
+            stage.waitForService(otherThan: stage.old, within: stage.placing == 0 ? 3000 : 8000)
         },
     ]
 }

@@ -8,9 +8,10 @@ extension FaultSchedule {
 
     /// With placing 1, a standby that has missed the failover answers the former primary. With placing 2, the other members answer
     /// without their records. With placing 3, that standby is the first instead, and the last leader has acknowledged commits alone.
+    /// With placing 4, only the last leader is missing. With placing 5, the others first return without their disks.
     private static let formerPrimaryFirst = FaultSchedule(
         name: "silence: the store is emptied after a failover, and the former primary returns first",
-        writeEvery: .milliseconds(200), placings: 4
+        writeEvery: .milliseconds(200), placings: 6
     ) { stage in
         let cluster = stage.cluster
         cluster.killHost(stage.old)
@@ -24,10 +25,19 @@ extension FaultSchedule {
         cluster.emptyStore()
         if stage.placing == 1 { for member in standby { member.grants = stage.old.grants } }
         if stage.placing == 2 { for member in stage.others { member.grants = nil } }
-        let first = [[stage.old], [stage.old] + standby, cluster.all, standby][stage.placing]
+        let disks = stage.placing == 5 ? stage.others.map { ($0, $0.postgres, $0.grants, $0.marker) } : []
+        for (member, _, _, _) in disks { (member.postgres, member.grants, member.marker) = (ModelPostgres(), nil, nil) }
+        let both = [stage.old] + standby
+        let first = [[stage.old], both, cluster.all, standby, both, [stage.old]][stage.placing]
         first.forEach(cluster.startHost)
+        stage.wait(disks.isEmpty ? 0 : 5000)
+        for (member, _, _, _) in disks { cluster.startHost(member) }
         stage.wait(200_000)
         if let leader = cluster.leader { cluster.complain("\(leader) has taken a cluster back on a guess") }
+        for (member, postgres, grants, marker) in disks {
+            cluster.killHost(member)
+            (member.postgres, member.grants, member.marker) = (postgres, grants, marker)
+        }
         cluster.all.filter(\.isHostDown).forEach(cluster.startHost)
         stage.wait(5000)
         if stage.placing == 2 { for member in last { cluster.ask(member.name, .failover(candidate: member.name)) } }
@@ -65,8 +75,9 @@ extension FaultSchedule {
         cluster.all.forEach(cluster.killHost)
         cluster.emptyStore()
         stage.old.postgres = ModelPostgres()
-        stage.old.grants = nil
         stage.old.marker = nil
+        // Only the member key shows that there was a cluster.
+        for member in cluster.all { member.grants = nil }
         stage.wait(3000)
         cluster.startHost(survivor)
         stage.wait("it has a member key", within: .seconds(10)) { $0.store.members[survivor.name] != nil }
