@@ -115,6 +115,11 @@ struct UnfencedStories {
         cluster.run(for: .seconds(30))
         #expect(cluster.leader == nil, "\(cluster.story())")
         cluster.crashPostgres(cluster[leader])
+        if !isKnown {
+            // The standby's former name stays a member that does not respond.
+            #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) == nil, "\(cluster.story())")
+            cluster.ask(standby.name, .failover(candidate: standby.name))
+        }
         #expect(cluster.run(until: { $0.primary != nil }, within: .seconds(20)) != nil, "\(cluster.story())")
     }
 
