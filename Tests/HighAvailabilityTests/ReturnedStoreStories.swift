@@ -101,10 +101,16 @@ struct ReturnedStoreStories {
         #expect(cluster.violations.isEmpty, "\(cluster.story())")
     }
 
-    @Test(arguments: [3, 2])
-    func `without failsafe mode an emptied store costs one restart in place`(members: Int) throws {
-        let (cluster, leader, others) = try calmCluster(ttl: .seconds(4))
+    @Test(arguments: [3, 2], [false, true])
+    func `without failsafe mode an emptied store costs one restart in place`(members: Int, takesOver: Bool) throws {
+        let (cluster, leader, others) = try calmCluster(ttl: .seconds(10)) { settings, _ in
+            guard takesOver else { return }
+            settings.takeoverAfter = .seconds(1)
+            settings.synchronous = SynchronousSettings(mode: .quorum)
+            settings.bootstrapConfiguration?["synchronous_mode"] = "quorum"
+        }
         if members == 2 { cluster.killHost(cluster[others[0]]) }
+        cluster.run(for: .seconds(20))
         cluster.stopStore()
         cluster.run(for: .milliseconds(500))
         cluster.emptyStore()

@@ -4,6 +4,13 @@ import Testing
 
 /// Simulated clusters in the default mode whose store is emptied.
 struct EmptiedStoreTests {
+    /// In the first, the former primary has more WAL. In the second, the last leader needs a vote.
+    @Test(arguments: [5_100_086, 5_106_728] as [UInt64])
+    func `a last leader that was never promoted registers the cluster without an operator`(seed: UInt64) {
+        let outcome = SimulationRun(.emptied(seed: seed), mode: .liveness).run()
+        #expect(outcome.violations.isEmpty && outcome.excuses[.forgottenCluster] == nil, "\(outcome.violations)")
+    }
+
     @Test func `whichever members restart, no acknowledged commit is lost`() {
         var emptied = 0
         for seed in 1...SimulationTests.seeds {

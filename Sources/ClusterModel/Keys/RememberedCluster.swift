@@ -6,6 +6,8 @@ package struct RememberedCluster: Hashable, Sendable {
     package var term: Fence
     /// Any of them may lead later, because the tag `nofailover` can be removed.
     package var members: Set<String>
+    /// Whether that leader has run as the primary in its term. Only the leader itself records this.
+    package var hasWritten: Bool
 
     /// The cluster that a view shows; nil if it is not registered or has no leader.
     ///
@@ -17,6 +19,7 @@ package struct RememberedCluster: Hashable, Sendable {
         systemIdentifier = identifier
         leader = holder.name
         term = holder.fence
+        hasWritten = known?.term == holder.fence && known?.hasWritten == true
         members = Set(missing.prefix(Roster.limit)).union(view.members.prefix(Roster.limit).map(\.name))
     }
 
@@ -36,7 +39,7 @@ package struct RememberedCluster: Hashable, Sendable {
         [
             "system_identifier": .string(systemIdentifier), "leader": .string(leader),
             "term": .string(term.description),
-            "members": .array(members.sorted().map(JSONValue.string)),
+            "members": .array(members.sorted().map(JSONValue.string)), "written": .bool(hasWritten),
         ]
     }
 
@@ -47,6 +50,7 @@ package struct RememberedCluster: Hashable, Sendable {
         systemIdentifier = identifier
         self.leader = leader
         self.term = term
+        hasWritten = json?["written"]?.bool ?? true
         members = Set(stored.prefix(2 * Roster.limit).compactMap(\.string))
     }
 }

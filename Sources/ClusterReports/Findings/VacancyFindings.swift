@@ -7,7 +7,7 @@ extension ClusterReport {
         guard let cluster = members.compactMap({ $0.status?.lostCluster }).max(by: { $0.term < $1.term }) else {
             return nil
         }
-        let isLeaderBack = member(cluster.leader)?.status?.lostCluster == cluster
+        let isLeaderBack = member(cluster.leader)?.status?.lostCluster?.term == cluster.term
         let others = cluster.awaitedMembers(keys: view?.members ?? []) { member($0)?.status?.peer }
         let awaited = (isLeaderBack ? [] : [cluster.leader]) + others
         let last = cluster.leader.printable

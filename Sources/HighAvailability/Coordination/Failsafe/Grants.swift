@@ -139,6 +139,12 @@ package struct Grants: Hashable, Sendable {
         hasUnsavedCluster = true
     }
 
+    mutating func rememberWrites(in term: Fence) {
+        guard record.cluster?.term == term, record.cluster?.hasWritten == false else { return }
+        record.cluster?.hasWritten = true
+        hasUnsavedCluster = true
+    }
+
     mutating func remember(isUnlisted: Bool) {
         record.isUnlisted = isUnlisted
     }

@@ -119,6 +119,7 @@ extension HAMachine {
                     && view.failsafe?[world.me] == nil
             } ?? false
         world.grants.note(isUnlisted: isUnlisted, at: world.now)
+        if world.isRunningPrimary, let term = world.term { world.grants.rememberWrites(in: term.fence) }
         // The newest term is kept on disk. With it, the next instance notices a store that went back.
         let hasNewTerm = world.grants.record.newestFence < world.memory.newestFence
         if rememberSync() || hasNewTerm || world.grants.hasUnsavedCluster { persistGrant() }

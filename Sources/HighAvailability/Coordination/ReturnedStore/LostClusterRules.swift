@@ -19,7 +19,11 @@ enum LostClusterRules {
             return waiting("another member knows a later term: waiting for its leader", facts)
         }
         if cluster.leader != world.me { return waiting("waiting for its last leader, \(cluster.leader)", facts) }
-        if world.rollback.hasEndedTerm, !world.peers.all.contains(where: { isAhead($0, world) }) { return nil }
+        if world.rollback.hasEndedTerm, !world.peers.all.contains(where: { isAhead($0, world) }),
+            !awaited(world, cluster).contains(where: world.mayHaveTakenOver)
+        {
+            return nil
+        }
         if cluster.members.isSubset(of: [world.me]), world.peerAddresses.isEmpty { return nil }
         guard let vacancy = world.election.vacancy else { return ElectionRules.begin }
         return evidence(world, cluster, since: vacancy.since, facts)?.askingAgain(world)
@@ -32,7 +36,7 @@ enum LostClusterRules {
         if let ahead = world.peers.all.filter({ isAhead($0, world) }).map(\.name).min() {
             return waiting("\(ahead) has later data than this member", facts)
         }
-        let awaited = cluster.awaitedMembers(keys: world.otherMembers, answer: world.recentAnswer)
+        let awaited = awaited(world, cluster)
         guard awaited.isEmpty else {
             let answerBy = since + ElectionRules.unfencedWait
             return world.now < answerBy
@@ -46,6 +50,10 @@ enum LostClusterRules {
         }
         guard isStarting, mayBeReverted(world), world.now < startedBy else { return nil }
         return .wait("race.asking", "waiting for the other members' WAL positions", facts, until: startedBy)
+    }
+
+    private static func awaited(_ world: World, _ cluster: RememberedCluster) -> [String] {
+        cluster.awaitedMembers(keys: world.otherMembers, answer: world.recentAnswer)
     }
 
     /// Whether this crashed primary has to start as a standby, because only that shows where its WAL ends.
@@ -73,6 +81,8 @@ enum LostClusterRules {
         else { return false }
         if theirs != own { return theirs > own }
         if peer.mayBeRunningPrimary, !world.peers.isUnreachable(peer.name) { return true }
+        // The election has shown that a leader that was never promoted has all acknowledged commits.
+        if world.isSynchronous, world.lostCluster?.hasWritten == false { return false }
         guard let position = peer.position else { return false }
         if let control = world.control { return control.state == .shutDown && ResumeRules.isAfter(control, position) }
         // What a standby has received may end in the middle of a record, which the recovery of a crashed primary leaves out.
@@ -88,6 +98,9 @@ extension World {
         else { return nil }
         return cluster
     }
+
+    /// Only a member for which commits wait can lead before the last leader's lease has expired.
+    fileprivate func mayHaveTakenOver(_ name: String) -> Bool { mayTakeOver && syncInForce.admits(name) }
 
     fileprivate func recentAnswer(of name: String) -> PeerStatus? {
         peers.isUnreachable(name) ? nil : peers.answer(of: name, since: now - Vacancy.answersLast)

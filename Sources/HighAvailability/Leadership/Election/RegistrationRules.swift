@@ -39,6 +39,12 @@ enum RegistrationRules {
                     "registering this existing cluster and taking the leader key as requested", facts), world)
         }
         guard world.lostCluster != nil else { return waitForPrimary(world, facts) }
+        // A last leader that was never promoted needs the votes again.
+        if let last = world.lostCluster?.leader, world.peers[last]?.isInRecovery == true,
+            let verdict = VotingRules.letGo(world)
+        {
+            return verdict
+        }
         return LostClusterRules.doubt(world)
             ?? Claim(.elected, registering: identifier).authorize(
                 Verdict(

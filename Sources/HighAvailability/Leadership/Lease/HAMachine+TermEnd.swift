@@ -31,8 +31,7 @@ extension HAMachine {
             return world.succession.endHandover()
         }
         record("lease.lost", .warning, "lost the lease: \(reason)", [Fact("fence", term.fence)])
-        // A takeover does not wait for the lease.
-        world.rollback.note(leaseEnd: world.mayTakeOver ? nil : term.deadlines.end)
+        world.rollback.note(leaseEnd: term.deadlines.end)
         let isBeingPromoted = world.server.isPromoteSignalled && !world.isRunningPrimary
         if world.isPaused, !isBeingPromoted {
             leave(term, isOver: true)
