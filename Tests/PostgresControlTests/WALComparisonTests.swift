@@ -15,10 +15,11 @@ struct WALComparisonTests {
         _ = try await server.postmaster.stopFast(try #require(server.postmaster.running()), within: .seconds(60))
     }
 
-    private func isForked(_ standby: TestServer, from primary: TestServer) async throws -> Bool {
+    private func isForked(_ standby: TestServer, from primary: TestServer, lacking: UInt64 = 0) async throws -> Bool {
         let replayed = try #require(try await standby.sampled { _ in true }.replayLSN)
         let server = RemoteServer(endpoint: primary.endpoint, layout: standby.layout)
-        let facts = try await server.inspect(within: .seconds(60))
+        var facts = try await server.inspect(within: .seconds(60))
+        if lacking > 0 { facts.position = LSN(replayed.bytes - lacking) }
         return await server.hasOtherWAL(thanReplayed: replayed, on: Timeline(1), facts, within: .seconds(60))
     }
 
@@ -45,6 +46,10 @@ struct WALComparisonTests {
                 try await standby.sampled { $0.replayLSN ?? .zero >= written }
                 _ = try await standby.sql("CHECKPOINT")
                 #expect(try await !isForked(standby, from: primary), "after \(statement)")
+            }
+            if endsWithSegment {
+                #expect(try await !isForked(standby, from: primary, lacking: 1 << 20), "the switch is under way")
+                #expect(try await isForked(standby, from: primary, lacking: (16 << 20) - 100), "records are missing")
             }
             #expect(!primary.log.contains("ERROR") && !primary.log.contains("unexpected EOF"), "\(primary.log)")
 

@@ -129,6 +129,9 @@ extension JobRunner {
             {
                 answer.hasOtherWAL = await server.hasOtherWAL(
                     thanReplayed: replayed, on: timeline, facts, within: .seconds(5))
+                if await server.lacksOnlyPadding(ofReplayed: replayed, on: timeline, facts) {
+                    answer.position = replayed
+                }
             }
             return .facts(answer)
         } catch {

@@ -25,14 +25,23 @@ struct WALComparison {
     /// False if the WAL is equal, and also if that cannot be told.
     func showsFork() async -> Bool {
         guard await blocking({ isComparable }) else { return false }
-        // The server has stated its position after the standby, and a primary never has less than its standbys.
-        if theirs.position < replayed { return theirs.isInRecovery == false }
+        // The server has stated its position after the standby, and a primary never has fewer records than its standbys.
+        if theirs.position < replayed, await !blocking({ lacksOnlyPadding }) { return theirs.isInRecovery == false }
         let segment = WALSegment(replayed, timeline, size: segmentSize)
         if replayed > segment.start {
             if await lastRecordDiffers() { return true }
             if control.data.checkpoint > segment.start, await checkpointDiffers() { return true }
         }
         return await earlierSegmentsDiffer(before: segment.start)
+    }
+
+    /// Whether the server has all records of the standby's last segment, and is still filling the rest. Replay of a switch moves
+    /// to the segment's end at once. Blocks.
+    var lacksOnlyPadding: Bool {
+        guard theirs.position < replayed, isComparable, replayed.bytes.isMultiple(of: segmentSize),
+            let own = lastPage(before: replayed), let last = own.bytes.lastIndex(where: { $0 != 0 })
+        else { return false }
+        return own.start.bytes + UInt64(last) < theirs.position.bytes
     }
 
     /// Segments without a commit can be equal in both histories, so this goes back until it has compared one.
@@ -44,7 +53,8 @@ struct WALComparison {
             }
             // The server logs an error for a segment that it has removed, and for each question that it refuses.
             if isThere != nil { isThere = await hasSegment(own.start) }
-            guard isThere != false, let other = await serverPage(upTo: LSN(own.start.bytes + pageSize))
+            guard isThere != false,
+                let other = await serverPage(upTo: min(LSN(own.start.bytes + pageSize), theirs.position))
             else { return false }
             // pg_rewind may have copied the page before the server had filled it.
             let written = own.bytes.prefix(through: own.bytes.lastIndex { $0 != 0 } ?? 0)
@@ -125,10 +135,23 @@ extension RemoteServer {
     package func hasOtherWAL(thanReplayed replayed: LSN, on timeline: Timeline, _ facts: Facts, within time: Duration)
         async -> Bool
     {
-        let until = SystemClock.now() + time
-        guard let control = try? await ControlFile.load(dataDirectory: layout.dataDirectory) else { return false }
+        await comparison(replayed, timeline, facts, until: SystemClock.now() + time)?.showsFork() ?? false
+    }
+
+    /// Whether the local standby is ahead of this server only by the unused rest of a segment.
+    package func lacksOnlyPadding(ofReplayed replayed: LSN, on timeline: Timeline, _ facts: Facts) async -> Bool {
+        guard facts.position < replayed,
+            let comparison = await comparison(replayed, timeline, facts, until: SystemClock.now())
+        else { return false }
+        return await blocking { comparison.lacksOnlyPadding }
+    }
+
+    private func comparison(_ replayed: LSN, _ timeline: Timeline, _ facts: Facts, until: Instant) async
+        -> WALComparison?
+    {
+        guard let control = try? await ControlFile.load(dataDirectory: layout.dataDirectory) else { return nil }
         let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
-        let comparison = WALComparison(
+        return WALComparison(
             dataDirectory: layout.dataDirectory, control: control, timeline: timeline, replayed: replayed, theirs: facts
         ) { position in
             await hasWAL(from: position, within: (until - SystemClock.now()) / 4)
@@ -138,6 +161,5 @@ extension RemoteServer {
                 try await connection.wal(from: start, count: count, on: timeline, until: until)
             }
         }
-        return await comparison.showsFork()
     }
 }
