@@ -43,13 +43,12 @@
                 #expect(try await warnings(base, isProtected: true) == open)
             }
 
-            @Test func `a protected cluster is reported only if its parent is open`() async throws {
+            @Test func `of a protected cluster, only the shared parent is reported`() async throws {
                 let parent = "/parent\(nextNumber())"
-                #expect(try await warnings("/closed\(nextNumber())/demo", isProtected: true, creating: "config") == [])
-                _ = try await warnings(parent + "/other", isProtected: false, creating: "config")
                 #expect(
                     try await warnings(parent + "/demo", isProtected: true, creating: "config")
-                        == ["every client of the store can change \(parent)"])
+                        == ["every client of the store can create nodes in \(parent)"])
+                #expect(try await warnings("/closed\(nextNumber())", isProtected: true, creating: "config") == [])
             }
         }
     }

@@ -15,7 +15,9 @@
         private func route(_ hosts: String..., follows: Bool = true) throws -> ServerRoute {
             var settings = ZooKeeperSettings(servers: hosts.compactMap(ZooKeeperSettings.server))
             settings.followsReconfig = follows
-            return try ServerRoute(settings, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
+            return try ServerRoute(
+                settings, access: NodeAccess(settings, base: "/", stateDirectory: nil),
+                logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
         }
 
         @Test(arguments: [

@@ -296,7 +296,7 @@
             let opened = ZooKeeperHandle(
                 servers: [address], lifetime: .seconds(60),
                 resume: ClientIdentity(number: 1, password: [UInt8](repeating: 0, count: 16)), credentials: [],
-                accessList: [.world], events: { if case .expired = $0 { expiry.finish(.success(true)) } })
+                accessList: { [.world] }, events: { if case .expired = $0 { expiry.finish(.success(true)) } })
             let handle = try #require(opened)
             defer { handle.close(abandon: false) }
             _ = try await expiry.wait(until: SystemClock.now() + patience).get()

@@ -18,7 +18,7 @@
             let keys = TransactionPlan.keysToRead(transaction, member: paths.member)
             var lastRefusal: StoreCompare?
             for _ in 0..<Self.rounds {
-                let plan: TransactionPlan
+                var plan: TransactionPlan
                 do throws(CallFailure) {
                     let found = keys.isEmpty ? [:] : try await reader.nodes(keys)
                     do throws(TransactionPlan.Refusal) {
@@ -32,6 +32,11 @@
                     return .notSent(explain(error))
                 }
                 if plan.steps.isEmpty { return .committed(StoreRevision(number: store.newest), [:]) }
+                let closes = store.closes(transaction)
+                if closes {
+                    let mark = Operation.set(path: paths.base, value: NodeAccess.closedValue, version: -1)
+                    plan.steps.append(TransactionPlan.Step(operation: mark))
+                }
                 if plan.size > store.limits.bytesPerTransaction {
                     return .notSent(StoreError(.tooLarge, "a transaction of about \(plan.size) bytes is too large"))
                 }
@@ -39,7 +44,9 @@
                     return .notSent(StoreError(.timedOut, "no time was left to send the transaction"))
                 }
                 switch await send(plan) {
-                case .done(let outcome): return outcome
+                case .done(let outcome):
+                    if closes, case .committed = outcome { await store.closeNodes(live.handle, until: deadline) }
+                    return outcome
                 case .planAgain(let compare): lastRefusal = compare
                 case .missingParents(let path, let compare):
                     lastRefusal = compare
@@ -122,10 +129,14 @@
         /// a tenant may have no rights above its chroot. Returns the error if this fails.
         private func createAncestors(of path: String) async -> StoreError? {
             guard let parent = KeyPaths.ancestors(path).last else { return nil }
-            var result = await live.handle.createDirectory(parent).wait(until: deadline)
+            let route = store.route
+            let rules =
+                store.paths.contains(parent)
+                ? route.accessList : route.access.listOfSharedParent(with: route.credentials)
+            var result = await live.handle.createDirectory(parent, rules).wait(until: deadline)
             if case .failure(let failure) = result, failure.code == .noNode {
                 if let error = await createAncestors(of: parent) { return error }
-                result = await live.handle.createDirectory(parent).wait(until: deadline)
+                result = await live.handle.createDirectory(parent, rules).wait(until: deadline)
             }
             guard case .failure(let failure) = result, failure.code != .nodeExists else { return nil }
             return explain(failure, of: .create(path: parent, value: [], isEphemeral: false))

@@ -41,9 +41,11 @@
 
         private let state: Mutex<State>
         private let logger: Logger
+        let access: NodeAccess
 
         /// Reads the files of TLS and SASL. Blocks.
-        init(_ settings: ZooKeeperSettings, logger: Logger) throws(SettingProblem) {
+        init(_ settings: ZooKeeperSettings, access: NodeAccess, logger: Logger) throws(SettingProblem) {
+            self.access = access
             self.logger = logger
             state = Mutex(
                 State(
@@ -54,6 +56,9 @@
 
         /// All credentials that `auth_data` has had since the start. The nodes' access lists may allow only an earlier one.
         var credentials: [Credential] { state.withLock { $0.credentials } }
+
+        /// The access list of the cluster's new nodes.
+        var accessList: [AccessRule] { access.list(with: credentials) }
 
         /// Adds credentials for later connections, and returns those that are new.
         func add(_ credentials: [Credential]) -> [Credential] {
@@ -111,7 +116,7 @@
             guard let sasl = settings.sasl else { return false }
             let identity = try sasl.identity()
             if state.withLock({ $0.identity == identity && $0.service == sasl.service }) { return false }
-            let trial = try ServerRoute(settings, logger: logger)
+            let trial = try ServerRoute(settings, access: access, logger: logger)
             defer { trial.close() }
             if let savedAnnouncement { trial.restore(announcement: savedAnnouncement) }
             for address in trial.addresses() + trial.reserve {

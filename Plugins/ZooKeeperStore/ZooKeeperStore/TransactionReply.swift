@@ -13,6 +13,7 @@
         private let count: Int
         // The library copies these when it serialises the request, but they must live as long as this object.
         private var memory: [UnsafeMutableRawPointer] = []
+        private let accessList: AccessListMemory
         private let observe: (@Sendable (Result<[NodeStat?], CallFailure>) -> Void)?
         /// Set before the reply is returned.
         var refused: CallFailure?
@@ -30,6 +31,7 @@
             stats.initialize(repeating: Stat(), count: max(1, count))
             isSet = list.map { if case .set = $0 { true } else { false } }
             self.observe = observe
+            self.accessList = accessList
             super.init()
             for (index, operation) in list.enumerated() {
                 let path = keep(Array(operation.path.utf8) + [0])

@@ -20,7 +20,16 @@
             let deadline = SystemClock.now() + limit
             guard let live = try? await connection().ready(until: deadline) else { return [] }
             let nodes = await Self.survey([paths.base], withChildren: true, live.handle, until: deadline)
-            let createsOpenNodes = settings.accessList.contains(where: \.isOpen)
+            if route.access.follows(with: route.credentials), nodes.failed == nil {
+                guard nodes.existing.contains(paths.path(Self.initialize)) else {
+                    let text =
+                        "a bootstrap protects the nodes with the password; to adopt a server, set zookeeper.acl: creator"
+                    return [StoreFinding(.fine, text)]
+                }
+                let node = try? await live.handle.get(paths.base, watch: false).wait(until: deadline).get()
+                if let node { await route.access.note(isClosed: node.value == NodeAccess.closedValue) }
+            }
+            let createsOpenNodes = route.accessList.contains(where: \.isOpen)
             let protect = "authenticate the members, then set zookeeper.acl: creator"
             if let first = nodes.open.first {
                 let existing = "run setAcl -R on \(paths.base) in zkCli.sh"
@@ -52,9 +61,10 @@
             return [
                 StoreFinding(
                     .warning,
-                    "every client of the store can change \(open.joined(separator: " and ")), and can therefore plant the "
+                    "every client of the store can create nodes in \(open.joined(separator: " and ")), and can therefore plant the "
                         + "configuration of a cluster that is created there later",
-                    remedy: "run setAcl without -R on each such node in zkCli.sh: see docs/tasks/security.md")
+                    remedy: "give each cluster a chroot, or list all their identities there: see docs/tasks/security.md"
+                )
             ]
         }
 

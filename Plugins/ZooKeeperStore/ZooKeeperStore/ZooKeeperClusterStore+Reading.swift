@@ -59,6 +59,7 @@
                         sync = true
                         continue
                     }
+                    try await noteClosing(in: pass.entries, reader)
                     return StoreSnapshot(
                         revision: StoreRevision(era: era, number: max(pass.newest, known)), entries: pass.entries,
                         isCut: pass.isCut(known: known), requestedAt: requestedAt)

@@ -65,7 +65,10 @@
             for (key, isChanged) in [
                 ("chroot", wanted.chroot != settings.chroot),
                 ("auth_data", !wanted.credentials.allSatisfy(route.credentials.contains)),
-                (section["acl"] == nil ? "set_acls" : "acl", wanted.accessList != settings.accessList),
+                (
+                    section["acl"] == nil ? "set_acls" : "acl",
+                    wanted.accessList != settings.accessList || wanted.closesAtBootstrap != settings.closesAtBootstrap
+                ),
                 ("tick_time", wanted.tick != settings.tick), ("sync_limit", wanted.syncLimit != settings.syncLimit),
                 ("behind_proxy", wanted.isBehindProxy != settings.isBehindProxy),
             ] where isChanged {

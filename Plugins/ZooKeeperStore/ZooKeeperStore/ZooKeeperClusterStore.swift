@@ -22,6 +22,8 @@
             var modified: [StoreKey: UInt64] = [:]
             /// Increases when the servers' state was restored or emptied, because their numbers then start again.
             var era: UInt32 = 0
+            /// The version of the key `initialize` when the cluster's own node was last read.
+            var registration: EntryVersion?
         }
 
         let settings: ZooKeeperSettings
@@ -32,9 +34,12 @@
         let logger: Logger
 
         /// Reads the files of TLS and SASL. Blocks.
-        init(_ settings: ZooKeeperSettings, paths: KeyPaths, logger: Logger) throws(SettingProblem) {
+        init(_ settings: ZooKeeperSettings, paths: KeyPaths, stateDirectory: String? = nil, logger: Logger)
+            throws(SettingProblem)
+        {
             self.settings = settings
-            route = try ServerRoute(settings, logger: logger)
+            let access = NodeAccess(settings, base: paths.base, stateDirectory: stateDirectory)
+            route = try ServerRoute(settings, access: access, logger: logger)
             self.paths = paths
             self.logger = logger
             ZooKeeperHandle.logger.withLock { $0 = logger }

@@ -155,7 +155,7 @@
             let ordered = Array(best.prefix(1)) + best.dropFirst().shuffled()
             let handle = ZooKeeperHandle(
                 servers: ordered, lifetime: asked, resume: resume?.identity, credentials: route.credentials,
-                accessList: settings.accessList, events: { [weak self] event in self?.receive(event) })
+                accessList: { [route] in route.accessList }, events: { [weak self] event in self?.receive(event) })
             let (isWanted, waiters) = state.withLock { state -> (Bool, [PendingReply<Bool>]) in
                 state.servers = servers
                 state.offered = ordered

@@ -63,8 +63,8 @@
             }
         }
 
-        // Allocated once and never changed; freed with the last reference, after the C handle.
-        private let accessList: AccessListMemory
+        /// That of the nodes that transactions create.
+        private let accessList: @Sendable () -> [AccessRule]
 
         /// Opens a handle; the connection is reported later, as an event. If addresses are names this may take long:
         /// do not call it on the cooperative pool.
@@ -72,9 +72,9 @@
         /// The servers are numeric addresses in the order of their use. Nil if the library fails.
         init?(
             servers: [ServerAddress], lifetime: Duration, resume: ClientIdentity?, credentials: [Credential],
-            accessList: [AccessRule], events: @escaping @Sendable (HandleEvent) -> Void
+            accessList: @escaping @Sendable () -> [AccessRule], events: @escaping @Sendable (HandleEvent) -> Void
         ) {
-            self.accessList = AccessListMemory(accessList)
+            self.accessList = accessList
             token = Self.listeners.withLock { listeners in
                 listeners.next += 1
                 listeners.table[listeners.next] = events
@@ -162,10 +162,17 @@
         }
 
         /// Creates a permanent, empty node.
-        func createDirectory(_ path: String) -> PendingReply<Bool> {
-            submit { handle, data in
-                zoo_acreate(handle, path, "", 0, self.accessList.vector, 0, Self.textCompletion, data)
+        func createDirectory(_ path: String, _ rules: [AccessRule]) -> PendingReply<Bool> {
+            let list = AccessListMemory(rules)
+            defer { withExtendedLifetime(list) {} }
+            return submit { handle, data in zoo_acreate(handle, path, "", 0, list.vector, 0, Self.textCompletion, data)
             }
+        }
+
+        func setAccessList(_ path: String, _ rules: [AccessRule]) -> PendingReply<Bool> {
+            let list = AccessListMemory(rules)
+            defer { withExtendedLifetime(list) {} }
+            return submit { handle, data in zoo_aset_acl(handle, path, -1, list.vector, Self.voidCompletion, data) }
         }
 
         /// Applies all operations or none. `observe` gets the outcome on the library's thread, in the order of the
@@ -174,7 +181,7 @@
             _ operations: [Operation],
             observe: (@Sendable (Result<[NodeStat?], CallFailure>) -> Void)? = nil
         ) -> PendingReply<[NodeStat?]> {
-            let reply = TransactionReply(operations, accessList: accessList, observe: observe)
+            let reply = TransactionReply(operations, accessList: AccessListMemory(accessList()), observe: observe)
             submit(reply) { handle, data in
                 // The library loses the memory of a transaction that it refuses, and has only one code for all reasons.
                 guard operations.allSatisfy({ KeyPaths.isWellFormed($0.path) }) else {
@@ -357,6 +364,10 @@
                     ).isOpen
                 }
             }
+        }
+
+        private static let voidCompletion: void_completion_t = { code, data in
+            ZooKeeperHandle.finish(data, as: Bool.self, code) { true }
         }
 
         private static let textCompletion: string_completion_t = { code, _, data in

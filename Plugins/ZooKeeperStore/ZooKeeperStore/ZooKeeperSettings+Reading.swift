@@ -128,6 +128,7 @@
             let kind = reader.choice("acl", ["world": AccessRule.world, "creator": AccessRule.creator])
             guard let pairs = reader.map("set_acls"), !pairs.isEmpty else {
                 if let kind { accessList = [kind] }
+                closesAtBootstrap = kind == nil
                 if kind == .creator, credentials.isEmpty, sasl == nil, encryption?.certificateFile == nil {
                     reader.complain(
                         "acl",

@@ -50,6 +50,8 @@
         var chroot = ""
         var credentials: [Credential] = []
         var accessList: [AccessRule] = [.world]
+        /// Whether the section names no access list.
+        var closesAtBootstrap = false
         /// Nil if TLS is off.
         var encryption: EncryptionSettings?
         /// Nil if SASL is off.

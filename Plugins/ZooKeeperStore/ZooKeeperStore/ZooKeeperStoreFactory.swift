@@ -39,7 +39,8 @@
             guard let settings else { throw ConfigurationComplaints(complaints) }
             let paths = KeyPaths(root: context.root, chroot: settings.chroot, memberName: context.memberName)
             do throws(SettingProblem) {
-                return try ZooKeeperClusterStore(settings, paths: paths, logger: context.logger)
+                return try ZooKeeperClusterStore(
+                    settings, paths: paths, stateDirectory: context.stateDirectory, logger: context.logger)
             } catch {
                 throw ConfigurationComplaints([error.complaint(section, path: self.section)])
             }

@@ -22,8 +22,9 @@ extension SettingsTable {
             "Credentials by scheme: digest or sasl, each as user:password, or x509, whose value the servers ignore. Previous digest credentials also remain in use until the agent is restarted."
         ),
         SettingRow(
-            "zookeeper.acl", .word(["world", "creator"]), default: "world", effect: .agentRestart, ours: true,
-            "Who may use new nodes: everybody, or only clients with this member's credentials."),
+            "zookeeper.acl", .word(["world", "creator"]), effect: .agentRestart, ours: true,
+            "Who may use new nodes: everybody, or only clients with this member's credentials. By default, creator in a cluster that was bootstrapped with a password in auth_data, and otherwise world."
+        ),
         SettingRow(
             "zookeeper.set_acls", .mapping, effect: .agentRestart,
             "Instead of acl: identities with their permissions (CREATE, READ, WRITE, DELETE, ADMIN, ALL)."),
