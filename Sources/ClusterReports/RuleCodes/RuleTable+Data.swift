@@ -48,6 +48,10 @@ extension RuleTable {
         The data directory is empty, and the agent does not initialize it while the cluster is paused.
         Run `matriarch resume`.
 
+        bootstrap.placeholder
+        The configuration file still has `change-me` or `#FIXME` for a password. Everybody knows these, so the member creates no cluster.
+        Set a real password, and reload the agent.
+
         bootstrap.besideData
         The cluster is not registered in the store, but another member has a database. This member has none, and does not create a new cluster beside it.
         `matriarch list` shows what the other member waits for. If you do want a new cluster, stop its agent.
@@ -117,6 +121,9 @@ extension RuleTable {
 
         follow.fixedTimeline
         This standby was started on its own timeline, because its data did not fit the newest one in the archive. It fits the leader's, so the agent restarts it to follow the leader.
+
+        restart.afterCrash
+        This member has crashed as the primary, has recovered as a standby, and follows another leader. After such a recovery, PostgreSQL may no longer record how far its data goes, and a later rewind would be incomplete. One restart prevents that.
 
         follow.abandonedTimeline
         This standby receives no WAL, and the leader's history leaves out a timeline. If the standby has chosen that timeline, PostgreSQL refuses the leader's until it is restarted. The agent restarts it once.

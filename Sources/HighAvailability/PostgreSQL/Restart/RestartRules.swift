@@ -59,6 +59,20 @@ enum RestartRules {
             .startJob(.restart(.standby(world.wantedUpstream ?? world.server.receiving.upstream.flatMap { $0 }))))
     }
 
+    /// A checkpointer that has worked during a crash recovery may never advance the minimum recovery point again, until the server
+    /// is restarted. pg_rewind takes that point for the end of the data, and would leave later changes in place.
+    static func afterCrashRecovery(_ world: World) -> Verdict? {
+        guard world.server.hasRecoveredAsStandby, world.server.receiving.streamingSince != nil, !world.isPaused,
+            !world.isCandidate,
+            let upstream = world.wantedUpstream
+        else { return nil }
+        return JobRules.backoff(world) ?? SynchronyRules.leaving(world)
+            ?? Verdict(
+                "restart.afterCrash", .action,
+                "restarting this standby once, because it has recovered from a crash as the primary", [],
+                .startJob(.restart(.standby(upstream))))
+    }
+
     /// Whether an operator restarts this member although its PostgreSQL is down. It is started then, in a pause too.
     static func wantsStart(_ world: World) -> Bool {
         world.control != nil && world.requests.pending.contains(where: \.isWaitingForRestart)

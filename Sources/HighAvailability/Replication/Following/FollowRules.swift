@@ -37,6 +37,7 @@ enum FollowRules {
             .otherwise(upstream(world, sample, facts))
             .otherwise(leaveAbandonedTimeline(world, sample, facts))
             .otherwise(RestartRules.raised(world))
+            .otherwise(RestartRules.afterCrashRecovery(world))
             .otherwise(LogicalSlotRules.copy(world))
             .otherwise(following(world, sample, leader))
     }
