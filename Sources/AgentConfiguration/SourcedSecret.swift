@@ -114,3 +114,21 @@ extension [SourcedSecret] {
         reduce(into: [:]) { $0[$1] = readings[$1.source] }
     }
 }
+
+extension Settings {
+    /// What the examples and generated files have in place of a value: ours, and Patroni's.
+    package static let placeholders = ["change-me", "#FIXME"]
+
+    /// One complaint for each password that is still a placeholder, and so is known to everybody.
+    package func placeholderComplaints(_ severity: ConfigurationComplaint.Severity) -> [ConfigurationComplaint] {
+        SourcedSecret.keys.flatMap(tree.pairs(matching:)).compactMap { path, pair in
+            let texts = ([pair.value] + pair.value.elements).compactMap(\.text)
+            guard let found = Self.placeholders.first(where: { blank in texts.contains { $0.contains(blank) } }) else {
+                return nil
+            }
+            return ConfigurationComplaint(
+                severity, at: pair.value.mark, path: path.joined(separator: "."),
+                "is still the placeholder \(found), with which no cluster is created; replace it with a real password")
+        }
+    }
+}

@@ -19,6 +19,9 @@ import Testing
         // A store that does not know the cluster is not a reason to restore it from a backup.
         world.changeView { $0.initialize = .absent }
         #expect(BootstrapRules.noData(world)?.rule == "bootstrap.notAllowed")
+        world.settings.bootstrapConfiguration = [:]
+        world.settings.placeholder = "restapi.authentication.password"
+        #expect(BootstrapRules.noData(world)?.rule == "bootstrap.placeholder")
     }
 
     @Test func `a useless backup is not restored again, but the leader is copied`() {

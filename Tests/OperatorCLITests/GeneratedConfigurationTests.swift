@@ -52,7 +52,7 @@ import Testing
         #expect(DoctorRules.replicas(settings, HostFacts()).map(\.grade) == [.fine])
         #expect(
             made.steps == [
-                "Replace every change-me.",
+                "Replace every change-me. All members need the same passwords, also that of restapi.",
                 #"Give postgres a password, which the other members need. In psql: \password postgres"#,
                 "Run: matriarch doctor FILE",
                 "Mask the unit that has started PostgreSQL, without stopping it: see docs/tasks/adopt.md.",

@@ -53,6 +53,7 @@ struct InitDBTests {
             playground.read("words") == """
                 --auth-local=peer
                 --auth-host=scram-sha-256
+                --data-checksums
                 --pgdata=\(playground.path)/data
                 --username=postgres
 

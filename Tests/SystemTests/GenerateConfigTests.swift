@@ -50,7 +50,7 @@ import Testing
             try check(result.output.contains("archive_command: exit 1"), result.output)
             try check(result.output.contains("ident_file: \(maps)"), result.output)
             let store = "embedded:\n  path: \(cluster.directory)/store.db"
-            let text = result.output.replacing("zookeeper:\n  hosts:\n  - change-me", with: store)
+            let text = result.output.replacing(/zookeeper:(\n  .*)+/, with: store)
                 .replacing("0.0.0.0:8008", with: "127.0.0.1:\(member.restPort)")
                 .split(separator: "\n").map { line in
                     line.contains("connect_address:")

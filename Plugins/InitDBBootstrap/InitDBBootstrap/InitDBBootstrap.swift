@@ -12,7 +12,7 @@ package import PluginInterfaces
 ///   - data-checksums
 /// ```
 /// By default, connections require a password (`auth`, `auth-local`, `auth-host`), because initdb's own default lets
-/// every local user connect without one.
+/// every local user connect without one. Without the section, the cluster gets data checksums.
 package struct InitDBBootstrapFactory: BootstrapFactory {
     package let name = "initdb"
 
@@ -53,6 +53,7 @@ struct InitDBBootstrap: BootstrapMethod {
     func command(_ context: JobContext) -> PluginCommand {
         let local = context.superuserPasswordFile == nil ? "peer" : "scram-sha-256"
         var arguments = ["--auth-local=\(local)", "--auth-host=scram-sha-256"]
+        if options.options.isEmpty { arguments.append("--data-checksums") }
         // Nobody could answer the prompt, and initdb refuses it beside a password file.
         arguments += options.options.filter { $0.name != "pwprompt" }.map(\.argument)
         arguments += ["--pgdata=\(context.dataDirectory)", "--username=\(context.superuser)"]

@@ -123,6 +123,7 @@ struct SettingsInForce: Sendable {
         self.machine.tags = setup.settings.tags
         self.machine.stopTimeout = setup.stopTimeout
         self.machine.bootstrapConfiguration = setup.settings.bootstrap?.dynamic
+        self.machine.placeholder = setup.settings.placeholderComplaints(.error).first?.path
         self.machine.hasPostBootstrap = setup.settings.bootstrap?.postBootstrap != nil
         self.machine.hasPrePromote = effective.postgresql.prePromote.line != nil
         let check = setup.settings.healthCheck

@@ -89,6 +89,8 @@ public struct MachineSettings: Hashable, Sendable {
     public var synchronous = SynchronousSettings()
     /// Whether `postgresql.parameters` has a `synchronous_standby_names`.
     package var hasOwnStandbyNames = false
+    /// A password of the configuration file that is still a placeholder.
+    package var placeholder: String?
     /// Whether `archive_mode` is on.
     public var archives = true
     /// Nil if no member makes base backups by itself.

@@ -108,8 +108,13 @@ package enum ConfigurationReading {
     /// All errors in an agent's configuration, including environment variables.
     static func validate(_ path: String?, host: Bool, plugins: PluginRegistry) -> [ConfigurationComplaint] {
         let loaded = checked(path, plugins: plugins)
-        guard host, let settings = loaded.settings else { return loaded.complaints }
-        return loaded.complaints + DeploymentCheck.run(settings) + settings.healthCheck.hostComplaints()
+        guard let settings = loaded.settings else { return loaded.complaints }
+        guard host else { return loaded.complaints + settings.placeholderComplaints(.warning) }
+        // An existing member still starts.
+        let isNew = [.missing, .empty].contains(
+            DeploymentCheck.Probes.host.dataDirectory(settings.postgresql.dataDirectory))
+        return loaded.complaints + settings.placeholderComplaints(isNew ? .error : .warning)
+            + DeploymentCheck.run(settings) + settings.healthCheck.hostComplaints()
     }
 
     /// The settings with which an agent would start. Of the secrets that have a source, it reads only PostgreSQL's.

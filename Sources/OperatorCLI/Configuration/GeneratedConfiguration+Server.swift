@@ -55,6 +55,7 @@ extension GeneratedConfiguration {
     static var sample: GeneratedConfiguration {
         var made = GeneratedConfiguration(dataDirectory: blank, port: 5432, superuser: "postgres", host: hostName)
         made.isSample = true
+        made.apiPassword = (0..<3).map { _ in String(UInt64.random(in: 0 ... .max), radix: 36) }.joined()
         made.roles = [Role(name: "replicator", isSuperuser: false, password: "SCR")]
         made.rules = ["local all all peer", "host all all all scram-sha-256"]
         return made

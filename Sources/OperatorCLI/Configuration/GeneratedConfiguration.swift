@@ -22,7 +22,7 @@ struct GeneratedConfiguration: Sendable {
     }
 
     /// The placeholder for values that the operator must fill in.
-    static let blank = "change-me"
+    static let blank = Settings.placeholders[0]
 
     var dataDirectory: String
     var port: Int
@@ -44,6 +44,7 @@ struct GeneratedConfiguration: Sendable {
     var store: String? = "zookeeper"
     /// Whether this is for a new cluster, and describes no server.
     var isSample = false
+    var apiPassword = blank
     /// The superuser's password and connection options, if the operator has given them.
     var password: Password?
     var loginOptions: [ServerSetting] = []
@@ -91,9 +92,9 @@ struct GeneratedConfiguration: Sendable {
 
     /// Each in a sentence, in its order.
     var steps: [String] {
-        var steps = ["Replace every \(Self.blank)."]
+        var steps = ["Replace every \(Self.blank). All members need the same passwords, also that of restapi."]
         if store == nil, variables.map({ ConfigurationLoader.namesStore($0, knownStores: []) }) != true {
-            steps.append("Add the section of your store: zookeeper, etcd3 or consul.")
+            steps.append("Add the section of your store, with its credentials: zookeeper, etcd3 or consul.")
         }
         let silent = Set([superuser, replicator]).filter { role($0)?.password == "" }.sorted()
         for name in silent {
@@ -183,14 +184,25 @@ struct GeneratedConfiguration: Sendable {
         var document: JSONObject = [
             "scope": .string(scope ?? value("cluster_name")?.replacing("/", with: "-") ?? "main"),
             "name": .string(member),
-            "restapi": ["listen": "0.0.0.0:8008", "connect_address": .string("\(host):8008")],
+            "restapi": [
+                "listen": "0.0.0.0:8008", "connect_address": .string("\(host):8008"),
+                "authentication": ["username": "matriarch", "password": .string(apiPassword)],
+            ],
         ]
-        if let store {
-            document[store] = store == "consul" ? ["host": "127.0.0.1:8500"] : ["hosts": [.string(Self.blank)]]
-        }
+        if let store { document[store] = Self.section(of: store) }
         document["bootstrap"] = ["dcs": ["synchronous_mode": synchronousMode, "postgresql": .object(dynamic)]]
         document["postgresql"] = .object(postgresql)
         return document
+    }
+
+    /// An adoption does not protect the nodes in ZooKeeper by itself.
+    private static func section(of store: String) -> JSONValue {
+        let (hosts, secret): (JSONValue, JSONValue) = ([.string(blank)], .string(blank))
+        return switch store {
+        case "consul": ["host": "127.0.0.1:8500", "token": secret]
+        case "zookeeper": ["hosts": hosts, "auth_data": ["digest": .string("matriarch:" + blank)], "acl": "creator"]
+        default: ["hosts": hosts, "username": "matriarch", "password": secret]
+        }
     }
 
     /// The mode would overwrite the server's own list of standbys, and with `remote_apply` it would make commits wait for replay.

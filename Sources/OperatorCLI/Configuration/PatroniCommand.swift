@@ -60,7 +60,9 @@ struct PatroniCommand {
         var complaints = loaded.complaints
         if let settings = loaded.settings {
             let found = DeploymentCheck.run(settings, ignoringPorts: arguments.ignoresPorts)
-            for var complaint in found + settings.healthCheck.hostComplaints() {
+            for var complaint in found + settings.healthCheck.hostComplaints()
+                + settings.placeholderComplaints(.warning)
+            {
                 if !Self.checkedOnHost.contains(complaint.path) { complaint.severity = .warning }
                 complaints.append(complaint)
             }

@@ -55,6 +55,13 @@ extension DoctorRules {
 
     /// Reports placeholders from an example or a generated file that have not been replaced.
     static func blanks(_ settings: Settings) -> [DoctorFinding] {
+        if let password = settings.placeholderComplaints(.error).first {
+            return [
+                DoctorFinding(
+                    .secrets, .error, "\(password.path) is still a placeholder, which everybody knows",
+                    remedy: "replace every placeholder; for a running cluster, see docs/tasks/passwords.md")
+            ]
+        }
         let marks = blanks(in: settings.tree)
         guard let first = marks.first else { return [] }
         let text = marks.count == 1 ? "a value still contains" : "\(marks.count) values still contain"

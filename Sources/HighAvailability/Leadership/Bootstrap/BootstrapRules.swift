@@ -52,6 +52,12 @@ enum BootstrapRules {
             guard world.settings.bootstrapConfiguration != nil else {
                 return .wait("bootstrap.notAllowed", "waiting for a leader: no bootstrap section is configured here")
             }
+            if let setting = world.settings.placeholder {
+                return Verdict(
+                    "bootstrap.placeholder", .warning,
+                    "not bootstrapping a new cluster, because \(setting) is still a placeholder: set a real password, and reload the agent"
+                )
+            }
             if world.settings.tags.isNoFailover {
                 return .wait(
                     "bootstrap.noFailover",
