@@ -16,6 +16,9 @@ package struct ConfigurationChange: Sendable {
         package var description: String { key.isEmpty ? message : "\(key): \(message)" }
     }
 
+    static let masked =
+        "has the mask \(Mask.text) in place of its value; read the configuration with the API's credentials, or on a member's host"
+
     /// Wrong values.
     package let wrong: [Finding]
     /// Times that are possible, but not together, or longer than any lease. They are stored, and members adjust them.
@@ -64,6 +67,9 @@ private struct Judgement {
 
     init(_ document: JSONObject) {
         let (settings, complaints) = DynamicSettings.decodeStrictly(document)
+        wrong = Mask.paths(in: document).map {
+            .init(key: $0.joined(separator: "."), message: ConfigurationChange.masked)
+        }
         for complaint in complaints {
             let finding = ConfigurationChange.Finding(key: complaint.path, message: complaint.message)
             if complaint.severity == .error { wrong.append(finding) } else { warnings.append(finding) }

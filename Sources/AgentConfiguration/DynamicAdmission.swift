@@ -27,8 +27,8 @@ extension DynamicSettings {
     /// - Parameter last: the last good document of this member, which is also saved beside its data.
     package static func admit(_ document: JSONObject, last: JSONObject?, source: String) -> Admitted {
         var repair = Repair(source: source)
-        var good = document
-        if decodeStrictly(document).complaints.containsError { good = repair.repaired(document, at: [], last) }
+        var good = repair.unmasked(document, last)
+        if decodeStrictly(good).complaints.containsError { good = repair.repaired(good, at: [], last) }
         var decoded = decode(.object(good), source: source)
         // Values may be good each by itself, but not together: a method and its name.
         for fallback in [last?["postgresql"], nil] where decoded.settings == nil {
@@ -57,6 +57,17 @@ private struct Repair {
         // The decoder complains itself of what is left in its place.
         if consequence.isEmpty { return }
         complaints.append(ConfigurationComplaint(at: SourceMark(source: source), path: key, why))
+    }
+
+    /// The mask is never applied: as a command, the shell would expand it.
+    mutating func unmasked(_ document: JSONObject, _ last: JSONObject?) -> JSONObject {
+        Mask.paths(in: document).reduce(document) { result, path in
+            let former = path.reduce(last.map(JSONValue.object)) { $0?[$1] }.flatMap { Mask.isIn($0) ? nil : $0 }
+            let problem = ConfigurationComplaint(at: SourceMark(source: source), path: "", ConfigurationChange.masked)
+            note(path, [problem], former == nil ? "ignored" : "the last valid value stays in effect")
+            let patch = path.reversed().reduce(former ?? .null) { .object(JSONObject([(key: $1, value: $0)])) }
+            return result.merging(patch.object ?? [:])
+        }
     }
 
     mutating func repaired(_ object: JSONObject, at path: [String], _ last: JSONObject?) -> JSONObject {

@@ -57,11 +57,6 @@ extension SettingsDecoding {
         result.httpsExtraHeaders = headers("https_extra_headers", in: section)
         result.servesPage = section.flag("ui")
         result.protectsDecisions = section.flag("protect_decisions")
-        if result.protectsDecisions, result.authentication == nil, result.allowlist.isEmpty,
-            !result.allowlistIncludesMembers, result.clientVerification == .none
-        {
-            section.warn("protect_decisions", "has no effect without authentication, allowlist or verify_client")
-        }
         result.requestQueueSize = section.number("request_queue_size")
         result.handshakeTimeout = .seconds(section.number("handshake_timeout"))
         result.requestTimeout = .seconds(section.number("request_timeout"))

@@ -93,7 +93,7 @@ package final class PeerClient: Sendable {
 
     /// Calls any endpoint of a member's API. The path of `base`, its `api_url`, is replaced.
     ///
-    /// A request for protected decisions is repeated with the password if the member asks for it.
+    /// A request that reads is repeated with the password if the member asks for it, or has masked something.
     package func call(
         method: String, base: String, path: String, body: JSONValue? = nil, within: Duration
     ) async -> Result<(status: Int, body: String), PeerError> {
@@ -113,7 +113,8 @@ package final class PeerClient: Sendable {
             }
             let deadline = SystemClock.now() + within
             var answer = try await execute(request, within: within)
-            if answer.status == 401, method == "GET", DiagnosticEndpoints.contain(path),
+            let isProtected = answer.status == 401 && DiagnosticEndpoints.contain(path)
+            if method == "GET", isProtected || answer.body.firstRange(of: "\"\(Mask.text)\"".utf8) != nil,
                 settings.readsProtectedDecisions, let username = settings.username, let password = settings.password
             {
                 request.setBasicAuth(username: username, password: password)

@@ -3,7 +3,12 @@ import ConfigurationTree
 import PluginInterfaces
 
 /// Decides who may make unsafe requests: checks the allowlist, then the certificate, then the password.
+///
+/// If the settings have none of these, only this host, the members and the partner site are admitted.
 struct AccessControl: Sendable {
+    /// Whether the client is a member, or with `orPartner` any host of this cluster or of its partner site; nil if unknown.
+    typealias Membership = @Sendable (_ client: String, _ orPartner: Bool) async -> Bool?
+
     private var networks: [IPNetwork]
     private var hasAllowlist: Bool
     private var includesMembers: Bool
@@ -47,19 +52,28 @@ struct AccessControl: Sendable {
         return (control, problems)
     }
 
+    /// Whether the settings protect nothing.
+    var isDefault: Bool { !hasAllowlist && !includesMembers && !wantsCertificate && credentials == nil }
+
     /// Returns nil if the request is allowed.
     ///
     /// `isMember` is called only if needed. It returns nil if the members are unknown, as after an agent's start
     /// without the store. Then only the requests of failsafe mode are allowed.
     func refusal(
-        of request: RESTRequest, isFailsafe: Bool = false, isMember: @Sendable (String) async -> Bool?
+        of request: RESTRequest, isFailsafe: Bool = false, isMember: Membership
     ) async -> RESTAnswer? {
+        if isDefault {
+            // A member behind NAT has an unknown address, and a refusal of its requests would stop the primary.
+            if isFailsafe || request.isFromThisHost { return nil }
+            if let client = request.clientAddress, await isMember(client, true) == true { return nil }
+            return .text(DefaultAccess.refusal(of: request.clientAddress), status: 403)
+        }
         if hasAllowlist || includesMembers {
             var admitted = false
             if let client = request.clientAddress {
                 admitted = networks.contains { $0.contains(client) }
                 if !admitted, includesMembers {
-                    admitted = await isMember(client) ?? (isFailsafe && !hasAllowlist)
+                    admitted = await isMember(client, false) ?? (isFailsafe && !hasAllowlist)
                 }
             }
             if !admitted { return .text("Access is denied", status: 403) }

@@ -51,14 +51,17 @@ struct HTTPTransport: Sendable {
                 let names = text?.split(separator: ";").dropFirst() ?? []
                 let common = names.first { $0.hasPrefix("common_name=") }?.replacing("common_name=", with: "CN=")
                 return (common ?? names.last).map(String.init)
-            }, operatorName: header("x-matriarch-operator"), reason: header("x-matriarch-reason"))
+            }, operatorName: header("x-matriarch-operator"), reason: header("x-matriarch-reason"),
+            serverAddress: channel.localAddress?.ipAddress)
         var answer = await withTaskExecutorPreference(RequestHandler.isReport(asked) ? reports : nil) {
             await handler.answer(asked)
         }
         var stream: PeerStream?
         if case .peerStream = answer.body {
             let client = channel.remoteAddress?.ipAddress ?? ""
-            if let place = await streams.place(for: client, isMember: { await handler.isMember(client) == true }) {
+            if let place = await streams.place(
+                for: client, isMember: { await handler.isMember(client, orPartner: false) == true })
+            {
                 stream = PeerStream(control: handler.control, now: handler.now, place: place)
             } else {
                 answer = .errorPage(503, "Too many streams")

@@ -1,4 +1,5 @@
 import ClusterModel
+import HighAvailability
 import Synchronization
 
 /// Recognises members by the hosts of their published REST addresses.
@@ -14,11 +15,20 @@ final class MemberHosts: Sendable {
 
     /// Whether the client's address belongs to a member. Nil if unknown, because no member is known or a member's host
     /// was never resolved.
-    func contains(_ client: String, _ view: ClusterView?) async -> Bool? {
+    ///
+    /// - Parameters:
+    ///   - orPartner: also admits the hosts of the members' servers, of missing members and of the partner site.
+    ///   - resolves: whether names are looked up. Otherwise their last addresses count.
+    func contains(_ client: String, _ view: ClusterView?, orPartner: Bool = false, resolves: Bool = true) async -> Bool?
+    {
         // A member whose key expired may still be in the key `failsafe`.
-        let urls = (view?.members ?? []).compactMap(\.apiURL) + Array((view?.failsafe ?? [:]).values)
+        var urls = (view?.members ?? []).compactMap(\.apiURL) + Array((view?.failsafe ?? [:]).values)
+        if orPartner, let view {
+            urls += view.members.compactMap(\.connURL) + view.missingMembers.compactMap(\.apiURL)
+            urls += Partnership(view.configuration).urls
+        }
         let hosts = Set(urls.compactMap { ServiceURL($0)?.address.host })
-        let resolve = resolve
+        let resolve: @Sendable (String) async -> [String] = { [resolve] in resolves ? await resolve($0) : [$0] }
         let found = await withTaskGroup(of: (String, [IPNetwork]).self) { group in
             for host in hosts { group.addTask { (host, await resolve(host).compactMap(IPNetwork.init)) } }
             return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }

@@ -34,7 +34,7 @@ struct PeerStream: Sendable {
             let status = control.status()
             let document = MemberReport.document(status: status, now: now)
             let isSent = pacer.shallSend(document, now: now)
-            if isSent { try await write(JSONValue.object(document).serialized() + "\n") }
+            if isSent { try await write(JSONValue.object(Mask.report(document)).serialized() + "\n") }
             beat.statusWasLookedAt(isSent: isSent, now: now)
             if pacer.isBehind {
                 // A delayed change is checked again after its second; an extra check is harmless.

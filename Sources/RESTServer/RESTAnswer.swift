@@ -77,6 +77,16 @@ struct RESTRequest: Sendable {
     /// Who the client says that it acts for, and why.
     var operatorName: String?
     var reason: String?
+    /// The address to which the client has connected.
+    var serverAddress: String?
+
+    /// A connection to one of this host's own addresses comes from that address.
+    var isFromThisHost: Bool {
+        guard let clientAddress else { return false }
+        return ["127.0.0.0/8", "::1", serverAddress].contains {
+            $0.flatMap(IPNetwork.init)?.contains(clientAddress) == true
+        }
+    }
 
     /// `patroni` of `/patroni/anything`.
     var firstSegment: String {

@@ -51,12 +51,10 @@ package final class RESTServer: Service {
         let settings = state.withLock { $0.settings }
         contexts.replace(with: try await loadTLS(settings))
         await loadAccess(settings)
-        if !settings.isAuthenticated {
-            logger.warning(
-                """
-                restapi: no authentication is configured: anyone who can connect can switch over, restart and \
-                reconfigure this cluster; set restapi.authentication, or restapi.allowlist
-                """)
+        if state.withLock({ $0.access.isDefault }) {
+            logger.info(
+                "restapi: no authentication is configured, so changes are accepted from every user of this host and of the members' hosts"
+            )
         }
         let threads = try RequestThreads()
         var hasListened = false

@@ -43,7 +43,7 @@ package struct RESTSettings: Sendable {
     /// Whether `GET /ui` shows the cluster.
     package var servesPage = true
     /// Whether reading the agent's decisions, callbacks and migration requires the same access as unsafe requests.
-    package var protectsDecisions = false
+    package var protectsDecisions = true
     /// The length of the kernel's accept queue. Below 128, a burst of health checks overflows it, and the affected
     /// clients wait a second before they try again.
     package var backlog = RESTSettings.leastBacklog { didSet { backlog = max(backlog, Self.leastBacklog) } }
@@ -60,7 +60,6 @@ package struct RESTSettings: Sendable {
     }
 
     package var isTLS: Bool { certificatePath?.isEmpty == false }
-    package var isAuthenticated: Bool { username != nil && password != nil }
 
     /// The settings that require a new listener if they change.
     var address: String { "\(listenHost) \(listenPort) \(backlog)" }

@@ -75,17 +75,19 @@ struct RequestHandler: Sendable {
             let mayBeOutdated = request.query["outdated"] == "true"
             let limit: Duration? = mayBeOutdated ? .seconds(status.storeSilentSince == nil ? 2 : 1) : nil
             guard let view = await view(within: limit) ?? (status.isFailsafeActive ? status.view : nil) else {
-                return mayBeOutdated ? .json(.object(ClusterDocument.outdated(status))) : .errorPage(502)
+                guard mayBeOutdated else { return .errorPage(502) }
+                return .json(await shown(ClusterDocument.outdated(status), to: request, masking: Mask.report))
             }
             var document = ClusterDocument.make(view: view, scope: status.scope)
             if status.isFailsafeActive { document["failsafe_mode_is_active"] = true }
-            return .json(.object(ClusterDocument.addingRefusal(of: status, to: document)))
+            document = ClusterDocument.addingRefusal(of: status, to: document)
+            return .json(await shown(document, to: request, masking: Mask.report))
         case "history":
             guard let view = await view() else { return .errorPage(502) }
             return .json(view.history?.storedValue() ?? [])
         case "config":
             guard let configuration = await view()?.configuration else { return .errorPage(502) }
-            return .json(.object(configuration))
+            return .json(await shown(configuration, to: request, masking: Mask.configuration))
         case "failsafe":
             guard let failsafe = control.status().view?.failsafe else { return .errorPage(502) }
             let members = failsafe.sorted { $0.key < $1.key }.map { ($0.key, JSONValue.string($0.value)) }
@@ -121,9 +123,23 @@ struct RequestHandler: Sendable {
             let status = control.status()
             let now = now()
             return .json(
-                .object(MemberReport.document(status: status, now: now)),
+                await shown(MemberReport.document(status: status, now: now), to: request, masking: Mask.report),
                 status: HealthRules.answer(path: request.path, query: request.query, status: status, now: now))
         }
+    }
+
+    /// The document, with its secrets masked unless the client may change the cluster.
+    private func shown(_ document: JSONObject, to request: RESTRequest, masking mask: (JSONObject) -> JSONObject) async
+        -> JSONValue
+    {
+        let masked = mask(document)
+        if masked == document { return .object(document) }
+        // Neither a load balancer nor an election waits for DNS.
+        let resolves = Self.isReport(request) || request.query["details"] == "true"
+        let refusal = await access().refusal(of: request) { [members, control] client, orPartner in
+            await members.contains(client, control.status().view, orPartner: orPartner, resolves: resolves)
+        }
+        return .object(refusal == nil ? document : masked)
     }
 
     private func health(_ request: RESTRequest) -> Int {
@@ -132,16 +148,16 @@ struct RequestHandler: Sendable {
 
     /// Answers from memory if `SampleAge` allows it. Otherwise concurrent callers share one new sample of PostgreSQL.
     private func patroni(_ request: RESTRequest) async -> RESTAnswer {
-        func document(_ status: AgentStatus) -> RESTAnswer {
+        func document(_ status: AgentStatus) async -> RESTAnswer {
             var document = MemberReport.document(
                 of: LiveStatus(status, now: now()), withSite: request.query["site"] == "true")
             if request.query["details"] == "true" { document["details"] = MemberDetails.document(status, now: now()) }
-            return .json(.object(document))
+            return .json(await shown(document, to: request, masking: Mask.report))
         }
         var status = control.status()
         // The agent keeps asking a server that does not answer, so nothing is gained by waiting for it here.
         if status.isSampleOld || !request.wantsFresh && SampleAge.suffices(status, now: now()) {
-            return document(status)
+            return await document(status)
         }
         let patience = patience.sample
         let askedAt = now()
@@ -157,7 +173,7 @@ struct RequestHandler: Sendable {
             status.isSampleOld = true
             if status.state == .running { status.state = .unknown }
         }
-        return document(status)
+        return await document(status)
     }
 
     private func view(within limit: Duration? = nil) async -> ClusterView? {
@@ -370,8 +386,8 @@ struct RequestHandler: Sendable {
     }
 
     /// Whether an address belongs to a member; nil if unknown.
-    @Sendable func isMember(_ client: String) async -> Bool? {
-        await members.contains(client, control.status().view)
+    @Sendable func isMember(_ client: String, orPartner: Bool) async -> Bool? {
+        await members.contains(client, control.status().view, orPartner: orPartner)
     }
 }
 

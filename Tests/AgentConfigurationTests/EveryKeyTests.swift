@@ -50,7 +50,7 @@ import Testing
         restapi: {listen: '127.0.0.1:8009', connect_address: '127.0.0.1:8010', authentication: {username: a, password: b},
                   auth: 'a:b', certfile: /c, keyfile: /k, keyfile_password: p, cafile: /ca, ciphers: x,
                   verify_client: optional, allowlist: [a], allowlist_include_members: true, http_extra_headers: {A: b},
-                  https_extra_headers: {A: b}, request_queue_size: 6, handshake_timeout: 3, request_timeout: 4, ui: false, protect_decisions: true, thread_pool_size: 6, server_tokens: Minimal}
+                  https_extra_headers: {A: b}, request_queue_size: 6, handshake_timeout: 3, request_timeout: 4, ui: false, protect_decisions: false, thread_pool_size: 6, server_tokens: Minimal}
         ctl: {authentication: {username: a, password: b}, insecure: true, verify_host: true, cacert: /c, certfile: /c, keyfile: /k,
               keyfile_password: p}
         watchdog: {mode: required, device: /dev/w, safety_margin: 6, driver: testing}

@@ -458,7 +458,7 @@ import Testing
         // The API
         Row(
             testDescription: "an open API", settings: { $0.restAPI.authentication = nil }, area: .api, grade: .warning,
-            says: "anyone who can connect to 10.0.0.1:8008 can restart", remedy: "restapi.authentication"),
+            says: "every user of a member's host can restart", remedy: "restapi.authentication"),
         Row(
             testDescription: "an API for this host",
             settings: {
@@ -742,7 +742,7 @@ import Testing
         #expect(
             fake.output.contains(
                 """
-                warning  api            anyone who can connect to 10.0.0.1:8008 can restart, switch over and reconfigure this cluster
+                warning  api            every user of a member's host can restart, switch over and reconfigure this cluster
                                         -> set restapi.authentication
                 """))
         #expect(fake.output.hasSuffix("pg1.yml: 0 errors, 1 warning\n"))

@@ -183,6 +183,24 @@ import Testing
         #expect(store["config"] == #"{"ttl":40}"#)
     }
 
+    @Test func `what the members refuse to this host by default goes to the store`() async {
+        let fake = silent()
+        let refusal = DefaultAccess.refusal(of: "192.0.2.99")
+        fake.answer("GET /config", #"{"ttl":30,"of_a_script":"\#(Mask.text)"}"#)
+        for request in ["PATCH /config", "POST /failover"] { fake.answer(request, status: 403, refusal) }
+        #expect(await fake.run("-c", "x.yml", "show-config") == 0 && fake.output.hasSuffix("ttl: 30\n"))
+        #expect(await fake.run("-c", "x.yml", "edit-config", "--force", "-s", "ttl=40") == 0, "\(fake.complaints)")
+        #expect(store["config"] == #"{"ttl":40}"#)
+        _ = await fake.run("-c", "x.yml", "failover", "--candidate", "pg2", "--others-are-down", "--force")
+        #expect(fake.output.contains("The members do not admit this host"), "\(fake.output)\(fake.complaints)")
+        #expect(store["failover"]?.contains("others_are_down") == true)
+
+        // A site that has written its own allowlist means it.
+        fake.answer("PATCH /config", status: 403, "Access is denied")
+        #expect(await fake.run("-c", "x.yml", "edit-config", "--force", "-s", "ttl=50") == 1)
+        #expect(store["config"] == #"{"ttl":40}"#)
+    }
+
     @Test func theyRefuseWhatAMemberWould() async {
         let fake = silent()
         #expect(await fake.run("-c", "x.yml", "edit-config", "--force", "-s", "pause=perhaps") == 1)

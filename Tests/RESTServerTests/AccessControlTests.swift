@@ -43,35 +43,30 @@ import Testing
         return await AccessControl.make(settings) { $0 == "good.example" ? ["10.0.0.7", "fd00::7"] : [] }.control
     }
 
-    @Test func withoutSettingsEverybodyIsAdmitted() async {
-        let open = await control { _ in }
-        #expect(await open.refusal(of: request(), isMember: { _ in false }) == nil)
-    }
-
     @Test func theAllowlistComesFirst() async throws {
         let access = await control {
             $0.allowlist = ["10.1.0.0/16", "good.example", "unknown.example"]
             $0.username = "u"
             $0.password = Secret("p")
         }
-        let refusal = try #require(await access.refusal(of: request(), isMember: { _ in false }))
+        let refusal = try #require(await access.refusal(of: request(), isMember: { _, _ in false }))
         #expect(refusal.status == 403)
         #expect(refusal.bodyText == "Access is denied")
-        #expect(await access.refusal(of: request(from: nil), isMember: { _ in false })?.status == 403)
-        #expect(await access.refusal(of: request(from: "10.0.0.7"), isMember: { _ in false })?.status == 401)
-        #expect(await access.refusal(of: request(from: "fd00::7"), isMember: { _ in false })?.status == 401)
+        #expect(await access.refusal(of: request(from: nil), isMember: { _, _ in false })?.status == 403)
+        #expect(await access.refusal(of: request(from: "10.0.0.7"), isMember: { _, _ in false })?.status == 401)
+        #expect(await access.refusal(of: request(from: "fd00::7"), isMember: { _, _ in false })?.status == 401)
         let admitted = request(from: "10.1.2.3", authorization: "Basic dTpw")
-        #expect(await access.refusal(of: admitted, isMember: { _ in false }) == nil)
+        #expect(await access.refusal(of: admitted, isMember: { _, _ in false }) == nil)
     }
 
     @Test func membersAreAdmittedWhereTheRouteAllowsIt() async {
         let access = await control { $0.allowlistIncludeMembers = true }
-        #expect(await access.refusal(of: request(), isMember: { $0 == "10.0.0.9" }) == nil)
-        #expect(await access.refusal(of: request(), isMember: { $0 == "10.0.0.8" })?.status == 403)
+        #expect(await access.refusal(of: request(), isMember: { client, _ in client == "10.0.0.9" }) == nil)
+        #expect(await access.refusal(of: request(), isMember: { client, _ in client == "10.0.0.8" })?.status == 403)
         // The members are unknown, so only the leader's requests for failsafe mode are admitted.
-        #expect(await access.refusal(of: request(), isMember: { _ in nil })?.status == 403)
-        #expect(await access.refusal(of: request(), isFailsafe: true, isMember: { _ in nil }) == nil)
-        #expect(await access.refusal(of: request(), isFailsafe: true, isMember: { _ in false })?.status == 403)
+        #expect(await access.refusal(of: request(), isMember: { _, _ in nil })?.status == 403)
+        #expect(await access.refusal(of: request(), isFailsafe: true, isMember: { _, _ in nil }) == nil)
+        #expect(await access.refusal(of: request(), isFailsafe: true, isMember: { _, _ in false })?.status == 403)
     }
 
     @Test func aCertificateIsAskedOfUnsafeRequests() async throws {
@@ -79,10 +74,10 @@ import Testing
             $0.certificatePath = "/x"
             $0.verifyClient = .optional
         }
-        let refusal = try #require(await access.refusal(of: request(isTLS: true), isMember: { _ in nil }))
+        let refusal = try #require(await access.refusal(of: request(isTLS: true), isMember: { _, _ in nil }))
         #expect(refusal.status == 403)
         #expect(refusal.bodyText == "client certificate required")
-        #expect(await access.refusal(of: request(isTLS: true, hasCertificate: true), isMember: { _ in nil }) == nil)
+        #expect(await access.refusal(of: request(isTLS: true, hasCertificate: true), isMember: { _, _ in nil }) == nil)
     }
 
     @Test(
@@ -95,11 +90,11 @@ import Testing
             $0.username = "u"
             $0.password = Secret("p")
         }
-        let refusal = try #require(await access.refusal(of: request(authorization: header), isMember: { _ in nil }))
+        let refusal = try #require(await access.refusal(of: request(authorization: header), isMember: { _, _ in nil }))
         #expect(refusal.status == 401)
         #expect(refusal.bodyText == text)
         #expect(refusal.headers.contains { $0.name == "WWW-Authenticate" && $0.value == "Basic realm=\"Patroni\"" })
-        #expect(await access.refusal(of: request(authorization: "basic dTpw"), isMember: { _ in nil }) == nil)
+        #expect(await access.refusal(of: request(authorization: "basic dTpw"), isMember: { _, _ in nil }) == nil)
     }
 
     @Test func secretsDoNotPrint() {

@@ -12,7 +12,7 @@ struct ReportTests {
 
     private func ask(_ method: String, _ path: String, _ query: QueryItems = [:]) async -> JSONValue? {
         var settings = RESTSettings(listenHost: "", listenPort: 0)
-        settings.protectsDecisions = false
+        settings.allowlist = ["10.0.0.7"]
         let access = await AccessControl.make(settings) { _ in [] }.control
         var handler = RequestHandler(
             control: agent, access: { access }, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })

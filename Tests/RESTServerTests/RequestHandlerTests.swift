@@ -311,6 +311,7 @@ import Testing
 
         var settings = RESTSettings(listenHost: "", listenPort: 0)
         (settings.username, settings.password) = ("operator", Secret("x"))
+        settings.protectsDecisions = false
         let access = await AccessControl.make(settings) { _ in [] }.control
         var closed = handler
         closed.access = { access }

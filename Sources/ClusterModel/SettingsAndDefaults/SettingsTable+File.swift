@@ -115,7 +115,10 @@ extension SettingsTable {
             "restapi.verify_client", .word(["none", "optional", "required"], synonyms: otherNone), default: "none",
             "Whether clients must present a certificate: never (none), for requests that make changes (optional), or for every request (required)."
         ),
-        SettingRow("restapi.allowlist", .list, "The addresses, networks and hosts from which changes are accepted."),
+        SettingRow(
+            "restapi.allowlist", .list,
+            "The addresses, networks and hosts from which changes are accepted. Without this, a password or verify_client, these are this host, the members and the partner site."
+        ),
         SettingRow(
             "restapi.allowlist_include_members", .flag, default: false,
             "Also accept changes from the addresses of the cluster's members."),
@@ -125,7 +128,7 @@ extension SettingsTable {
             "restapi.server_tokens", .word(["original", "minimal", "productonly"]), default: "original",
             "How much the header Server reveals."),
         SettingRow(
-            "restapi.protect_decisions", .flag, default: false, ours: true,
+            "restapi.protect_decisions", .flag, default: true, ours: true,
             "Require the same password, address and certificate for /decisions, /callbacks and /store/migration as for changes."
         ),
         SettingRow("restapi.ui", .flag, default: true, ours: true, "Serve a web page that shows the cluster, at /ui."),
@@ -217,7 +220,9 @@ extension SettingsTable {
         SettingRow(
             "bootstrap.method", .text, default: "initdb", effect: .newCluster,
             "How the first member gets its data: initdb, or a method's name."),
-        SettingRow("bootstrap.initdb", .options, effect: .newCluster, "Options of initdb, such as data-checksums."),
+        SettingRow(
+            "bootstrap.initdb", .options, effect: .newCluster, "Options of initdb. Without any, it gets data-checksums."
+        ),
         SettingRow(
             "bootstrap.pg_hba", .lines, effect: .newCluster,
             "Lines for pg_hba.conf, used if postgresql.pg_hba is not set."),

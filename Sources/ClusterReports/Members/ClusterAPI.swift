@@ -37,6 +37,8 @@ package struct APIAnswer: Hashable, Sendable {
     /// The body of an answer with status 200; nil for any other.
     package var document: JSONValue? { status == 200 ? json : nil }
 
+    package var isRefusedByDefault: Bool { DefaultAccess.isRefusal(status: status, body: body) }
+
     /// The text to show to the user: the body, or the HTTP status if it has no text.
     package var message: String {
         let text = body.split(separator: "\n", omittingEmptySubsequences: true).joined(separator: " ")

@@ -180,26 +180,38 @@ struct ClusterAccess: Sendable {
     }
 
     private func readConfiguration(from base: String?) async -> JSONObject? {
-        guard let base else { return await store?.answer("GET", "/config", nil).answer?.document?.object }
-        return await api.get("/config", from: base, within: .seconds(2)).answer?.document?.object
+        var found: JSONValue?
+        if let base { found = await api.get("/config", from: base, within: .seconds(2)).answer?.document }
+        guard base == nil || found.map(Mask.isIn) == true else { return found?.object }
+        return (await store?.answer("GET", "/config", nil).answer?.document ?? found)?.object
     }
 
     /// Asks the addresses one after another until one answers, and then the store.
     ///
     /// A member that has no connection to the store cannot read or change the keys `config` and `history`, so it is skipped
-    /// for those. Repeating such a request does no harm.
+    /// for those. Repeating such a request does no harm. So is a member that does not take this host for one of the cluster's.
     func first(
         _ method: String, of members: [ClusterReport.Member], path: String, body: JSONValue? = nil,
         within: Duration = patience
     ) async throws -> APIAnswer {
         var complaints: [String] = []
         var refusal: APIAnswer?
-        for member in members {
+        var asked = members.map { (name: $0.name, base: $0.base) }[...]
+        while let member = asked.popFirst() {
             guard let base = member.base else {
                 complaints.append("\(member.name): has not published an API address")
                 continue
             }
             switch await api.call(method, base: base, path: path, body: body, within: within) {
+            case .answer(let answer) where answer.isRefusedByDefault:
+                // Behind NAT, this host's own agent knows it only at the address in the configuration file.
+                if refusal == nil, ["/config", "/switchover", "/failover"].contains(path) {
+                    let others = configuration.bases.filter { base in !members.contains { $0.base == base } }
+                    asked += others.map { (name: $0, base: $0) }
+                }
+                refusal = answer
+            case .answer(let answer) where method == "GET" && answer.document.map(Mask.isIn) == true:
+                (refusal, asked) = (answer, [])
             case .answer(let answer)
             where ["/config", "/history"].contains(path) && [502, 503].contains(answer.status):
                 refusal = refusal ?? answer
@@ -208,7 +220,7 @@ struct ClusterAccess: Sendable {
             }
         }
         if let store {
-            switch await store.answer(method, path, body, causes: complaints) {
+            switch await store.answer(method, path, body, causes: complaints, isRefused: refusal?.status == 403) {
             case .answer(let answer): return answer
             case .unreachable(let why): complaints.append("the store: \(why)")
             }

@@ -22,6 +22,11 @@ package struct ShowConfigCommand: AsyncParsableCommand {
         try await cluster.withAccess { access in
             let report = try await access.report()
             let document = JSONValue.object(try await access.dynamicConfiguration(report))
+            if Mask.isIn(document) {
+                CommandEnvironment.current.complain(
+                    "warning: some values are masked: run this on a member's host, or with the credentials of the API or the store"
+                )
+            }
             CommandEnvironment.current.write(
                 format == .json ? document.serializedPretty() + "\n" : YAMLText.write(document))
         }

@@ -347,8 +347,8 @@ enum DoctorRules {
         if !isGuarded, api.allowlist.isEmpty, !api.allowlistIncludesMembers {
             return DoctorFinding(
                 .api, .warning,
-                "anyone who can connect to \(api.listen) can restart, switch over and reconfigure this cluster",
-                remedy: "set restapi.authentication, restapi.verify_client or restapi.allowlist")
+                "every user of a member's host can restart, switch over and reconfigure this cluster",
+                remedy: "set restapi.authentication or restapi.verify_client")
         }
         if api.authentication != nil, !api.usesTLS {
             return DoctorFinding(

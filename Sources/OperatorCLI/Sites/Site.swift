@@ -74,6 +74,8 @@ struct Site {
             {
             case .unreachable(let why): throw CommandFailure("\(leader.name) did not respond: \(why)")
             case .answer(let answer) where answer.status == 200: return answer.json?.object
+            case .answer(let answer) where answer.isRefusedByDefault:
+                return try await access.changeConfiguration(report, .object(patch)).json?.object
             case .answer(let answer) where answer.status == 412: throw Refusal(description: answer.message)
             case .answer(let answer):
                 // The leader may still be checking the request of a command that was interrupted.

@@ -28,8 +28,12 @@ actor StoreAnswers {
 
     /// The answer, or why the store cannot give one.
     ///
-    /// - Parameter causes: why the members have not answered.
-    func answer(_ method: String, _ path: String, _ body: JSONValue?, causes: [String] = []) async -> APIOutcome {
+    /// - Parameters:
+    ///   - causes: why the members have not answered.
+    ///   - isRefused: whether they have answered, but do not admit this host.
+    func answer(_ method: String, _ path: String, _ body: JSONValue?, causes: [String] = [], isRefused: Bool = false)
+        async -> APIOutcome
+    {
         do {
             let store = try open()
             let view = try await read(store)
@@ -50,7 +54,10 @@ actor StoreAnswers {
                 return .answer(try await configure(store, view, body?.object ?? [:], merges: method == "PATCH"))
             case ("POST", "/switchover"), ("POST", "/failover"), ("DELETE", "/switchover"):
                 let wanted = method == "DELETE" ? nil : body?.object ?? [:]
-                return .answer(try await request(store, view, wanted, causes: causes))
+                let why = isRefused ? "The members do not admit this host" : "No member responds"
+                let saved = "\(why): the request is saved in the store, and the members carry it out when they can"
+                return .answer(
+                    try await request(store, view, wanted, saying: ([saved] + causes).joined(separator: "; ")))
             default: return .unreachable("only a member can do this")
             }
         } catch {
@@ -102,7 +109,8 @@ actor StoreAnswers {
     }
 
     /// Writes the key `failover`, as patronictl does. The leader, or the candidate, carries it out.
-    private func request(_ store: OpenedStore, _ view: ClusterView, _ body: JSONObject?, causes: [String]) async throws
+    private func request(_ store: OpenedStore, _ view: ClusterView, _ body: JSONObject?, saying text: String)
+        async throws
         -> APIAnswer
     {
         var wanted: FailoverRequest?
@@ -111,6 +119,7 @@ actor StoreAnswers {
             wanted = FailoverRequest(
                 leader: body["leader"]?.string, candidate: body["candidate"]?.string, scheduledAt: time)
             wanted?.zone = body["site"]?.string
+            wanted?.areOthersDown = body["others_are_down"]?.bool == true
         } else if view.failover?.scheduledAt == nil {
             return APIAnswer(status: 404, body: "no switchover is scheduled")
         }
@@ -120,11 +129,7 @@ actor StoreAnswers {
         else { return APIAnswer(status: 409, body: "another request was made in the meantime") }
         return wanted == nil
             ? APIAnswer(status: 200, body: "scheduled switchover deleted")
-            : APIAnswer(
-                status: 202,
-                body:
-                    "No member responds: the request is saved in the store, and the members carry it out when they can"
-                    + causes.map { "; " + $0 }.joined())
+            : APIAnswer(status: 202, body: text)
     }
 
     /// False if the store refused because something changed in the meantime.
