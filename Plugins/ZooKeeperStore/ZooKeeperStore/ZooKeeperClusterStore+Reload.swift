@@ -67,7 +67,8 @@
                 ("auth_data", !wanted.credentials.allSatisfy(route.credentials.contains)),
                 (
                     section["acl"] == nil ? "set_acls" : "acl",
-                    wanted.accessList != settings.accessList || wanted.closesAtBootstrap != settings.closesAtBootstrap
+                    wanted.accessList != settings.accessList
+                        || wanted.closesAtBootstrap != settings.closesAtBootstrap && !route.credentials.isEmpty
                 ),
                 ("tick_time", wanted.tick != settings.tick), ("sync_limit", wanted.syncLimit != settings.syncLimit),
                 ("behind_proxy", wanted.isBehindProxy != settings.isBehindProxy),

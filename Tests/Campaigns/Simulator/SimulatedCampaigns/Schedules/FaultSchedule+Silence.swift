@@ -4,7 +4,10 @@ import Simulation
 
 /// Schedules in which a member that matters is silent, and no time may pass for evidence.
 extension FaultSchedule {
-    static let silences = [formerPrimaryFirst, revertedLeader, newHostBesideData, primaryOfPause, isolatedLeader]
+    static let silences = [
+        formerPrimaryFirst, revertedLeader, replacedBeforeLoss, orderWithinLease, newHostBesideData, primaryOfPause,
+        isolatedLeader,
+    ]
 
     /// With placing 1, a standby that has missed the failover answers the former primary. With placing 2, the other members answer
     /// without their records. With placing 3, that standby is the first instead, and the last leader has acknowledged commits alone.
@@ -62,6 +65,43 @@ extension FaultSchedule {
         stage.others.forEach(cluster.startHost)
         stage.wait(200_000)
         if let leader = cluster.leader { return cluster.complain("\(leader) leads beside members with later WAL") }
+        cluster.ask(stage.others[0].name, .failover(candidate: stage.others[0].name))
+        stage.waitForService(otherThan: stage.old, within: 60_000)
+    }
+
+    private static let replacedBeforeLoss = FaultSchedule(
+        name: "silence: the store is emptied after a takeover, within the old leader's lease",
+        writeEvery: .milliseconds(200),
+        placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        cluster.cutStore(stage.old)
+        cluster.cut(stage.old, from: stage.others, oneWay: false)
+        stage.waitForService(otherThan: stage.old, within: 6000)
+        stage.wait(2000)
+        stage.others.forEach(cluster.killHost)
+        cluster.emptyStore()
+        stage.wait(2000)
+        cluster.joinStore(stage.old)
+        cluster.join(stage.old)
+        stage.wait(100_000)
+        if let leader = cluster.leader { return cluster.complain("\(leader) has taken a cluster back on a guess") }
+        stage.others.forEach(cluster.startHost)
+        stage.waitForService(otherThan: stage.old, within: 120_000)
+    }
+
+    /// The checks of every step find a second writer.
+    private static let orderWithinLease = FaultSchedule(
+        name: "silence: the store is emptied, and a failover is ordered while the leader's lease lasts", mode: .off,
+        placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        stage.configure { settings, _ in settings.takeoverAfter = nil }
+        stage.wait(1000)
+        cluster.cutStore(stage.old)
+        cluster.cut(stage.old, from: stage.others, oneWay: false)
+        cluster.emptyStore()
+        stage.wait(4000)
         cluster.ask(stage.others[0].name, .failover(candidate: stage.others[0].name))
         stage.waitForService(otherThan: stage.old, within: 60_000)
     }
