@@ -17,6 +17,8 @@ struct RecoveredPrimaryStories {
         cluster[leader].settings.tags.values["nofailover"] = true
         cluster.startHost(cluster[leader])
         cluster.run(for: .seconds(5))
+        cluster.killAgent(cluster[leader])
+        cluster.start(cluster[leader], resume: true)
         for name in others { cluster.startHost(cluster[name]) }
         try #require(cluster.run(until: { $0.isHealthy(3) }, within: .seconds(90)) != nil, "\(cluster.story())")
         cluster.run(for: .seconds(60))

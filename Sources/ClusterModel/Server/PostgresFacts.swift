@@ -196,6 +196,8 @@ public struct PostgresSample: Hashable, Sendable {
     package var otherSynchronousCommits: Set<SynchronousCommit> = []
     /// Whether `recovery_min_apply_delay` is set.
     package var hasApplyDelay = false
+    /// Whether the server was started as a standby on the data of a primary that had crashed.
+    package var hasRecoveredAsStandby = false
     /// At most 100, beginning with those that do not wait for standbys.
     public var subscriptions: [Subscription] = []
     public var pendingRestart: JSONObject?

@@ -23,6 +23,8 @@ package struct StandbySettings: Hashable, Sendable {
     /// Whether it grants queries no delay while it catches up, and the setting that says so.
     package var suspendsArchiveDelay = false
     static let delaySetting = "matriarch.archive_delay_suspended"
+    /// On the command line of a standby that recovers a primary's crash, so that it lasts as long as that postmaster.
+    static let crashSetting = "matriarch.recovered_as_standby"
     /// A timeline in the archive that the cluster never had. `restore_command` does not find it, so `latest` is the cluster's.
     package var strayTimeline: Timeline?
     /// The name under which the standby logs in to its upstream; nil: the member's own.

@@ -35,6 +35,7 @@ extension PostgresMonitor {
         sample.otherSynchronousCommits = Set(
             (json("other_commits")?.array ?? []).compactMap(\.string).compactMap(SynchronousCommit.init(setting:)))
         sample.hasApplyDelay = result["has_delay"] == "t"
+        sample.hasRecoveredAsStandby = result["recovered"] == "on"
         sample.pendingRestart = json("pending")?.object
         if sample.isInRecovery { sample.receiveLSN = lsn("received") }
         if let receiver = json("receiver")?.object {

@@ -69,6 +69,7 @@ extension PostgresMonitor {
           current_setting('synchronous_standby_names') AS synchronous_names,
           current_setting('\(StandbySlotsValue.name)', true) AS standby_slots,
           current_setting('\(StandbySettings.bypassSetting)', true) AS bypass,
+          current_setting('\(StandbySettings.crashSetting)', true) AS recovered,
           current_setting('\(StandbySettings.delaySetting)', true) AS delay_suspended,
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN (\(synchronousCommitStatement)) END
             AS synchronous_commit,

@@ -30,6 +30,10 @@ package struct ServerCommand: Hashable, Sendable {
         settings.append(ServerSetting("port", String(layout.port)))
         settings.append(ServerSetting("cluster_name", layout.clusterName))
         settings += controlled(layout, asStandby: asStandby, control: control)
+        if asStandby, let state = control?.state, ![.shutDown, .shutDownInRecovery, .inArchiveRecovery].contains(state)
+        {
+            settings.append(ServerSetting(StandbySettings.crashSetting, "on"))
+        }
         if scope == .configured {
             for setting in layout.startOverrides {
                 settings.removeAll { $0.name == setting.name }

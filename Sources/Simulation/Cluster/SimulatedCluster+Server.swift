@@ -298,6 +298,8 @@ extension SimulatedCluster {
             node.postgres.beginReplay()
             let hasCrashed = fence != nil && node.postgres.state == .inProduction
             node.postgres.run?.recoversFromCrash = hasCrashed
+            let wasPrimary = node.postgres.state == .inProduction
+            node.postgres.run?.hasRecoveredAsStandby = fence == nil && wasPrimary
             node.postgres.state = fence == nil ? .inArchiveRecovery : .inProduction
             if fence != nil {
                 self.lastPrimary = node

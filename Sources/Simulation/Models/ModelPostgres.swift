@@ -51,6 +51,7 @@ package struct ModelPostgres {
         package var isPromoting = false
         /// Whether it was started to stay on its timeline.
         var hasFixedTimeline = false
+        var hasRecoveredAsStandby = false
         var missed: MissedSwitchpoint?
         /// Whether it has replayed nothing of the timeline that it has received. Only a running receiver then shows that timeline.
         package var isReplayPausedAtSwitchpoint = false
@@ -240,6 +241,7 @@ package struct ModelPostgres {
             if run.upstream != nil { sample.upstream = run.upstreamHost.map { .init(host: $0, port: 5432) } }
             sample.isWaitingForWAL = !isStreaming && !run.isPromoting
             sample.hasFixedTimeline = run.hasFixedTimeline
+            sample.hasRecoveredAsStandby = run.hasRecoveredAsStandby
             if !isStreaming, run.isReplayPausedAtSwitchpoint, let last = past.last {
                 sample.timeline = last.branch.timeline
                 sample.replayLSN = last.end

@@ -62,7 +62,8 @@ enum RestartRules {
     /// A checkpointer that has worked during a crash recovery may never advance the minimum recovery point again, until the server
     /// is restarted. pg_rewind takes that point for the end of the data, and would leave later changes in place.
     static func afterCrashRecovery(_ world: World) -> Verdict? {
-        guard world.server.hasRecoveredAsStandby, world.server.receiving.streamingSince != nil, !world.isPaused,
+        guard world.sample?.hasRecoveredAsStandby == true, world.server.receiving.streamingSince != nil,
+            !world.isPaused,
             !world.isCandidate,
             let upstream = world.wantedUpstream
         else { return nil }

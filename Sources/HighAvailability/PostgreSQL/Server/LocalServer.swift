@@ -13,7 +13,6 @@ package struct LocalServer: Hashable, Sendable {
     /// What is known of one run of the server. None of it holds for the next one.
     private struct Run: Hashable, Sendable {
         var controlBeforeStart: ControlData?
-        var hasRecoveredAsStandby = false
         var unansweredControl: ControlData?
         var replayedAt = Instant.distantPast
         var servesSince: Instant?
@@ -91,8 +90,6 @@ package struct LocalServer: Hashable, Sendable {
 
     /// What pg_control said before the server started, until the server itself tells.
     var controlBeforeStart: ControlData? { run.controlBeforeStart }
-    /// Whether the running server was started on a crashed primary's data, and has not been a primary since.
-    var hasRecoveredAsStandby: Bool { run.hasRecoveredAsStandby }
     /// What pg_control says of a running server that does not answer.
     var unansweredControl: ControlData? { run.unansweredControl }
     /// When the running server was last seen to go on with the replay of WAL.
@@ -133,7 +130,6 @@ package struct LocalServer: Hashable, Sendable {
         // A server that was restarted by hand may be up before the end of the last one was noticed.
         if isUp { forgetRun() }
         run.controlBeforeStart = control
-        run.hasRecoveredAsStandby = control.map { !$0.isStandby && $0.state != .shutDown } ?? false
         phase = .up(isAdopted: isAdopted, since: now)
         self.found = found
         downSince = nil
@@ -261,7 +257,6 @@ package struct LocalServer: Hashable, Sendable {
     /// The server has answered a sample, which replaces what pg_control showed before its start.
     mutating func sampled(asPrimary: Bool, at now: Instant) {
         hasRunAsPrimary = asPrimary
-        if asPrimary { run.hasRecoveredAsStandby = false }
         noteServing(at: now)
         run.controlBeforeStart = nil
         run.unansweredControl = nil
