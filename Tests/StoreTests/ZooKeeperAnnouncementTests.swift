@@ -16,7 +16,7 @@
             var settings = ZooKeeperSettings(servers: hosts.compactMap(ZooKeeperSettings.server))
             settings.followsReconfig = follows
             return try ServerRoute(
-                settings, access: NodeAccess(settings, base: "/", stateDirectory: nil),
+                settings, access: NodeAccess(settings, stateDirectory: nil),
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
         }
 

@@ -60,23 +60,46 @@
                 for store in [first, second] { await store.close() }
             }
 
-            @Test func `a restarted member closes the cluster again in an emptied store, and leaves room for others`()
+            private func bootstrap(_ store: ZooKeeperClusterStore) async {
+                #expect(await write(store, .create("initialize", [], .permanent)))
+                #expect(await write(store, put("initialize"), put("config")))
+            }
+
+            /// A new root stands for a store that was emptied, or to which the cluster moves.
+            @Test(arguments: [true, false])
+            func `a member that remembers a closed cluster closes it again, and leaves room for others`(registers: Bool)
                 async throws
             {
                 let directory = try makeTemporaryDirectory("closing")
                 defer { removeTree(directory) }
+                let before = try await member("/closing\(nextNumber())/demo", stateDirectory: directory)
+                await bootstrap(before)
                 let parent = "/closing\(nextNumber())"
-                let before = try await member(parent + "/demo", stateDirectory: directory)
-                #expect(await write(before, .create("initialize", [], .permanent)))
-                let handle = try await before.connection().ready(until: SystemClock.now() + patience).handle
-                let nodes = [parent + "/demo/initialize", parent + "/demo", parent]
-                _ = try await handle.multi(nodes.map { .delete(path: $0, version: -1) })
-                    .wait(until: SystemClock.now() + patience).get()
                 let after = try await member(parent + "/demo", stateDirectory: directory)
-                #expect(await write(after, put("initialize"), put("config")))
+                let forgetful = try await member(parent + "/demo")
+                _ = try await after.openSession(SessionRequest(lifetime: longLease, name: "pg1"), within: patience)
+                #expect(await write(registers ? after : forgetful, put("initialize"), put("config")))
+                if !registers { _ = try await after.read(.all, .linearizable, within: patience) }
                 #expect(try await openKeys(parent + "/demo", ["config", "failover"]) == [])
                 #expect(try await openKeys(parent + "/other", ["config"]) == ["config"])
-                for store in [before, after] { await store.close() }
+                for store in [before, after, forgetful] { await store.close() }
+            }
+
+            @Test(arguments: [true, false])
+            func `a bootstrap that fails, or a cluster that is removed, leaves nothing closed`(isRemoved: Bool)
+                async throws
+            {
+                let root = "/closing\(nextNumber())/demo"
+                let store = try await member(root)
+                #expect(await write(store, put("members/pg1")))
+                if isRemoved {
+                    await bootstrap(store)
+                } else {
+                    await write(store, .create("initialize", [], .permanent))
+                }
+                #expect(await write(store, .delete("initialize"), .delete("config"), .delete("members/pg1")))
+                #expect(try await openKeys(root, ["config", "members/pg2"]) == ["config", "members/pg2"])
+                await store.close()
             }
         }
     }

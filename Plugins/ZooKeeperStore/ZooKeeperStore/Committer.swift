@@ -19,8 +19,10 @@
             var lastRefusal: StoreCompare?
             for _ in 0..<Self.rounds {
                 var plan: TransactionPlan
+                let mark: [UInt8]?
                 do throws(CallFailure) {
                     let found = keys.isEmpty ? [:] : try await reader.nodes(keys)
+                    mark = try await store.mark(for: transaction, found: found, reader)
                     do throws(TransactionPlan.Refusal) {
                         plan = try TransactionPlan(
                             transaction, found: found, member: paths.member, path: paths.path)
@@ -32,10 +34,8 @@
                     return .notSent(explain(error))
                 }
                 if plan.steps.isEmpty { return .committed(StoreRevision(number: store.newest), [:]) }
-                let closes = store.closes(transaction)
-                if closes {
-                    let mark = Operation.set(path: paths.base, value: NodeAccess.closedValue, version: -1)
-                    plan.steps.append(TransactionPlan.Step(operation: mark))
+                if let mark {
+                    plan.steps.append(TransactionPlan.Step(operation: .set(path: paths.base, value: mark, version: -1)))
                 }
                 if plan.size > store.limits.bytesPerTransaction {
                     return .notSent(StoreError(.tooLarge, "a transaction of about \(plan.size) bytes is too large"))
@@ -45,7 +45,9 @@
                 }
                 switch await send(plan) {
                 case .done(let outcome):
-                    if closes, case .committed = outcome { await store.closeNodes(live.handle, until: deadline) }
+                    guard case .committed = outcome else { return outcome }
+                    if let mark { await store.closeNodes(mark, live.handle, until: deadline) }
+                    await store.removeClosedNodes(after: transaction, reader)
                     return outcome
                 case .planAgain(let compare): lastRefusal = compare
                 case .missingParents(let path, let compare):

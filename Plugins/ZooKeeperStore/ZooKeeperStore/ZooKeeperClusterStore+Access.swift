@@ -26,8 +26,7 @@
                         "a bootstrap protects the nodes with the password; to adopt a server, set zookeeper.acl: creator"
                     return [StoreFinding(.fine, text)]
                 }
-                let node = try? await live.handle.get(paths.base, watch: false).wait(until: deadline).get()
-                if let node { await route.access.note(isClosed: node.value == NodeAccess.closedValue) }
+                _ = try? await read(.keys([Self.initialize]), .linearizable, within: deadline - SystemClock.now())
             }
             let createsOpenNodes = route.accessList.contains(where: \.isOpen)
             let protect = "authenticate the members, then set zookeeper.acl: creator"

@@ -38,7 +38,7 @@
             throws(SettingProblem)
         {
             self.settings = settings
-            let access = NodeAccess(settings, base: paths.base, stateDirectory: stateDirectory)
+            let access = NodeAccess(settings, stateDirectory: stateDirectory)
             route = try ServerRoute(settings, access: access, logger: logger)
             self.paths = paths
             self.logger = logger
