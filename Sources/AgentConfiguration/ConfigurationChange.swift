@@ -17,7 +17,7 @@ package struct ConfigurationChange: Sendable {
     }
 
     static let masked =
-        "has the mask \(Mask.text) in place of its value; read the configuration with the API's credentials, or on a member's host"
+        "has the mask \(Mask.text) in place of its value; the real one is shown to clients that may make changes"
 
     /// Wrong values.
     package let wrong: [Finding]

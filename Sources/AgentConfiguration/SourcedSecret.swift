@@ -128,7 +128,7 @@ extension Settings {
             }
             return ConfigurationComplaint(
                 severity, at: pair.value.mark, path: path.joined(separator: "."),
-                "is still the placeholder \(found), with which no cluster is created; replace it with a real password")
+                "is still the placeholder \(found), which everybody knows; replace it with a real password")
         }
     }
 }

@@ -1,4 +1,5 @@
 import AgentConfiguration
+import ConfigurationTree
 import RESTServer
 
 extension RESTSettings {
@@ -18,6 +19,7 @@ extension RESTSettings {
         ciphers = section.ciphers
         username = section.authentication?.username
         password = section.authentication?.password
+        isPasswordPlaceholder = Settings.placeholders.contains { password?.value.contains($0) == true }
         allowlist = section.allowlist
         allowlistIncludeMembers = section.allowlistIncludesMembers
         httpExtraHeaders = section.httpExtraHeaders.map { ($0.name, $0.value) }

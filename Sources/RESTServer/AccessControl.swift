@@ -15,6 +15,8 @@ struct AccessControl: Sendable {
     private var wantsCertificate: Bool
     /// The base64 of `user:password`.
     private var credentials: [UInt8]?
+    /// Whether everybody knows that password.
+    private var isPasswordKnown = false
     /// The user whom these credentials admit.
     private(set) var user: String?
     /// See ``RESTSettings/protectsDecisions``.
@@ -48,12 +50,15 @@ struct AccessControl: Sendable {
             wantsCertificate: settings.isTLS && settings.verifyClient != .none,
             credentials: settings.username.flatMap { user in
                 settings.password.map { Array(Base64.encode("\(user):\($0.value)".utf8).utf8) }
-            }, user: settings.password == nil ? nil : settings.username, protectsDecisions: settings.protectsDecisions)
+            }, isPasswordKnown: settings.isPasswordPlaceholder,
+            user: settings.password == nil ? nil : settings.username, protectsDecisions: settings.protectsDecisions)
         return (control, problems)
     }
 
     /// Whether the settings protect nothing.
-    var isDefault: Bool { !hasAllowlist && !includesMembers && !wantsCertificate && credentials == nil }
+    var isDefault: Bool {
+        !hasAllowlist && !includesMembers && !wantsCertificate && (credentials == nil || isPasswordKnown)
+    }
 
     /// Returns nil if the request is allowed.
     ///
@@ -62,11 +67,11 @@ struct AccessControl: Sendable {
     func refusal(
         of request: RESTRequest, isFailsafe: Bool = false, isMember: Membership
     ) async -> RESTAnswer? {
-        if isDefault {
-            // A member behind NAT has an unknown address, and a refusal of its requests would stop the primary.
-            if isFailsafe || request.isFromThisHost { return nil }
-            if let client = request.clientAddress, await isMember(client, true) == true { return nil }
-            return .text(DefaultAccess.refusal(of: request.clientAddress), status: 403)
+        // A member behind NAT has an unknown address, and a refusal of its requests would stop the primary.
+        if isDefault, !isFailsafe, !request.isFromThisHost {
+            guard let client = request.clientAddress, await isMember(client, true) == true else {
+                return .text(DefaultAccess.refusal(of: request.clientAddress), status: 403)
+            }
         }
         if hasAllowlist || includesMembers {
             var admitted = false

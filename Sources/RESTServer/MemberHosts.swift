@@ -27,7 +27,9 @@ final class MemberHosts: Sendable {
             urls += view.members.compactMap(\.connURL) + view.missingMembers.compactMap(\.apiURL)
             urls += Partnership(view.configuration).urls
         }
-        let hosts = Set(urls.compactMap { ServiceURL($0)?.address.host })
+        // The sites become partners only with their first swap, which the primary site's operator orders.
+        let remote = orPartner ? RemoteCluster(configuration: view?.configuration)?.servers.map(\.host) : nil
+        let hosts = Set(urls.compactMap { ServiceURL($0)?.address.host } + (remote ?? []))
         let resolve: @Sendable (String) async -> [String] = { [resolve] in resolves ? await resolve($0) : [$0] }
         let found = await withTaskGroup(of: (String, [IPNetwork]).self) { group in
             for host in hosts { group.addTask { (host, await resolve(host).compactMap(IPNetwork.init)) } }

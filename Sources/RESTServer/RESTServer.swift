@@ -53,7 +53,7 @@ package final class RESTServer: Service {
         await loadAccess(settings)
         if state.withLock({ $0.access.isDefault }) {
             logger.info(
-                "restapi: no authentication is configured, so changes are accepted from every user of this host and of the members' hosts"
+                "restapi: no authentication is configured, or only a placeholder, so every user of a member's host can make changes"
             )
         }
         let threads = try RequestThreads()

@@ -33,6 +33,8 @@ package struct RESTSettings: Sendable {
     package var ciphers: String?
     package var username: String?
     package var password: Secret?
+    /// Such a password does not replace the default check of the client's address.
+    package var isPasswordPlaceholder = false
     /// Networks, addresses and host names that may make unsafe requests; empty means all.
     package var allowlist: [String] = []
     /// The hosts of all members are allowed too.

@@ -191,7 +191,8 @@ import Testing
         #expect(await fake.run("-c", "x.yml", "show-config") == 0 && fake.output.hasSuffix("ttl: 30\n"))
         #expect(await fake.run("-c", "x.yml", "edit-config", "--force", "-s", "ttl=40") == 0, "\(fake.complaints)")
         #expect(store["config"] == #"{"ttl":40}"#)
-        _ = await fake.run("-c", "x.yml", "failover", "--candidate", "pg2", "--others-are-down", "--force")
+        // No member carries it out.
+        #expect(await fake.run("-c", "x.yml", "failover", "--candidate", "pg2", "--others-are-down", "--force") != 0)
         #expect(fake.output.contains("The members do not admit this host"), "\(fake.output)\(fake.complaints)")
         #expect(store["failover"]?.contains("others_are_down") == true)
 

@@ -45,10 +45,20 @@ struct StrangerTests {
         #expect(await ask(words[0], words[1]) { $0.allowlist = ["0.0.0.0/0"] }.status != 403)
     }
 
-    @Test(arguments: ["127.0.0.1", "::1", "::ffff:127.0.0.1", "192.0.2.1", "10.0.0.3", "198.51.100.7"])
+    @Test(arguments: ["127.0.0.1", "::1", "::ffff:127.0.0.1", "192.0.2.1", "10.0.0.3", "198.51.100.7", "198.51.100.8"])
     func `this host, the members and the partner site are admitted`(client: String) async {
         agent.change { $0.view?.configuration?["partner"] = ["urls": ["http://198.51.100.7:8008"]] }
+        agent.change { $0.view?.configuration?["standby_cluster"] = ["host": "198.51.100.8"] }
         #expect(await ask("POST", "/restart", from: client).status == 200)
+    }
+
+    @Test func `a placeholder for the password admits no other host`() async {
+        func protect(_ settings: inout RESTSettings) {
+            (settings.username, settings.password, settings.isPasswordPlaceholder) = ("u", Secret("p"), true)
+        }
+        #expect(await ask("POST", "/restart", authorization: "Basic dTpw", protect).status == 403)
+        #expect(await ask("POST", "/restart", from: "10.0.0.3", protect).status == 401)
+        #expect(await ask("POST", "/restart", from: "10.0.0.3", authorization: "Basic dTpw", protect).status == 200)
     }
 
     @Test(arguments: [true, false])

@@ -3,8 +3,8 @@ package enum DefaultAccess {
     private static let start = "Access is denied: by default, only the members' hosts may do this."
 
     package static func refusal(of client: String?) -> String {
-        "\(start) To admit \(client ?? "this client"), set restapi.authentication, or add it to restapi.allowlist and set "
-            + "restapi.allowlist_include_members: true"
+        "\(start) To admit \(client ?? "this client"), set restapi.authentication, or list it in restapi.allowlist "
+            + "together with every address from which the members connect"
     }
 
     package static func isRefusal(status: Int, body: String) -> Bool { status == 403 && body.hasPrefix(start) }

@@ -4,6 +4,10 @@
 package enum Mask {
     package static let text = "******"
     private static let value = JSONValue.string(text)
+    /// In place of a message.
+    private static let message = JSONValue.string("\(text) (shown only to clients that may make changes)")
+    /// The `restore_command` of a site that was replaced, by which commands recognize that.
+    package static let idleCommand = "false # this site was replaced by its partner"
 
     // MARK: - The dynamic configuration
 
@@ -22,7 +26,11 @@ package enum Mask {
     }
 
     private static func isShown(_ scalar: JSONValue, at path: [String]) -> Bool {
-        guard let name = path.last, scalar.bool == nil, !scalar.isNull else { return true }
+        guard let name = path.last, scalar.bool == nil, !scalar.isNull, scalar.string != idleCommand else {
+            return true
+        }
+        // A URL with a login.
+        if scalar.string?.contains("@") == true { return false }
         // The agents' own record has the sections of `standby_cluster` that the site has used or is about to use.
         if path.starts(with: ["partner", "pending"]) {
             return isShown(scalar, at: ["standby_cluster"] + path.dropFirst(2))
@@ -34,7 +42,7 @@ package enum Mask {
         if section.hasPrefix("parameters") || section == "recovery_conf" {
             return isShown(parameter: path.dropFirst(2).joined(separator: "."), scalar)
         }
-        // Some methods of authentication have a password among their options.
+        // Some methods of authentication have a password among their options, and a comment can have anything.
         if section.hasPrefix("pg_hba") || section.hasPrefix("pg_ident") { return !soundsSecret(option: scalar.string) }
         guard let row = SettingsTable.row(around: path.joined(separator: ".")) else {
             return scalar.string == nil && !soundsSecret(name)
@@ -51,8 +59,11 @@ package enum Mask {
     package static func isShown(parameter: String, _ scalar: JSONValue) -> Bool {
         let name = parameter.lowercased()
         if scalar.flag != nil { return true }
-        guard name.contains(".") else { return !name.hasSuffix("_command") && !name.hasSuffix("conninfo") }
-        return scalar.lenientInteger != nil && !soundsSecret(name)
+        if name.contains(".") { return scalar.lenientInteger != nil && !soundsSecret(name) }
+        if name.hasSuffix("_command") || name.hasSuffix("conninfo") { return false }
+        // The name may be a misspelling of those, so only words and their lists are shown.
+        let words = scalar.string?.replacing(", ", with: ",") ?? ""
+        return name == "log_line_prefix" || !words.contains { $0.isWhitespace || $0 == "=" }
     }
 
     private static func soundsSecret(_ name: String) -> Bool {
@@ -61,7 +72,7 @@ package enum Mask {
 
     private static func soundsSecret(option line: String?) -> Bool {
         guard let line = line?.lowercased() else { return false }
-        return line.contains("=") && (line.contains("passw") || line.contains("secret"))
+        return line.contains("#") || line.contains("=") && (line.contains("passw") || line.contains("secret"))
     }
 
     /// The settings that have the mask for their value or for one of their lines, because somebody has stored what was shown.
@@ -81,7 +92,7 @@ package enum Mask {
 
     /// The fields of Matriarch's own part of a report that can quote a setting or the output of a program.
     private static let quotingFields: Set = [
-        "configuration_warnings", "storage_warnings", "warnings", "refused_switchover", "reason", "stays", "result",
+        "configuration_warnings", "storage_warnings", "warnings", "reason", "stays", "result",
         "failure", "failed_trials", "step", "trouble", "store_refusal",
     ]
 
@@ -93,9 +104,18 @@ package enum Mask {
                 return isShown(parameter: path[start + 1], scalar) ? scalar : value
             }
             let own = path.drop { $0 != Member.ownField && $0 != "details" }
+            if own.last == "refused_switchover", let why = scalar.string { return .string(withoutOutput(why)) }
             let isName = ["peer", "member"].contains(path.last)
-            return !isName && own.contains(where: quotingFields.contains) ? value : scalar
+            return !isName && own.contains(where: quotingFields.contains) ? message : scalar
         }
+    }
+
+    /// The other members pass a leader's refusal on. The output of a hook follows the first colon.
+    private static func withoutOutput(_ refusal: String) -> String {
+        guard let hook = ["pre_switchover", "hold_clients"].compactMap({ refusal.firstRange(of: $0) }).first,
+            let colon = refusal[hook.upperBound...].firstIndex(of: ":")
+        else { return refusal }
+        return "\(refusal[..<colon]); its output is in the leader's log"
     }
 }
 

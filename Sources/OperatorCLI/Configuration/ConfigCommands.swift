@@ -24,7 +24,7 @@ package struct ShowConfigCommand: AsyncParsableCommand {
             let document = JSONValue.object(try await access.dynamicConfiguration(report))
             if Mask.isIn(document) {
                 CommandEnvironment.current.complain(
-                    "warning: some values are masked: run this on a member's host, or with the credentials of the API or the store"
+                    "warning: some values are masked. The real ones need the right to make changes through the API, or access to the store"
                 )
             }
             CommandEnvironment.current.write(

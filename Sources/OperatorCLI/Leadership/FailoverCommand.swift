@@ -66,7 +66,7 @@ struct FailoverOptions: ParsableArguments {
         let answer = try await access.first(
             "POST", of: report.askedFirst(report.leader?.name, candidate), path: "/failover",
             body: .object(body), within: LeadershipChange.patience)
-        try await LeadershipChange.show(answer, access)
+        try await LeadershipChange.show(answer, access, from: report)
     }
 
     func candidates(in report: ClusterReport) throws -> [String] {

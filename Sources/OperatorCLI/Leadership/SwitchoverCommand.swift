@@ -86,7 +86,7 @@ struct SwitchoverOptions: ParsableArguments {
         let answer = try await access.first(
             "POST", of: report.askedFirst(leader, candidate), path: "/switchover", body: .object(body),
             within: LeadershipChange.patience)
-        try await LeadershipChange.show(answer, access)
+        try await LeadershipChange.show(answer, access, from: at == nil ? report : nil)
     }
 }
 
@@ -99,14 +99,34 @@ enum LeadershipChange {
         for warning in warnings { CommandEnvironment.current.complain("warning: \(warning)") }
     }
 
-    static func show(_ answer: APIAnswer, _ access: ClusterAccess) async throws {
+    /// - Parameter before: the cluster before a request that is not scheduled.
+    static func show(_ answer: APIAnswer, _ access: ClusterAccess, from before: ClusterReport?) async throws {
         let environment = CommandEnvironment.current
         guard answer.status == 200 || answer.status == 202 else {
             throw CommandFailure(answer.refusal)
         }
         environment.writeLine(answer.message)
+        if let before, answer.message.hasPrefix(StoreAnswers.notAdmitted) {
+            try await follow(before.leader?.name, access)
+        }
         // The change is done. It did not fail because the members cannot be asked now.
         if let after = try? await access.fullReport() { environment.write(MemberListing.table(after)) }
+    }
+
+    /// Waits for the result of a request in the store. The members remove it when they have carried it out or refused it.
+    private static func follow(_ former: String?, _ access: ClusterAccess) async throws {
+        var follower = Follower(for: patience, every: .milliseconds(200))
+        while try await follower.pause() {
+            guard let view = await access.store?.view(), view.failover == nil, let leader = view.leader?.name else {
+                continue
+            }
+            guard leader != former else {
+                throw CommandFailure("\(leader) is still the leader; `matriarch explain` on a member's host shows why")
+            }
+            return CommandEnvironment.current.writeLine("The leader is now \(leader)")
+        }
+        throw CommandFailure(
+            "the request has not been carried out within \(patience.milliseconds / 1000) s, and may still be")
     }
 }
 

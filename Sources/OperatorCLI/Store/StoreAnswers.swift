@@ -15,6 +15,7 @@ actor StoreAnswers {
     private static let patience = 10
     /// How often a change is repeated if the configuration changed in the meantime.
     private static let attempts = 5
+    static let notAdmitted = "The members do not admit this host"
 
     init(_ place: StorePlace) {
         self.place = place
@@ -54,7 +55,7 @@ actor StoreAnswers {
                 return .answer(try await configure(store, view, body?.object ?? [:], merges: method == "PATCH"))
             case ("POST", "/switchover"), ("POST", "/failover"), ("DELETE", "/switchover"):
                 let wanted = method == "DELETE" ? nil : body?.object ?? [:]
-                let why = isRefused ? "The members do not admit this host" : "No member responds"
+                let why = isRefused ? Self.notAdmitted : "No member responds"
                 let saved = "\(why): the request is saved in the store, and the members carry it out when they can"
                 return .answer(
                     try await request(store, view, wanted, saying: ([saved] + causes).joined(separator: "; ")))
@@ -64,6 +65,9 @@ actor StoreAnswers {
             return .unreachable("\(error)")
         }
     }
+
+    /// Nil if the store cannot be read.
+    func view() async -> ClusterView? { try? await read(open()) }
 
     private func open() throws -> OpenedStore {
         if let opened { return opened }

@@ -25,7 +25,7 @@ package struct Partnership: Hashable, Sendable {
     /// The most addresses of a site.
     package static let mostAddresses = 32
     /// The `standby_cluster` of a replaced site. It brings no WAL, and Patroni and older releases obey it too.
-    private static let idleCommand = "false # this site was replaced by its partner"
+    private static let idleCommand = Mask.idleCommand
 
     /// `partner.urls`
     var given: [String] = []
