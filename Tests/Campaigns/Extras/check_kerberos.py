@@ -1,17 +1,23 @@
 """A cluster on an ensemble that requires Kerberos. Started by extras.sh."""
 
+import dataclasses
 import re
 import time
 
 import ensemble
 import manual
 import realm
+import yaml
+from cluster import ENSEMBLE, try_without_credentials
 from common import WORK, begin, configure, end, get, ok, shell, wait, write
 from database import sql
 from hosts import APPLICATION, MEMBERS, on_each
 from realm import TICKET_SECONDS, jaas
 
-EXAMPLE = manual.example("zookeeper-kerberos.yml")
+EXAMPLE = manual.with_passwords(manual.example("zookeeper-kerberos.yml"))
+_FILE = yaml.safe_load(EXAMPLE)
+OPERATOR = "{username}:{password}".format(**_FILE["restapi"]["authentication"])
+PASSWORD = _FILE["postgresql"]["authentication"]["superuser"]["password"]
 FIRST = MEMBERS[0]
 HOSTS = "hosts: [zk1.example.com, zk2.example.com, zk3.example.com]"
 KEYTAB = "sasl: {keytab: matriarch.keytab}"
@@ -38,7 +44,7 @@ def says(what, output, *words):
 
 def healthy():
     members = get(f"http://{FIRST.address}:8008/cluster")["members"]
-    standbys = [one for one in members if one["role"] == "replica" and one["state"] == "streaming"]
+    standbys = [one for one in members if one["role"] == "quorum_standby" and one["state"] == "streaming"]
     return len(standbys) == 2 and next((MEMBERS[int(one["name"][2]) - 1] for one in members if one["role"] == "leader"), None)
 
 
@@ -137,12 +143,12 @@ def outage():
     APPLICATION.stop_job("kdc")
     until, writes = time.monotonic() + TICKET_SECONDS * 2 + 5, 0
     while time.monotonic() < until:
-        sql(before[0], "insert into orders values (1)", database="postgres")
+        sql(before[0], "insert into orders values (1)", database="postgres", password=PASSWORD)
         writes += 1
         time.sleep(0.5)
     assert term() == before and "cannot get new Kerberos tickets: no KDC is reachable" in log(before[0])
     ok(f"the KDC was away for two lives of a ticket: same term, {writes} of {writes} writes")
-    shell("matriarch switchover --force --url http://operator:change-me@10.0.0.1:8008")
+    shell(f"matriarch switchover --force --url http://{OPERATOR}@10.0.0.1:8008")
     after = term()
     assert after[0] != before[0]
     ok("a switchover without the KDC")
@@ -163,8 +169,9 @@ def run(options):
     without_ticket()
     on_each(MEMBERS[1:], lambda host: host.run("systemctl start matriarch"))
     before = term()
-    sql(FIRST, "create table orders (n int)", database="postgres")
+    sql(FIRST, "create table orders (n int)", database="postgres", password=PASSWORD)
     access_lists()
+    ok(try_without_credentials(dataclasses.replace(ENSEMBLE, hangs_up=True)))
     ways()
     mistakes()
     says("the agent renews the cache", shell("matriarch doctor pg1.yml || true"), "authenticated to zk1")

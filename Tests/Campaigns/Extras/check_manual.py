@@ -10,7 +10,7 @@ import urllib.parse
 
 import database
 import manual
-from cluster import FILE, others
+from cluster import FILE, others, try_without_credentials
 from common import CLUSTER, WORK, begin, configure, end, get, healthy, ok, shell, wait, write
 from hosts import APPLICATION, MEMBERS, ROOT, SHARE
 
@@ -68,8 +68,8 @@ def first_cluster():
     scripts = blocks(TUTORIAL.name, "sh")
     doctor, listing, connect, backup, rehearsal, schedule, planned, question, explain, history = scripts
     configure()
-    # The clock is this machine's, and the reader has replaced the placeholders.
-    show(doctor, follow(doctor), shown=r"^warning +(?!clock|secrets)\w")
+    # The clock is this machine's.
+    show(doctor, follow(doctor), shown=r"^warning +(?!clock)\w")
     CLUSTER.start()
     healthy()
     show(listing, follow(listing), shown=r"^[+|]")
@@ -80,6 +80,7 @@ def first_cluster():
     wait("HAProxy finds the primary", leads_to_primary)
     fires("NoRecentBackup")
     follow(connect, APPLICATION)
+    ok(try_without_credentials(proxies=[(APPLICATION.address, port) for port in (5000, 5001, 6432)]))
     # The lines of progress depend on the machine's speed, so only the results are compared.
     show(backup, follow(backup), compared="complete")
     show(rehearsal, follow(rehearsal), compared="^recovered|^ |would be ready")

@@ -4,12 +4,13 @@ import base64
 import os
 import pathlib
 
+import manual
 from chromium import Chromium
 from cluster import others, request
 from common import CLUSTER, begin, configure, edit, end, healthy, ok, shell, wait
 from hosts import MEMBERS, ROOT
 
-LOGIN = {"Authorization": "Basic " + base64.b64encode(b"operator:change-me").decode()}
+LOGIN = {"Authorization": "Basic " + base64.b64encode(manual.OPERATOR.encode()).decode()}
 MARKUP = "<img src=x onerror=alert(1)>"
 
 

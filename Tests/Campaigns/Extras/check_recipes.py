@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import re
+import secrets
 import ssl
 import time
 
@@ -33,12 +34,14 @@ PROXY = "/etc/haproxy/haproxy.cfg"
 # The procedures change the other passwords.
 APP = {"user": "app", "password": "app", "connect_timeout": 30}
 THROUGH_PROXY = "host=127.0.0.1 port=5000 dbname=app user=app password=app"
+# What the reader puts in the place of `change-me`.
+CHOSEN = f"p{secrets.token_hex(16)}"
 environment = {"PGPASSWORD": manual.PASSWORD}
 
 
 def blocks(page, heading):
     """The code blocks below a heading. Callers unpack them, so a new block cannot go unnoticed."""
-    return [code for _, code in manual.blocks(page, heading)]
+    return [code.replace("change-me", CHOSEN) for _, code in manual.blocks(page, heading)]
 
 
 def follow(script, host=FIRST, answers="", fails=False):
@@ -136,10 +139,13 @@ def undisturbed(what):
        f"no error; {misrouted} new connections failed in a reload of HAProxy")
 
 
-def new_cluster(store=None):
-    """The first cluster with a role for pg_rewind and a long lease. A named store runs on the first host."""
+def new_cluster(store=None, is_open=True):
+    """The first cluster with a role for pg_rewind and a long lease. A named store runs on the first host.
+
+    By default the store is open, because the procedures close it.
+    """
     cluster.erase()
-    text = manual.FIRST_FILE
+    text = re.sub(r"(?m)^  auth_data:.*\n", "", manual.FIRST_FILE) if is_open else manual.FIRST_FILE
     if store:
         stores.start(store, FIRST)
         (section,) = stores.section(store, FIRST)
@@ -147,7 +153,7 @@ def new_cluster(store=None):
     else:
         stores.stop(FIRST)
     configure(text)
-    edit("postgresql: {authentication: {rewind: {username: rewinder, password: change-me}}}")
+    edit(f"postgresql: {{authentication: {{rewind: {{username: rewinder, password: {CHOSEN}}}}}}}")
     edit("bootstrap: {dcs: {ttl: 40}}")
     issue_certificates()
     CLUSTER.start()
@@ -293,10 +299,8 @@ def api_password():
 
 
 def api_access():
-    (settings,) = blocks("security.md", "The REST API")
-    (protection,) = re.findall(r"protect_decisions: \w+", settings)
     with undisturbed("protected decisions"):
-        edit(f"restapi: {{{protection}}}")
+        edit("restapi: {protect_decisions: true}")
         follow("matriarch reload --force")
         for host in MEMBERS:
             wait("the decisions require the password", lambda h=host: fetch(h, "/decisions")[0] == 401)
@@ -375,12 +379,12 @@ def zookeeper_tls():
         store_works()
 
 
-def restart_agents():
+def restart_agents(responds=api_certificate):
     pause, restart, resume = blocks("restart.md", "Restarting the agents")
     follow(pause)
     for host in MEMBERS:
         follow(restart, host)
-        wait("the agent responds", lambda h=host: api_certificate(h))
+        wait("the agent responds", lambda h=host: responds(h))
         await_leader()
     follow(resume)
 
@@ -400,16 +404,18 @@ def zookeeper_access():
         store_works()
 
 
-def zookeeper_password():
-    password, reload, allow, revoke = blocks("passwords.md", "ZooKeeper")
+def zookeeper_password(old=CHOSEN, new="new-store-password", responds=api_certificate):
+    names = {CHOSEN: old, "new-store-password": new}
+    password, reload, allow, revoke = (
+        re.sub("|".join(names), lambda found: names[found[0]], block) for block in blocks("passwords.md", "ZooKeeper"))
     with undisturbed("the password for ZooKeeper"):
         edit(password)
         follow(reload)
         store_works()
         follow(allow)
-        restart_agents()
+        restart_agents(responds)
         follow(revoke)
-        read = re.sub("setAcl.*", "get /service/demo/config", revoke).replace("new-store-password", "change-me")
+        read = re.sub("setAcl.*", "get /service/demo/config", revoke).replace(new, old)
         assert "Insufficient permission" in follow(f"({read}) || true")
         store_works()
 
@@ -440,6 +446,15 @@ def with_zookeeper():
     ok("a switchover works after all procedures")
 
 
+def with_protected_nodes():
+    """The tutorial's file has no `acl`. The password is changed back, because the next cluster's set-up needs it."""
+    new_cluster(is_open=False)
+    first = manual.STORE_LOGIN.removeprefix("matriarch:")
+    for old, new in ((first, CHOSEN), (CHOSEN, first)):
+        zookeeper_password(old, new, responds=lambda host: fetch(host, "/liveness")[0] == 200)
+    ok(cluster.try_without_credentials())
+
+
 def with_etcd():
     variables, files, reload, close = blocks("tls.md", "etcd")
     add, user, delete = blocks("passwords.md", "etcd")
@@ -457,7 +472,7 @@ def with_etcd():
         edit(login)
         assert is_store_open()
         follow(enable)
-        environment["ETCDCTL_USER"] = "root:change-me-too"
+        environment["ETCDCTL_USER"] = f"root:{CHOSEN}-too"
         assert not is_store_open()
         store_works()
     with undisturbed("the password for etcd"):
@@ -521,7 +536,8 @@ def with_consul():
 
 Part = collections.namedtuple("Part", "name run")
 # ZooKeeper comes last, because a new cluster needs the ensemble and HAProxy as they were installed.
-PARTS = [Part("etcd", with_etcd), Part("consul", with_consul), Part("zookeeper", with_zookeeper)]
+PARTS = [Part("etcd", with_etcd), Part("consul", with_consul), Part("protected", with_protected_nodes),
+         Part("zookeeper", with_zookeeper)]
 
 
 def run(options):

@@ -145,7 +145,7 @@ def start_either_kind(host):
     """One member has Debian's package with its unit, and the others have Patroni from pip."""
     file = prepare(host)
     # The Patroni of Debian 12 has no quorum mode, and its check requires a role for pg_rewind.
-    file["postgresql"]["authentication"]["rewind"] = {"username": "rewinder", "password": "change-me"}
+    file["postgresql"]["authentication"]["rewind"] = {"username": "rewinder", "password": manual.PASSWORD}
     file["bootstrap"]["dcs"]["synchronous_mode"] = True
     if host is not PACKAGED:
         return start_from_pip(host, file)

@@ -5,16 +5,19 @@ import dataclasses
 import datetime
 import http.client
 import json
+import re
 
 import ensemble
 import manual
 import playbook
 import stores
+import stranger
 import yaml
 from database import sql, value
 from hosts import APPLICATION, MEMBERS, Failure, on_each, wait
 
 FILE = "/etc/matriarch/matriarch.yml"
+ENSEMBLE = stranger.Store("zookeeper", [host.store_address for host in MEMBERS], 2181)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,6 +64,15 @@ def document(host, path):
 def others(host):
     """The other members, beginning with the next one."""
     return MEMBERS[host.number:] + MEMBERS[:host.number - 1]
+
+
+def try_without_credentials(store=ENSEMBLE, proxies=()):
+    """From the test's own address, which `pg_hba` admits. Returns what it has shown."""
+    found = re.findall(r"(?:password|token|digest): '?(?:matriarch:)?([\w-]{16,})", MEMBERS[0].run(f"cat {FILE}"))
+    if len(found) < 3:
+        raise Failure(f"{FILE} has only {len(found)} long passwords")
+    return stranger.check(stranger.Target(
+        "demo", [host.address for host in MEMBERS], store, MEMBERS[0].as_postgres, set(found), proxies=list(proxies)))
 
 
 def erase(store="ensemble"):

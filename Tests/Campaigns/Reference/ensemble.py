@@ -9,7 +9,7 @@ from hosts import MEMBERS, wait
 from kazoo.client import KazooClient
 
 # Three servers share a small machine with everything else.
-JAVA = "-Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dzookeeper.admin.enableServer=false"
+JAVA = "-Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
 
 
 def install(host):
@@ -50,7 +50,8 @@ def leader():
 
 @contextlib.contextmanager
 def session():
-    client = KazooClient(f"{leader().store_address}:2181")
+    """With the members' password."""
+    client = KazooClient(f"{leader().store_address}:2181", auth_data=[("digest", manual.STORE_LOGIN)])
     client.start()
     try:
         yield client

@@ -1,6 +1,9 @@
 """The commands and files of the manual, read from its pages."""
 
+import pathlib
 import re
+import subprocess
+import tempfile
 
 import yaml
 from hosts import ROOT, Failure
@@ -47,10 +50,20 @@ def example(path):
     return (ROOT / "examples" / path).read_text()
 
 
-FIRST_FILE = block("first-cluster.md", "Write the file", "yaml")
+def with_passwords(text):
+    """A configuration file after the tutorial's commands that replace its placeholders."""
+    with tempfile.TemporaryDirectory() as directory:
+        file = pathlib.Path(directory, "matriarch.yml")
+        file.write_text(text)
+        subprocess.run(["bash", "-ec", commands("Write the file", "change-me")], cwd=directory, check=True, timeout=60)
+        return file.read_text()
+
+
+FIRST_FILE = with_passwords(block("first-cluster.md", "Write the file", "yaml"))
 _FILE = yaml.safe_load(FIRST_FILE)
 PASSWORD = _FILE["postgresql"]["authentication"]["superuser"]["password"]
 REPLICATOR = "user={username} password={password}".format(**_FILE["postgresql"]["authentication"]["replication"])
+STORE_LOGIN = _FILE["zookeeper"]["auth_data"]["digest"]
 DATA = _FILE["postgresql"]["data_dir"]
 BIN = _FILE["postgresql"]["bin_dir"]
 ARCHIVE = _FILE["wal_archive"]["directory"]

@@ -33,7 +33,7 @@ def build(has_profile=False, is_like_playbook=False, before_reports=lambda: None
         ledger = application.start_writers()
         application.wait_for_copies_of_slot(cluster)
     leader = application.settle(cluster, ledger)
-    APPLICATION.run(manual.commands("Connect through a load balancer"))
+    APPLICATION.as_postgres(manual.commands("Connect through a load balancer"))
     if not has_profile:
         leader.as_postgres(manual.all_commands("Make backups"))
     before_reports()
