@@ -6,6 +6,7 @@ data directory, a unit of its own, and synchronous replication.
 """
 
 import re
+import secrets
 
 import cluster
 import manual
@@ -17,12 +18,13 @@ from options import select
 PAGE = "adopt.md"
 PRIMARY, *STANDBYS = MEMBERS
 PASSWORD_TWICE = f"{manual.PASSWORD}\n" * 2
+NEW_PASSWORDS = {"operator, password: ": f"p{secrets.token_hex(16)}", "matriarch:": f"p{secrets.token_hex(16)}"}
 
 
 class Debian:
     name = "debian"
     data, configuration, unit = "/var/lib/postgresql/15/main", "/etc/postgresql/15/main", "postgresql@15-main"
-    role = "replicator"
+    role, standby = "replicator", "Quorum Standby"
     settings = f"wal_level = logical\narchive_mode = on\narchive_command = '{manual.COPY_TO_ARCHIVE}'\n"
     old_slots = ("standby2", "standby3")
     # Those of clients that are not connected.
@@ -48,7 +50,8 @@ class Plain:
     name = "plain"
     data = configuration = "/var/lib/postgresql/plain"
     unit = "database"
-    role = "old_standby"
+    # A server with its own synchronous_standby_names gets no synchronous mode.
+    role, standby = "old_standby", "Replica"
     settings = "synchronous_standby_names = 'FIRST 1 (pg2, pg3)'\n"
     old_slots = other_slots = ()
     file = f"/etc/systemd/system/{unit}.service"
@@ -152,11 +155,13 @@ def adopt(layout, host):
     follow(layout, "cd /mnt/share\n" + install, host)
     host.run(f"cat >>{layout.configuration}/pg_hba.conf", text=rules)
     follow(layout, reload + generate, host)
-    edit(manual.for_host(host, values), [host])
+    for place, password in NEW_PASSWORDS.items():
+        values = values.replace(f"{place}change-me", place + password)
+    edit(manual.for_host(host, values).replace("change-me", manual.PASSWORD), [host])
     follow(layout, check, host)
     layout.free_unit_name(host)
     follow(layout, mask + start_conf + start, host)
-    await_roles({host: "Leader" if host is PRIMARY else "Replica"})
+    await_roles({host: "Leader" if host is PRIMARY else layout.standby})
     assert "adopted" in follow(layout, listing, host)
 
 
@@ -172,7 +177,8 @@ def adopt_all(layout, writer):
     assert start_times() == before, "a server has restarted"
     assert units(layout) == {f"{layout.unit}.service"}, units(layout)
     assert slots(PRIMARY) >= {*layout.old_slots, *layout.other_slots}, slots(PRIMARY)
-    assert local(PRIMARY, "show synchronous_standby_names") == names
+    wait("commits wait for the expected standbys",
+         lambda: local(PRIMARY, "show synchronous_standby_names") == (names or 'ANY 1 ("pg2","pg3")'))
     for host, old in zip(MEMBERS, parameters, strict=True):
         assert settings(host) == old, f"{host.name}: {settings(host) ^ old}"
         assert "primary_conninfo" not in host.run(f"cat {layout.data}/postgresql.auto.conf")
@@ -257,6 +263,7 @@ def run(options):
             parameters = adopt_all(layout, writer)
             check_cluster(layout, writer)
             restart(layout, parameters)
+            ok(f"{layout.name}: {cluster.try_without_credentials()}")
             fail_over_and_back(layout, writer)
             go_back(layout, writer)
         on_each(MEMBERS, layout.remove)
