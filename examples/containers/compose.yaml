@@ -21,6 +21,8 @@ x-environment: &environment
   MATRIARCH_REPLICATION_PASSWORD: ${REPLICATION_PASSWORD:?set it in the file .env}
   MATRIARCH_RESTAPI_USERNAME: operator
   MATRIARCH_RESTAPI_PASSWORD: ${RESTAPI_PASSWORD:?set it in the file .env}
+  # A new cluster protects its nodes in ZooKeeper with this password.
+  MATRIARCH_ZOOKEEPER_AUTH_DATA: "{digest: 'matriarch:${STORE_PASSWORD:?set it in the file .env}'}"
 
 services:
   # A member keeps its name and its volume when its container is replaced. Its IP address may change.

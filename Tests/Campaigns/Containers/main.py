@@ -9,8 +9,9 @@ import deployments
 import health
 import images
 import restart
+import stranger
 from engine import ROOT, engine, require, run
-from project import Project
+from project import NAMES, Project, container
 from waiting import Failure
 
 TESTS = ("images", "manual", "health", "restart", "deployments")
@@ -24,6 +25,16 @@ def follow_manual(project):
     print(run("bash", "-ec", script, cwd=project.directory, input="", seconds=600))
     require(len(blocks) >= 3, "the page has too few commands")
     return f"the manual's {len(blocks)} blocks of commands for Compose"
+
+
+def try_without_credentials(project):
+    """The test's namespace has an address of its own on the network of Compose."""
+    return stranger.check(stranger.Target(
+        "demo", [container(name).address() for name in NAMES],
+        stranger.Store("zookeeper", [container("zookeeper").address()], 2181),
+        operator=lambda script: container("pg1").exec("sh", "-ec", script),
+        secrets=set(re.findall(r"_PASSWORD=(\w+)", (project.directory / ".env").read_text())),
+        proxies=[(container("haproxy").address(), port) for port in (5000, 5001)]))
 
 
 def main():
@@ -42,6 +53,7 @@ def main():
         if "manual" in tests:
             with Project(logs / "manual") as project:
                 print("passed:", follow_manual(project))
+                print("passed:", try_without_credentials(project))
         if "health" in tests:
             with Project(logs / "health") as project:
                 project.start()

@@ -42,7 +42,8 @@ class Project:
         return run("docker-compose", *arguments, cwd=self.directory)
 
     def start(self, image="localhost/matriarch"):
-        passwords = "".join(f"{role}_PASSWORD={PASSWORD}\n" for role in ("SUPERUSER", "REPLICATION", "RESTAPI"))
+        roles = ("SUPERUSER", "REPLICATION", "RESTAPI", "STORE")
+        passwords = "".join(f"{role}_PASSWORD={PASSWORD}\n" for role in roles)
         (self.directory / ".env").write_text(f"MATRIARCH_IMAGE={image}\n{passwords}")
         (self.directory / "compose.override.yaml").write_text(SMALL_NETWORK)
         self.compose("up", "--detach")
