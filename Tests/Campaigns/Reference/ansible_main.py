@@ -36,6 +36,7 @@ Step = collections.namedtuple("Step", "name run")
 STEPS = [
     Step("other-data", starts.refuse_other_data),
     Step("create", starts.create),
+    Step("stranger", starts.keep_secrets),
     Step("power-cut", timings.measure),
     Step("calm", timings.stay_calm),
     Step("again", changes.run_again),

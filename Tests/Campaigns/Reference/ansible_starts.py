@@ -1,5 +1,6 @@
 """The steps of the Ansible test that begin with hosts without Matriarch. Each returns what it has shown."""
 
+import json
 import re
 import subprocess
 import time
@@ -8,6 +9,7 @@ import ansible_cluster as cluster
 import ansible_site as site
 import ansible_timings as timings
 import manual
+import stranger
 from ansible_site import Run, require
 from hosts import APPLICATION, MEMBERS, ROOT, SHARE, on_each, wait
 
@@ -58,9 +60,7 @@ def require_secured():
     primary = cluster.leader()
     plain = APPLICATION.output(f"psql -w 'host={site.VIRTUAL_ADDRESS} port=5000 user=postgres sslmode=disable' -c ''")
     require("no encryption" in plain, f"PostgreSQL without TLS: {plain}")
-    request = "POST /reload HTTP/1.0\\r\\nContent-Length: 0\\r\\n\\r\\n"
-    answer = APPLICATION.output(f"printf '{request}' | openssl s_client -quiet -connect {primary.address}:8008")
-    require(" 401 " in answer, f"the REST API without a password: {answer}")
+    on_each(MEMBERS, lambda host: host.run("grep -x '  verify_host: true' /etc/matriarch/matriarch.yml"))
     require(":2181 " not in primary.run("ss -ltn"), "ZooKeeper has a port without TLS")
     node = primary.output("/usr/local/sbin/zookeeper-cli get /service/main/config")
     require("Insufficient permission" in node, f"ZooKeeper without a password: {node}")
@@ -68,6 +68,26 @@ def require_secured():
         printf 'addauth digest %s\\ngetAcl /service/main/config\\n' "$password" |
         /usr/local/sbin/zookeeper-cli""")
     require("'digest," in acl and "'x509," not in acl, "a certificate gives access to ZooKeeper without the password")
+
+
+def try_without_credentials(kind="zookeeper", port=2281):
+    addresses = [host.address for host in MEMBERS]
+    return stranger.check(stranger.Target(
+        "main", addresses, stranger.Store(kind, addresses, port, has_tls=True, hangs_up=True), MEMBERS[0].as_postgres,
+        site.secrets(), has_tls=True, proxies=[(site.VIRTUAL_ADDRESS, 5000), (site.VIRTUAL_ADDRESS, 5001)]))
+
+
+def keep_secrets():
+    """If the playbook got a mask for a value, it would set that value in each run."""
+    shown = try_without_credentials()
+    settings, _ = stranger.planted_settings()
+    callbacks = settings["postgresql"]["callbacks"]
+    for value in (callbacks, None):
+        variables = json.dumps({"matriarch_dynamic_settings": {"postgresql": {"callbacks": value}}})
+        require(Run(f"-e '{variables}'", site.SETTINGS).changed > 0, "the playbook has not changed the callback")
+        if value:
+            Run(f"-e '{variables}'", site.SETTINGS).require_no_change()
+    return f"{shown}; the playbook reads the real value of a command"
 
 
 def require_shared_memory_after_logout():
@@ -124,6 +144,8 @@ def upgrade_collection():
         run = Run(command=f"export ANSIBLE_COLLECTIONS_SCAN_SYS_PATH=false\n{steps}")
     after = [host.run(unchanged) for host in MEMBERS]
     require(after == before, f"the members' files have changed: {run.report()}")
+    on_each(MEMBERS, lambda host: host.run("ss -ltn | grep ':2181 '"))
+    require("the store's server restarted" not in run.report(), f"the summary is: {run.report()}")
     APPLICATION.run("test ! -e /etc/keepalived -a ! -e /etc/pgbouncer")
     require("primary_start_timeout: from 0 to 15" in run.report(), f"the summary is: {run.report()}")
     on_each([*MEMBERS, APPLICATION], lambda host: host.run("test $(sysctl -n net.ipv4.tcp_retries2) = 15"))
@@ -167,7 +189,8 @@ def create_with_etcd():
     Run("--diff")
     key = MEMBERS[0].output(f"{cluster.etcdctl(MEMBERS[0])} get /service/main/config")
     require("Error: etcdserver: permission denied" in key, f"etcd without a password: {key}")
-    return f"a cluster on etcd, from a signed repository; {require_working_cluster()}"
+    shown = try_without_credentials("etcd", 2379)
+    return f"a cluster on etcd, from a signed repository; {require_working_cluster()}; {shown}"
 
 
 def create_with_site_store():

@@ -42,7 +42,6 @@ matriarch_certificate_names: []
 
 matriarch_store_directory: ""
 matriarch_zookeeper_java_options: -Xmx512m
-matriarch_zookeeper_plain_port: true
 matriarch_haproxy_check_interval: 500ms
 matriarch_timeout: 600
 

@@ -132,7 +132,7 @@ argument_specs:
         description: Options for ZooKeeper's Java virtual machine.
       matriarch_zookeeper_plain_port:
         type: bool
-        description: Whether ZooKeeper also accepts clients without TLS, on 127.0.0.1.
+        description: Whether ZooKeeper also accepts clients without TLS, on 127.0.0.1. By default, only an ensemble that already does.
       matriarch_haproxy_check_interval:
         type: str
         description: The interval between HAProxy's health checks, which is also their connection timeout.

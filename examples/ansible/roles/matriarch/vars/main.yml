@@ -41,6 +41,12 @@ matriarch_leader: "{{ member_list.stdout | from_json | selectattr('Role', 'searc
 matriarch_is_fast: >-
   {{ matriarch_fast_failover | bool if matriarch_fast_failover is defined
      else true not in (matriarch_member_hosts + matriarch_store_hosts) | map('extract', hostvars, 'prepare_was_slow') | list }}
+# Local scripts may use this port, so an ensemble that has it keeps it.
+matriarch_has_plain_port: >-
+  {{ matriarch_zookeeper_plain_port | bool if matriarch_zookeeper_plain_port is defined
+     else matriarch_store_hosts | map('extract', hostvars, 'prepare_present') | selectattr('has_plain_port', 'defined') | list | length > 0 }}
+# The certificates of an existing cluster may lack a name that the members use, so it keeps its choice.
+matriarch_verifies_hosts: "{{ true not in matriarch_member_hosts | map('extract', hostvars, 'prepare_accepted_any_host') | list }}"
 # Only then does a standby have every acknowledged commit, so that a failover can replace crash recovery.
 matriarch_is_synchronous: >-
   {{ matriarch_dynamic_settings.synchronous_mode | default('quorum') | string | lower in ['quorum', 'true', 'on', 'yes']

@@ -29,6 +29,7 @@ if [ -d /etc/matriarch/secrets ]; then echo has_secrets=yes; fi
 if [ -d /usr/lib/python3/dist-packages/psycopg2 ]; then echo has_driver=yes; fi
 if [ -d "$store_directory" ]; then echo has_store_directory=yes; fi
 store_path zookeeper /etc/zookeeper/conf/zoo.cfg dataDir
+if is_ours /etc/zookeeper/conf/zoo.cfg && grep -q ^clientPort= /etc/zookeeper/conf/zoo.cfg; then echo has_plain_port=yes; fi
 store_path etcd /etc/default/etcd ETCD_DATA_DIR
 if grep -qs ':virtual ' /etc/haproxy/haproxy.cfg; then echo virtual_source=yes; fi
 if runs_ours pgbouncer /etc/pgbouncer/pgbouncer.ini; then echo pgbouncer=6432; fi

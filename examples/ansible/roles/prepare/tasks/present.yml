@@ -35,4 +35,5 @@
     prepare_commits_locally: >-
       {{ [matriarch_parameters | default({}), matriarch_dynamic_settings, matriarch_settings] | to_json
          is search('"synchronous_commit": "?(local|off|false|no|0)', ignorecase=true) }}
+    prepare_accepted_any_host: "{{ matriarch_present_file | length > 0 and not matriarch_present_file.ctl.verify_host | default(false) | bool }}"
     prepare_was_slow: "{{ prepare_record | length > 0 and not prepare_record.fast_failover | default(false) }}"

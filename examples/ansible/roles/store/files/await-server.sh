@@ -1,12 +1,13 @@
 #!/bin/bash
 # await-server.sh zookeeper|etcd ADDRESS
 # Waits until this host's server of the store is part of a majority.
-kind=$1 address=$2
+kind=$1 address=$2 pem=/etc/zookeeper/server.pem
 
 serves() {
     case $kind in
     zookeeper)
-        printf srvr | timeout 5 openssl s_client -quiet -connect "$address:2281" -cert /etc/zookeeper/server.pem |
+        # With -CAfile, openssl also sends the intermediate certificates of that file.
+        printf srvr | timeout 5 openssl s_client -quiet -connect "$address:2281" -cert "$pem" -CAfile "$pem" |
             grep -E '^Mode: (leader|follower)' ||
             timeout 5 bash -c 'exec 3<>/dev/tcp/127.0.0.1/2181 && printf srvr >&3 && cat <&3' | grep -E '^Mode: (leader|follower)'
         ;;
