@@ -28,7 +28,7 @@ consul:
   #   node_prefix "matriarch-demo-"    { policy = "write" }
   #   session_prefix "matriarch-demo-" { policy = "write" }
   #   service_prefix ""                { policy = "write" }
-  token: 00000000-change-me
+  token: change-me
   checks: []                          # no health checks: the lease depends only on its renewals
   register_service: true              # demo.service.consul, with the tags primary and replica
   service_tags: []

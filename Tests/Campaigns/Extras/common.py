@@ -102,6 +102,13 @@ def await_roles(roles, host=MEMBERS[0]):
     wait(f"the members are {wanted}", are_listed)
 
 
+def await_quorum():
+    """Like `healthy`, but without a login to PostgreSQL."""
+    wanted = [("Leader", "running"), *[("Quorum Standby", "streaming")] * 2]
+    wait("one member leads, and two stream",
+         lambda: sorted((row["Role"], row["State"]) for row in listed().values()) == wanted)
+
+
 class Writer:
     """A client on the application's host that inserts rows all the time."""
 

@@ -7,6 +7,7 @@
 #   manual    the manual's commands on its first cluster; the alerts and the dashboard with a real Prometheus
 #   recipes   the procedures for members, passwords and TLS, while a client writes and counts errors
 #   adopt, standbys, two_hosts, firewall   the manual's page of that name, on real servers
+#   examples  a cluster from each of examples/{etcd,consul,zookeeper}.yml, which a host without credentials cannot change
 #   kerberos  a cluster on an ensemble that requires Kerberos, from the example; the usual mistakes; a KDC that is away
 #   page      the page in Chromium, through a failover and a switchover; MATRIARCH_RECORD=1 puts its pictures into docs
 #   site      the manual's site in Chromium: search, no network, planted dead links. Only when named, and alone; needs no hosts
@@ -36,13 +37,13 @@ if [[ ${1:-} == -* ]]; then
     sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p}' "${BASH_SOURCE[0]}"
     exit 0
 fi
-(($#)) || set -- manual recipes adopt standbys two_hosts firewall kerberos page
+(($#)) || set -- manual recipes adopt standbys two_hosts firewall examples kerberos page
 for name in "$@"; do
     [[ -e $ROOT/Tests/Campaigns/Extras/check_$name.py ]] || fail_setup "no such test: $name" 'See Tests/run.sh extras --help.'
 done
 ((EUID == 0)) || fail_setup 'this test boots containers' 'Run it as root.'
 if [[ " $* " == *' page '* ]]; then ensure_installed "${NEEDS_BROWSER[@]}"; fi
-if [[ " $* " == *' recipes '* ]]; then ensure_installed "${NEEDS_CONSUL[@]}"; fi
+if [[ " $* " == *' '@(recipes|examples)' '* ]]; then ensure_installed "${NEEDS_CONSUL[@]}"; fi
 if [[ -z ${MATRIARCH_BIN:-}${MATRIARCH_PACKAGE:-} ]]; then
     ensure_swift
     ensure_installed "${NEEDS_TO_BUILD[@]}"

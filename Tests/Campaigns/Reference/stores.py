@@ -41,13 +41,17 @@ def start(kind, host):
             f"ETCD_{name}_CLIENT_URLS=http://{address(kind, host)}\n" for name in ("LISTEN", "ADVERTISE")))
         host.run("systemctl start etcd")
         return
+    launch_consul(host)
+    wait("Consul serves", lambda: call(kind, host, "/v1/kv/probe", 1, "PUT"))
+
+
+def launch_consul(host):
     host.write("/etc/consul.d/server.json", json.dumps({
         "server": True, "bootstrap": True, "data_dir": "/var/tmp/consul", "log_level": "debug",
         "bind_addr": host.store_address, "client_addr": host.store_address, "disable_update_check": True,
         "performance": {"raft_multiplier": 1}}))
     host.write("/etc/systemd/system/consul.service", CONSUL_UNIT)
     host.run("systemctl start consul")
-    wait("Consul serves", lambda: call(kind, host, "/v1/kv/probe", 1, "PUT"))
 
 
 def stop(host):
