@@ -82,11 +82,12 @@ def keep_secrets():
     shown = try_without_credentials()
     settings, _ = stranger.planted_settings()
     callbacks = settings["postgresql"]["callbacks"]
-    for value in (callbacks, None):
-        variables = json.dumps({"matriarch_dynamic_settings": {"postgresql": {"callbacks": value}}})
-        require(Run(f"-e '{variables}'", site.SETTINGS).changed > 0, "the playbook has not changed the callback")
-        if value:
-            Run(f"-e '{variables}'", site.SETTINGS).require_no_change()
+    variables = json.dumps({"matriarch_dynamic_settings": {"postgresql": {"callbacks": callbacks}}})
+    require(Run(f"-e '{variables}'", site.SETTINGS).changed > 0, "the playbook has not set the callback")
+    Run(f"-e '{variables}'", site.SETTINGS).require_no_change()
+    MEMBERS[0].as_postgres("matriarch edit-config --apply - --force", text="postgresql: {callbacks: null}")
+    # The members' files have the callback too, in bootstrap.dcs.
+    Run(command=site.SETTINGS)
     return f"{shown}; the playbook reads the real value of a command"
 
 
