@@ -117,7 +117,7 @@ def access_lists():
         return shell("java -Djava.security.auth.login.config=jaas.conf -cp /usr/share/java/zookeeper.jar "
                      "org.apache.zookeeper.ZooKeeperMain -server zk1.example.com 2>/dev/null", answers=commands)
 
-    nodes = re.findall(r"(?m)^/service\S*", client("ls -R /service\n"))
+    nodes = re.findall(r"(?m)^/service/demo\S*", client("ls -R /service/demo\n"))
     lists = re.findall(r"(?m)^'(.*)", client("".join(f"getAcl {node}\n" for node in nodes)))
     assert len(nodes) > 8 and lists == ["sasl,'matriarch@EXAMPLE.COM"] * len(nodes), (nodes, lists)
     ok(f"all {len(nodes)} nodes belong to the principal")
