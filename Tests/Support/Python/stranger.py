@@ -19,7 +19,7 @@ from collections.abc import Callable
 import psycopg2
 import psycopg2.extras
 from kazoo.client import KazooClient
-from kazoo.exceptions import ConnectionLoss, NoAuthError, NoNodeError
+from kazoo.exceptions import ConnectionLoss, NoAuthError, NoNodeError, SessionClosedRequireSaslError
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.security import OPEN_ACL_UNSAFE
 from waiting import Failure, wait
@@ -213,7 +213,7 @@ class Visit:
         try:
             client.start(timeout=5 if store.hangs_up else SECONDS)
             client.exists_async("/").get(timeout=5 if store.hangs_up else SECONDS)
-        except (KazooTimeoutError, ConnectionLoss) as error:
+        except (KazooTimeoutError, ConnectionLoss, SessionClosedRequireSaslError) as error:
             self.expect_refusal(f"a session on {address}", store.hangs_up, repr(error))
         else:
             self.try_nodes(client, address)
