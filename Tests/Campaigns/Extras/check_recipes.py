@@ -202,7 +202,7 @@ def is_store_open():
     """What `doctor` reports about access to the store."""
     report = doctor()
     assert "cannot check who" not in report, report
-    return "every client of the store" in report
+    return "every client of the store can change" in report
 
 
 def members():
