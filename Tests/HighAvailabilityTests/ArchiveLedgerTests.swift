@@ -104,6 +104,21 @@ struct ArchiveLedgerTests {
         #expect(leader.machine.world.archiveLedger.progress?.position == LSN(11 << 24))
     }
 
+    @Test func `another member's proof does not take a segment of the primary's own timeline out of its queue`() throws
+    {
+        var leader = try Leader(published: 9)
+        var twin = Member(name: "pg2")
+        twin.archive = ArchiveProgress(systemIdentifier: "7", timeline: Timeline(2))
+        twin.archive?.archived = RangeSet(LSN(9 << 24)..<LSN(12 << 24))
+        var view = try #require(leader.machine.world.view)
+        view.members.append(twin)
+        leader.machine.world.store.show(view)
+        leader.data.files[first] = .ready
+        leader.data.end = LSN(11 << 24 + 100)
+        #expect(leader.survey() == nil)
+        #expect([inherited, first, second].map(leader.isArchived) == [true, false, false])
+    }
+
     @Test func `an inherited segment that reads back equal still goes to the archiver`() throws {
         var leader = try Leader(published: 9)
         try leader.expect(.readBack(inherited), .done)

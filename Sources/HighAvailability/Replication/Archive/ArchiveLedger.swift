@@ -31,7 +31,8 @@ package import ClusterModel
 /// - What a predecessor without a record of its progress has left: the WAL before the first segment that may still be open
 ///   (``beginProgress(_:)``). That is only presumed, so a member that has a copy from that predecessor's queue archives it.
 ///
-/// A proof names its timeline only by number, so it does not tell a twin's segments from the cluster's.
+/// A proof names its timeline only by number. So for its own timeline, a primary takes another member's proof only for a segment
+/// that it has passed, and of which it has no copy.
 ///
 /// For example, pg2 is promoted in segment 10, and its predecessor has published proofs up to segment 8. pg2 has received segment 9,
 /// so its status is `done`. Step 6 begins at segment 10 and does not prove it. pg2's archiver finishes segment 10, which is proved,
@@ -225,7 +226,17 @@ package struct ArchiveLedger: Hashable, Sendable {
     }
 
     private mutating func mergeProofs(_ data: WALSurvey, _ world: World) {
-        let others = world.otherMembers.compactMap { $0.archive?.on(data) }
+        var others = world.otherMembers.compactMap { $0.archive?.on(data) }
+        if data.isPrimary, let position = progress?.position {
+            // Another member's proof for these may be about its twin of this timeline.
+            let unfinished = data.ranges(of: data.kept).union(RangeSet(position..<LSN(.max)))
+                .subtracting(RangeSet(.zero..<data.timelineStart))
+            let number = data.history.timeline.number
+            for index in others.indices {
+                others[index].archived.subtract(unfinished)
+                others[index].histories.remove(contentsOf: number..<UInt32.max)
+            }
+        }
         for word in others + [own].compactMap(\.self) {
             progress?.archived.formUnion(word.archived)
             progress?.histories.formUnion(word.histories)
