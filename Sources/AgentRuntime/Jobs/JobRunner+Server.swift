@@ -246,7 +246,7 @@ extension JobRunner {
         guard let process else { return .failed("PostgreSQL is not running") }
         async let _: Void = watchRecovery(process.processID, by: \.replayWork)
         // It may have much WAL to replay. The machine decides how long that may take.
-        if try await server.waitForPromotion(process, within: .seconds(86_400)) {
+        if try await server.waitForPromotion(process, monitor: monitor, within: .seconds(86_400)) {
             await blocking { [stamp = StandbyStamp(layout), directory = layout.dataDirectory] in
                 stamp.remove()
                 try? TimelineNumbers.complete(dataDirectory: directory, promotedFrom: from)

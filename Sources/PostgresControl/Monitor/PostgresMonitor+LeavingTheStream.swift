@@ -21,10 +21,14 @@ extension PostgresMonitor {
         }
         guard isSignalled else { throw PostgresError(.timedOut, "the postmaster does not answer a new connection") }
         var end = ReceiverEnd()
+        var hasSignalled = false
         while true {
             let result = try await query(Self.lastReceiverStatement, until: until)
             let receiver = result["receiver"].flatMap { Int32($0) }
-            if let receiver, receiver > 1 { _ = kill(receiver, SIGTERM) }
+            if let receiver, receiver > 1 {
+                Self.terminate(receiver, insisting: hasSignalled)
+                hasSignalled = true
+            }
             let startup = result["startup"].flatMap { Int32($0) }
             let look = ReceiverEnd.Look(
                 hasReceiver: receiver != nil, isRecovering: startup != nil, wait: result["wait"],

@@ -18,8 +18,12 @@ extension PostgresMonitor {
           WHERE s.subenabled ORDER BY lower(s.subsynccommit) NOT IN ('off', 'local', 'false', 'no', '0'), s.oid LIMIT 100) u
         """
 
-    /// The WAL receiver once it has a connection. Only PostgreSQL 19 and later show it before that.
-    static let connectedReceiver = "(SELECT * FROM pg_stat_wal_receiver WHERE status <> 'connecting' OR conninfo <> '')"
+    /// The WAL receiver once it has a connection. Only PostgreSQL 19 and later show it before that. One that waits until its
+    /// upstream has caught up with it does not count either, although its status is `streaming` before 19.
+    static let connectedReceiver = """
+        (SELECT * FROM pg_stat_wal_receiver w WHERE (status <> 'connecting' OR conninfo <> '') AND NOT EXISTS
+          (SELECT 1 FROM pg_stat_get_activity(w.pid) WHERE lower(wait_event) = 'walreceiverupstreamcatchup'))
+        """
 
     /// Works with PostgreSQL 13 to 19. Uses functions only in the role where they exist, and runs the most expensive
     /// part only after a reload of the configuration.
@@ -81,7 +85,8 @@ extension PostgresMonitor {
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN
             (SELECT json_object_agg(s.name, json_build_object('old_value', current_setting(s.name, true), 'new_value',
             coalesce((SELECT f.setting FROM pg_file_settings f WHERE f.name = s.name ORDER BY f.seqno DESC LIMIT 1), '?')))
-            FROM pg_settings s WHERE s.pending_restart AND (recovering OR s.name <> 'recovery_target_timeline')) END AS pending,
+            FROM pg_settings s WHERE s.pending_restart AND (recovering
+              OR s.name NOT IN ('recovery_target_timeline', 'restore_command'))) END AS pending,
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN
             (SELECT json_agg('line ' || h.line_number || ': ' || h.error) FROM pg_hba_file_rules h WHERE h.error IS NOT NULL)
             END AS rules,

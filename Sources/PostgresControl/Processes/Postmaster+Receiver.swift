@@ -27,15 +27,16 @@ extension Postmaster {
     /// Waits until a server is a primary after its promotion signal; false if it ended or the time is up.
     ///
     /// If the signal arrives while a WAL receiver is being started, the startup process notices it only after its
-    /// pause.
+    /// pause. It also waits for the receiver to exit, which one that is ahead of its upstream does not do by itself.
     package func waitForPromotion(
-        _ process: RunningPostmaster, within time: Duration
+        _ process: RunningPostmaster, monitor: PostgresMonitor? = nil, within time: Duration
     ) async throws(PostgresError) -> Bool {
         let until = SystemClock.now() + time
         var patience = Duration.milliseconds(250)
         while try await waitForControlState([.inProduction], process: process, within: patience) == nil {
             guard process.isRunning, SystemClock.now() < until else { return false }
             try await reload(process)
+            _ = try? await monitor?.endHangingReceiver(after: .zero, within: .seconds(1))
             patience = min(patience * 2, .seconds(60))
         }
         return true
@@ -53,15 +54,28 @@ extension PostgresMonitor {
     /// The kernel tries to reach a host that is down for two minutes, and PostgreSQL has no timeout for this. Only a
     /// signal ends the receiver, because it is not a session.
     @discardableResult
-    func endHangingReceiver(within time: Duration) async throws(PostgresError) -> Bool {
+    func endHangingReceiver(after age: Duration = longestConnecting, within time: Duration) async throws(PostgresError)
+        -> Bool
+    {
         let until = SystemClock.now() + time
         let (connection, _) = try await connected(until: until)
         let answer = try await connection.query(
-            Self.hangingReceiver, [String(Self.longestConnecting.seconds)], within: until - SystemClock.now())
+            Self.hangingReceiver, [String(age.seconds)], within: until - SystemClock.now())
         guard let number = answer.value.flatMap({ Int32($0) }), number > 1,
-            let receiver = RunningPostmaster(processID: number), kill(number, SIGTERM) == 0
+            let receiver = RunningPostmaster(processID: number)
         else { return false }
-        return try await Postmaster.waitForExit(of: receiver, within: until - SystemClock.now())
+        while SystemClock.now() < until {
+            Self.terminate(number, insisting: true)
+            if try await Postmaster.waitForExit(of: receiver, within: .milliseconds(50)) { return true }
+        }
+        return false
+    }
+
+    /// - Parameter insisting: whether to repeat the signal for a millisecond. In PostgreSQL 14 to 17, a signal only makes a receiver
+    ///   that waits for its upstream to catch up ask that server again. It exits if another one arrives before the answer.
+    static func terminate(_ receiver: Int32, insisting: Bool) {
+        let until = SystemClock.now() + (insisting ? .milliseconds(1) : .zero)
+        while kill(receiver, SIGTERM) == 0, SystemClock.now() < until { sched_yield() }
     }
 
     private static let hangingReceiver = """
