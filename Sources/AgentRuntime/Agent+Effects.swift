@@ -96,10 +96,10 @@ extension Agent {
             if exit == nil { exit = (code, text) }
         case .sample, .checkLogin, .wakeReceiver, .examineUpstream, .checkpoint, .changeSlots, .changeLogicalSlots,
             .lookAtSlots,
-            .proveSynchronous, .readHistory:
+            .proveSynchronous, .readHistory, .switchWAL:
             performOnServer(effect)
         case .persistMarker, .persistBootstrap, .persistGrant, .persistSlotNames, .persistCompleteSlots, .persistTwin,
-            .persistIncomplete, .persistForked, .removeOldData, .removeKeptData:
+            .persistIncomplete, .persistForked, .hideWAL, .removeOldData, .removeKeptData:
             performOnDisk(effect)
         case .arm, .succeed, .shorten, .endTerm, .posture: performOnGuard(effect)
         }
@@ -155,6 +155,15 @@ extension Agent {
                 } catch {
                     logger.warning("checkpoint failed: \(error)")
                     yield(.checkpointed(id, succeeded: false))
+                }
+            }
+        case .switchWAL:
+            let operations = PostgresOperations(layout: inForce.layout, logger: logger)
+            Task { [logger] in
+                do throws(PostgresError) {
+                    try await operations.switchWAL(within: .seconds(60))
+                } catch {
+                    logger.warning("cannot switch to a new WAL segment: \(error)")
                 }
             }
         case .changeSlots(let id, let changes):
@@ -247,6 +256,14 @@ extension Agent {
         case .persistTwin(let timeline): persist(timeline.map { [$0.description] } ?? [], as: .twin)
         case .persistIncomplete(let isIncomplete): persist(isIncomplete ? ["replaced"] : [], as: .incomplete)
         case .persistForked(let isForked): persist(isForked ? ["forked"] : [], as: .forked)
+        case .hideWAL(let hidden):
+            stateQueue.async { [state, logger, directory = inForce.layout.dataDirectory] in
+                do throws(AgentError) {
+                    try state.save(hidden, dataDirectory: directory)
+                } catch {
+                    logger.warning("restore_command can deliver WAL that is not the cluster's: \(error)")
+                }
+            }
         case .removeOldData:
             let runner = self.runner
             Task { await runner.removeOldData() }
@@ -327,6 +344,8 @@ extension Agent {
             default: break
             }
             if job.isDataCopy { await self.recordsAreWritten() }
+            // PostgreSQL asks the archive at once.
+            if case .start(.standby) = job { _ = await withDeadline(.seconds(2)) { await self.recordsAreWritten() } }
             var watching: Task<Void, Never>?
             if case .promote = job { watching = Task { await self.watchRecovery(every: .milliseconds(250)) } }
             let end = await runner.run(job)

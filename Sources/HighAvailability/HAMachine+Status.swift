@@ -80,6 +80,7 @@ extension HAMachine {
         status.acceptsNoWrites = world.acceptsNoWrites
         status.isAccepting = world.isAccepting
         status.isCutOff = world.isCutOff
+        status.isStuck = member.isStuck
         status.hasLetGo = world.hasLetGo
         status.ballot = status.hasLetGo ? world.view?.syncVersion : nil
         status.silentTerm = world.leaderHealth.unreachableTerm
@@ -124,7 +125,7 @@ extension HAMachine {
     package mutating func peerStatus(askedAt: Instant) -> PeerStatus {
         var status = PeerStatus(name: world.me, askedAt: askedAt, state: world.reportedState)
         let sample = world.isServerUp ? world.sample : nil
-        status.role = world.memberRole
+        status.role = world.memberRole.reported(with: sample, inStandbyCluster: world.isStandbyCluster)
         status.isInRecovery = sample?.isInRecovery
         status.isStreaming = sample?.replicationState == .streaming && !world.isSampleOld
         status.receivedPosition = sample?.receiveLSN
@@ -158,7 +159,7 @@ extension HAMachine {
         status.refusedSwitchover = world.requests.refusal
         status.handover = world.succession.notice
         status.candidacy = world.candidateReport
-        status.newestFence = world.memory.newestFence
+        status.newestFence = world.memory.newestFence > .none ? world.memory.newestFence : nil
         status.failsafeList = world.failsafeList?.description
         status.removals = world.memory.members.removals
         if let grant = world.namedGrant {

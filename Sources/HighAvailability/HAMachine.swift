@@ -181,6 +181,7 @@ public struct HAMachine: Sendable {
         deadlines += [keepLeaderHistory(), keepRewindTurn()]
         deadlines += [keepReceiver(), keepUpstreamCheck(), keepStreamStartCheck(), keepTimelineProof(), keepElection()]
         keepReplay()
+        keepSegmentRemedy()
 
         // The member's key and the leader's record contain the result.
         deadlines += [keepBackupJobs()]
@@ -197,6 +198,9 @@ public struct HAMachine: Sendable {
         // Operators and callback scripts hear of the result.
         deadlines += [keepRequests(), keepScheduledRestart(), keepRollingRestart()]
         keepCallbacks()
+
+        // This depends on the job, which anything above may have begun.
+        keepHiddenWAL()
 
         // Anything above may have asked for a renewal, a read or a sample, so these come last.
         deadlines += [keepRenewals(), keepReading(), keepSampling(), keepPeers()]

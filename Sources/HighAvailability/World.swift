@@ -54,6 +54,9 @@ package struct World: Sendable {
     @Shared package internal(set) var archive = ArchiveWatch()
     @Shared package internal(set) var archiveLedger = ArchiveLedger()
     @Shared var skips = SkippedTimelines()
+    /// What was last hidden from `restore_command`; nil if an earlier instance of the agent may have left a list.
+    @Shared var hiddenWAL: HiddenWAL? = nil
+    var segmentRemedy = SegmentRemedy()
     @Shared package internal(set) var backupDuty = BackupDuty()
     @Shared package internal(set) var synchrony = Synchrony()
     @Shared package internal(set) var confirmations = Confirmations()

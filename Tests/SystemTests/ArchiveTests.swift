@@ -247,6 +247,24 @@ import Testing
         }
     }
 
+    /// PostgreSQL restarts without the agent, and asks the archive for the newest timeline.
+    @Test("A standby that crashes does not fetch such a timeline before it is found", .timeLimit(.minutes(30)))
+    func strayTimelineAfterCrash() async throws {
+        try await Site.with(readsBack: true) { site in
+            let (cluster, leader) = (site.cluster, try site.cluster.leader())
+            let standby = try #require(cluster.members.first { $0 !== leader })
+            let query = "select pid from pg_stat_activity where backend_type = 'background writer'"
+            let writer = try #require(pid_t(try cluster.query(standby, query)))
+            try site.put("00000002.history", "1\t0/FF000000\tno recovery target specified\n")
+            kill(writer, SIGKILL)
+            try waitUntil("PostgreSQL has restarted", within: 60) {
+                pid_t(try cluster.query(standby, query)).map { $0 != writer } == true
+            }
+            try check((try? readFile("\(standby.dataDirectory)/pg_wal/00000002.history")) == nil, "it has the history")
+            try site.waitUntilReceived(from: leader, by: standby)
+        }
+    }
+
     /// After the crash of a backend, PostgreSQL would choose that timeline without a start by the agent.
     @Test("A running standby loses its copy of such a timeline's history", .timeLimit(.minutes(30)))
     func strayTimelineOfRunningStandby() async throws {

@@ -183,7 +183,9 @@ import Testing
             }
             _ = try cluster.query(old, "create table orders (number int)")
             _ = try backup("create")
-            let command = try cluster.query(next, "show restore_command")
+            // A standby has a filter in front of it.
+            let command = try cluster.query(
+                next, "select substring(current_setting('restore_command') from '''; (.*)')")
             // PostgreSQL's archiver gets no further, so these segments are left at the shutdown.
             kill(try cluster.postgresProcess(old, "archiver"), SIGSTOP)
             for _ in 0..<3 { _ = try cluster.query(old, "insert into orders select 1; select pg_switch_wal()") }

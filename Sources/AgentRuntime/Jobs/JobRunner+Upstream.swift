@@ -12,7 +12,7 @@ extension JobRunner {
         settings.leftOut = Set(inputs.leftOut.map(\.rawValue))
         settings.bypassesArchive = inputs.bypassesArchive
         settings.suspendsArchiveDelay = inputs.suspendsArchiveDelay
-        settings.strayTimeline = inputs.strayTimeline
+        settings.hiddenWALList = state.path + "/" + StateDirectory.List.hiddenWAL.rawValue
         return settings
     }
 
@@ -132,6 +132,11 @@ extension JobRunner {
                 if await server.lacksOnlyPadding(ofReplayed: replayed, on: timeline, facts) {
                     answer.position = replayed
                 }
+            }
+            if position != nil, inputs.streamsNothing {
+                let log = LogMark(dataDirectory: layout.dataDirectory, output: logFile)
+                answer.receiverError =
+                    await blocking(within: .seconds(1)) { LogTail.receiverError(in: log.lines()) } ?? nil
             }
             return .facts(answer)
         } catch {

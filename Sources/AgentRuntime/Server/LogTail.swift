@@ -1,3 +1,4 @@
+import ClusterModel
 import Glibc
 
 /// PostgreSQL's log since a start.
@@ -11,6 +12,18 @@ enum LogTail {
     static func errors(in lines: [Substring]) -> String {
         let errors = lines.filter(isError).map(message)
         return errors.isEmpty ? "" : ": " + errors.suffix(5).joined(separator: " | ")
+    }
+
+    /// The last error of a WAL receiver, unless one has begun to stream since. Only English messages are recognized.
+    static func receiverError(in lines: [Substring]) -> String? {
+        let errors = [
+            "could not receive data from WAL stream", "could not start WAL streaming",
+            "could not connect to the primary",
+            "could not receive timeline history", "highest timeline", "system identifier differs",
+        ]
+        let recent = lines.reversed().prefix { !$0.contains("started streaming WAL") }
+        return recent.first { line in line.contains("FATAL:") && errors.contains { line.contains($0) } }
+            .map { String(message($0).prefix(300)).printable }
     }
 
     /// The lines after an offset, at most the last 64 kB.

@@ -200,6 +200,8 @@ package struct StateDirectory: Sendable {
         case incomplete
         /// Not empty while the data has other WAL than the cluster on the same timeline.
         case forked
+        /// The list of the `RestoreFilter`, which PostgreSQL reads.
+        case hiddenWAL = "hidden_wal"
     }
 
     /// Empty if there is no readable record.
@@ -218,6 +220,20 @@ package struct StateDirectory: Sendable {
     func save(_ lines: [String], as list: List) throws(AgentError) {
         if lines.isEmpty { return remove(list.rawValue) }
         try write(list.rawValue, Array(lines.map { $0 + "\n" }.joined().utf8))
+    }
+
+    /// A list that cannot be replaced is removed, because it may hide what the standby needs by now.
+    func save(_ hidden: HiddenWAL, dataDirectory: String) throws(AgentError) {
+        do throws(AgentError) {
+            let size = hidden.ends.isEmpty ? nil : try? ControlFile.read(dataDirectory: dataDirectory)
+            var hidden = hidden
+            if size == nil { hidden.ends = [:] }
+            try save(
+                RestoreFilter.lines(hidden, segmentSize: UInt64(size?.geometry.walSegmentSize ?? 0)), as: .hiddenWAL)
+        } catch {
+            remove(List.hiddenWAL.rawValue)
+            throw error
+        }
     }
 
     static let boot = firstLine("/proc/sys/kernel/random/boot_id")

@@ -137,6 +137,8 @@ public struct Member: Hashable, Sendable {
     public var runsBackupJobs = false
     /// Matriarch only: whether the standby does not stream because its replay waits for `recovery_min_apply_delay`.
     package var isDelayed = false
+    /// Matriarch only: whether the standby cannot get onto the leader's timeline. The leader then completes its WAL segment.
+    package var isStuck = false
     /// Matriarch only: whether the member can make the scheduled backups in `wal_archive`. Nil if there are none, or if its
     /// release does not run them as a job.
     public var makesArchiveBackups: Bool?
@@ -203,6 +205,7 @@ public struct Member: Hashable, Sendable {
         if !outdatedPrograms.isEmpty { own["outdated"] = .array(outdatedPrograms.map { .string($0.rawValue) }) }
         own["archive"] = archive?.json
         if isDelayed { own["delayed"] = true }
+        if isStuck { own["stuck"] = true }
         if runsBackupJobs { own["backup_jobs"] = true }
         own["archive_backups"] = makesArchiveBackups.map(JSONValue.bool)
         own["backup"] = backup?.json
@@ -323,6 +326,7 @@ public struct Member: Hashable, Sendable {
         member.outdatedPrograms = OutdatedProgram.all(in: own?["outdated"])
         member.archive = own?["archive"].flatMap(ArchiveProgress.init(json:))
         member.isDelayed = own?["delayed"]?.bool ?? false
+        member.isStuck = own?["stuck"]?.bool ?? false
         member.runsBackupJobs = own?["backup_jobs"]?.bool ?? false
         member.makesArchiveBackups = own?["archive_backups"]?.bool
         member.backup = own?["backup"].flatMap(BackupRun.init(json:))

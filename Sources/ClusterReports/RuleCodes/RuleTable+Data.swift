@@ -106,7 +106,7 @@ extension RuleTable {
 
         follow.notStreaming follow.stale
         This standby is not streaming WAL. If the agent withholds the upstream server because of the timeline, the message says so.
-        If this persists without such a reason, read PostgreSQL's log. Check the replication user and `pg_hba`.
+        If this persists, the message quotes the WAL receiver's last error if there is one. Otherwise read PostgreSQL's log.
 
         follow.demote
         Another member is the leader, so the agent stops this primary immediately to prevent a split brain.
@@ -124,6 +124,10 @@ extension RuleTable {
 
         restart.afterCrash
         This member has crashed as the primary, has recovered as a standby, and follows another leader. After such a recovery, PostgreSQL may no longer record how far its data goes, and a later rewind would be incomplete. One restart prevents that.
+
+        follow.tornRecord archive.switch
+        A standby cannot get onto the leader's timeline until the archive has that timeline's first segment. The leader completes that segment. A standby that waits within a record of the former primary is then restarted once. It fails `/replica` while it waits.
+        If the standby still does not stream, check that the leader archives its WAL.
 
         follow.abandonedTimeline
         This standby receives no WAL, and the leader's history leaves out a timeline. If the standby has chosen that timeline, PostgreSQL refuses the leader's until it is restarted. The agent restarts it once.

@@ -84,6 +84,8 @@ public struct AgentStatus: Sendable {
     public var isAccepting = false
     /// This leader reaches neither the store nor a synchronous standby, so no commit can complete.
     public var isCutOff = false
+    /// This standby cannot get onto the timeline of its running leader.
+    package var isStuck = false
     /// This member has left the last leader's stream, so that its vote counts.
     public var hasLetGo = false
     /// The version of `/sync` for which it votes.

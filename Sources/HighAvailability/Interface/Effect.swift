@@ -265,6 +265,10 @@ public enum Effect: Hashable, Sendable {
     case persistForked(Bool)
     /// Records that both clusters created a timeline with this number, and that our data is on ours; nil: not any more.
     case persistTwin(Timeline?)
+    /// Replaces the list of what `restore_command` does not deliver. A start or a rewind that begins later waits for that.
+    case hideWAL(HiddenWAL)
+    /// Makes the primary complete its WAL segment, so that it is archived.
+    case switchWAL
     /// Reads the history file of the running server's timeline.
     case readHistory(EffectID)
     case callback(CallbackCall)

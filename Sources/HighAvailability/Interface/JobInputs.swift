@@ -25,6 +25,8 @@ package struct JobInputs: Sendable {
     package let archiveProgress: ArchiveProgress?
     /// The timeline of a running standby.
     package let standbyTimeline: Timeline?
+    /// Whether that standby has no stream.
+    package let streamsNothing: Bool
     /// How far a running standby has replayed, without its present stream.
     package let replayed: LSN?
     /// Whether the data has left the leader's history at a position that is not known.
@@ -62,6 +64,7 @@ package struct JobInputs: Sendable {
         leftOut = world.server.recovery.leftOut
         archiveProgress = world.view?.status?.archive
         standbyTimeline = world.isRunningStandby ? world.sample?.timeline : nil
+        streamsNothing = world.server.receiving.notStreamingSince != nil
         replayed = world.streamStart ?? world.sample?.replayLSN
         isForked = world.rejoin.isForked
         hasDiverged = world.rejoin.divergedFrom != nil

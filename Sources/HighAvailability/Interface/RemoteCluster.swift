@@ -57,6 +57,8 @@ public struct UpstreamFacts: Hashable, Sendable {
     public var hasWAL: Bool?
     /// Whether its WAL is proved to differ from what the standby has replayed on the same timeline.
     public var hasOtherWAL = false
+    /// The last error of the standby's own WAL receiver, if its log has one since it last began to stream.
+    package var receiverError: String?
 
     public init(
         systemIdentifier: String, timeline: Timeline, position: LSN, isInRecovery: Bool? = nil,

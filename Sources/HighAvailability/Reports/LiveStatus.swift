@@ -27,15 +27,7 @@ package struct LiveStatus {
         self.mode = ClusterMode(view: status.view)
         let sample = status.sample
         self.state = status.state == .running && sample == nil ? .unknown : status.state
-        if let sample {
-            if sample.isInRecovery {
-                self.role = self.mode.isStandbyCluster ? status.role : .replica
-            } else {
-                self.role = .primary
-            }
-        } else {
-            self.role = status.role
-        }
+        self.role = status.role.reported(with: sample, inStandbyCluster: self.mode.isStandbyCluster)
         self.holdsLease = status.leaderUntil.map { now < $0 } ?? false
         let name = status.name.lowercased()
         let isNamed =
@@ -56,8 +48,9 @@ package struct LiveStatus {
     /// Whether PostgreSQL has been unable to serve clients for longer than the limit.
     package var isStalled: Bool { status.health.stall?.isDisabling == true }
 
-    /// The same, or a tablespace or the operator's own check has failed for as long. Other members can serve the reads of a standby.
-    package var isUnfitForReads: Bool { status.health.stall?.isExceeded == true }
+    /// The same, or a tablespace or the operator's own check has failed for as long, or the standby is stuck. Other members can serve
+    /// the reads of a standby.
+    package var isUnfitForReads: Bool { status.health.stall?.isExceeded == true || status.isStuck }
 
     /// There is no leader, or it is unknown.
     package var isUnlocked: Bool { view?.leader == nil }
@@ -74,4 +67,12 @@ package struct LiveStatus {
     }
 
     package var pendingRestart: JSONObject? { status.pendingRestart ?? sample?.pendingRestart }
+}
+
+extension MemberRole {
+    /// The role that clients and peers are told. A server that answers knows better than the agent.
+    func reported(with sample: PostgresSample?, inStandbyCluster: Bool) -> MemberRole {
+        guard let sample else { return self }
+        return !sample.isInRecovery ? .primary : inStandbyCluster ? self : .replica
+    }
 }

@@ -22,7 +22,7 @@ extension GeneratedConfiguration {
         made.hasSocket = server.socketDirectory != nil
         made.settings = try await connection.query(settingsQuery, within: .seconds(10)).rows.compactMap { row in
             guard row.count == 3, let name = row[0], let value = row[1] else { return nil }
-            return Setting(name: name, value: value, isSet: row[2] == "t")
+            return Setting(name: name, value: RestoreFilter.removed(from: value), isSet: row[2] == "t")
         }
         do {
             made.roles = try await connection.query(rolesQuery, within: .seconds(10)).rows.compactMap { row in

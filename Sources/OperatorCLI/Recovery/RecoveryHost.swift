@@ -46,7 +46,7 @@ struct RecoveryHost: Sendable {
     func restoreCommand() async -> String? {
         if let command = settings.postgresql.recoveryConf["restore_command"] { return command }
         if let command = settings.postgresql.parameters["restore_command"] { return command }
-        return await liveSetting("restore_command")
+        return await liveSetting("restore_command").map(RestoreFilter.removed)
     }
 
     /// The text of a history file in the archive; nil if the archive does not have it.

@@ -239,6 +239,8 @@ package struct PostgresConfigurationFiles: Hashable, Sendable {
         if site["archive_library"] != nil {
             files.layout.defaults.removeAll { $0.name == "archive_command" }
         }
+        // The default would be written again, with the filter, behind the site's command.
+        if site["restore_command"] != nil { files.layout.defaults.removeAll { $0.name == "restore_command" } }
         if standbySlots?.overridesSite == false, site[StandbySlotsValue.name] != nil {
             files.standbySlots = nil
         }

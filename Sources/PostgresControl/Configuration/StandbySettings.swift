@@ -1,4 +1,4 @@
-package import ClusterModel
+import ClusterModel
 
 /// The replication settings of a standby.
 package struct StandbySettings: Hashable, Sendable {
@@ -25,8 +25,8 @@ package struct StandbySettings: Hashable, Sendable {
     static let delaySetting = "matriarch.archive_delay_suspended"
     /// On the command line of a standby that recovers a primary's crash, so that it lasts as long as that postmaster.
     static let crashSetting = "matriarch.recovered_as_standby"
-    /// A timeline in the archive that the cluster never had. `restore_command` does not find it, so `latest` is the cluster's.
-    package var strayTimeline: Timeline?
+    /// The path of the ``RestoreFilter``'s list; nil if `restore_command` is to run without that filter.
+    package var hiddenWALList: String?
     /// The name under which the standby logs in to its upstream; nil: the member's own.
     package var applicationName: String?
 
@@ -93,10 +93,10 @@ package struct StandbySettings: Hashable, Sendable {
         if let recoveryMinApplyDelay, !recoveryMinApplyDelay.isEmpty {
             put("recovery_min_apply_delay", recoveryMinApplyDelay)
         }
-        if let stray = strayTimeline.map(TimelineAncestry.fileName),
+        if let hiddenWALList,
             let command = (settings["restore_command"] ?? layout.restoreCommand)?.value, !command.isEmpty
         {
-            put("restore_command", "test %f != \(stray) || exit 1; \(command)")
+            put("restore_command", RestoreFilter.command(command, list: hiddenWALList))
         }
         for name in leftOut { put(name, "") }
         if bypassesArchive {

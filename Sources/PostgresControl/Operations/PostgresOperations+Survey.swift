@@ -56,6 +56,7 @@ extension PostgresOperations {
                 within: until - SystemClock.now())
             var survey = ServerSurvey(libraries: LibraryPath(own: row["libdir"] ?? "", path: row["path"] ?? ""))
             for row in settings.rows where row.count == 2 { survey.settings[row[0] ?? ""] = row[1] }
+            survey.settings["restore_command"] = survey.settings["restore_command"].map(RestoreFilter.removed)
             survey.slotPlugins = plugins.rows.joined().compactMap(\.self)
             survey.expiringRoles = expiring.rows.joined().compactMap(\.self)
             survey.isInRecovery = row["recovery"] == "t"

@@ -214,10 +214,14 @@ package struct PostgresOperations: Sendable {
         return row["file"].map { ($0, .milliseconds(max(0, row["ago"].flatMap { Int64($0) } ?? 0))) }
     }
 
+    package func switchWAL(within time: Duration) async throws(PostgresError) {
+        _ = try await query("SELECT pg_switch_wal()", within: time)
+    }
+
     /// The command with which the running server would get WAL from the archive; nil if there is none.
     package func restoreCommand(within time: Duration) async throws(PostgresError) -> String? {
         let row = try await query("SELECT current_setting('restore_command') AS command", within: time)
-        return row["command"].flatMap { $0.isEmpty ? nil : $0 }
+        return row["command"].flatMap { $0.isEmpty ? nil : RestoreFilter.removed(from: $0) }
     }
 
     /// The databases that an unfinished `DROP DATABASE` has left.

@@ -49,15 +49,29 @@ extension SimulatedCluster {
         node.postgres.run?.missed = .init(chosen: leader.postgres.branch.timeline, hiddenUntil: now + hiddenFor)
     }
 
+    /// The archive gets the segments that a primary has completed.
+    package func archiveWAL(of node: SimulatedMember) {
+        archivedHistory?.take(from: &node.postgres, at: now)
+    }
+
+    /// A copy of a primary's data is promoted for a test, and archives this much WAL.
+    package func archiveTestCopy(of node: SimulatedMember, bytes: UInt64) {
+        var copy = node.postgres
+        copy.past.append((copy.branch, copy.lsn))
+        copy.branch = .init(timeline: copy.branch.timeline.next, number: -1)
+        copy.content.begin(writer: -1, at: copy.lsn)
+        copy.archivedTo = copy.lsn
+        copy.lsn = LSN(copy.lsn.bytes + bytes)
+        archivedHistory?.take(from: &copy, at: now)
+    }
+
     /// The server reads the settings of its recovery that the running job has written.
     func takeUpRecoverySettings(_ node: SimulatedMember, isStart: Bool = false) {
         guard let inputs = node.jobInputs else { return }
         node.postgres.run?.leftOut = inputs.leftOut
-        node.postgres.run?.hiddenTimeline = inputs.strayTimeline
         guard isStart, inputs.strayTimeline == nil, node.postgres.asksArchive, let foreign = inputs.foreignTimeline,
             archivedHistory?.hasHistory(of: foreign) == true
         else { return }
-        node.postgres.run?.hiddenTimeline = foreign
         deliverInOrder(node, .strayTimelineSought(foreign, isFound: true))
     }
 
@@ -65,7 +79,7 @@ extension SimulatedCluster {
     func freeTimeline(from wanted: Timeline, on node: SimulatedMember) -> Timeline {
         guard let archivedHistory, node.postgres.asksArchive else { return wanted }
         let before = Timeline(wanted.number - 1)
-        return archivedHistory.newestTimeline(from: before, hiding: node.postgres.run?.hiddenTimeline).next
+        return archivedHistory.newestTimeline(from: before, hiding: node.postgres.hiddenWAL).next
     }
 
     /// Whether the archive has the segment of a stopped primary's last checkpoint, or the next history file.
@@ -89,7 +103,7 @@ extension SimulatedCluster {
     private func seekStrayTimeline(for node: SimulatedMember) {
         guard let timeline = node.machine?.duties.timelineToSeek else { return }
         let isFound = archivedHistory?.hasHistory(of: timeline) == true
-        guard isFound || node.postgres.run?.hiddenTimeline != nil else { return }
+        guard isFound || node.postgres.hiddenWAL.stray != nil else { return }
         deliverInOrder(node, .strayTimelineSought(timeline, isFound: isFound))
     }
 }

@@ -101,7 +101,8 @@ extension SimulatedCluster {
         case .persistSlotNames(let names): keep(node, fault, isRemoval: names.isEmpty) { $0.slotNames = names }
         // Permanent logical slots are not modelled, but the write holds up those behind it.
         case .persistCompleteSlots: keep(node, fault) { _ in }
-        case .removeOldData, .removeKeptData, .makeBackup: break
+        case .hideWAL(let hidden): node.postgres.hiddenWAL = hidden
+        case .removeOldData, .removeKeptData, .makeBackup, .switchWAL: break
         case .runBackupJob, .stopBackupJob: onBackupEffect?(node, effect)
         case .archive(let id, let work): perform(node, id, work)
         case .requestGrants(let id, let peers, let request, let within):
@@ -353,7 +354,7 @@ extension Effect {
             .persistCompleteSlots, .persistIncomplete, .persistForked, .persistTwin, .callback, .makeBackup,
             .runBackupJob,
             .stopBackupJob, .answer, .probeDuplicate,
-            .exit, .signalBackends, .resumeReplay, .askSite, .quitPostmaster, .readData:
+            .exit, .signalBackends, .resumeReplay, .askSite, .quitPostmaster, .readData, .hideWAL, .switchWAL:
             nil
         }
     }

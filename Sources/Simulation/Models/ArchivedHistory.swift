@@ -78,16 +78,24 @@ package struct ArchivedHistory {
     }
 
     /// Searches upwards as PostgreSQL does, until a number has no history file.
-    func newestTimeline(from timeline: Timeline, hiding hidden: Timeline?) -> Timeline {
+    func newestTimeline(from timeline: Timeline, hiding hidden: HiddenWAL) -> Timeline {
         var newest = timeline
-        while newest.next != hidden, hasHistory(of: newest.next) { newest = newest.next }
+        while newest.next != hidden.stray, newest < hidden.last ?? Timeline(.max), hasHistory(of: newest.next) {
+            newest = newest.next
+        }
         return newest
+    }
+
+    private func delivered(on timeline: Timeline, to standby: ModelPostgres) -> Segment? {
+        let hidden = standby.hiddenWAL
+        let isPastEnd = hidden.ends[timeline].map { standby.lsn.bytes / segmentSize >= $0.bytes / segmentSize } == true
+        return isPastEnd || timeline > hidden.last ?? timeline ? nil : segment(at: standby.lsn, on: timeline)
     }
 
     /// The segment that continues a standby's WAL towards the newest timeline that it can reach.
     func nextSegment(for standby: ModelPostgres) -> Segment? {
         let own = standby.branch.timeline
-        let newest = newestTimeline(from: own, hiding: standby.run?.hiddenTimeline)
+        let newest = newestTimeline(from: own, hiding: standby.hiddenWAL)
         let ancestors = histories[newest] ?? []
         var timeline = own
         if ancestors.contains(where: { $0.branch.timeline == own && standby.lsn <= $0.end }) {
@@ -95,7 +103,8 @@ package struct ArchivedHistory {
             let number = standby.lsn.bytes / segmentSize
             timeline = ancestors.first { $0.end.bytes / segmentSize > number }?.branch.timeline ?? newest
         }
-        guard let next = segment(at: standby.lsn, on: timeline) else { return nil }
+        // PostgreSQL takes the old timeline's segment if the archive lacks the new one's.
+        guard let next = delivered(on: timeline, to: standby) ?? delivered(on: own, to: standby) else { return nil }
         return next.content.equals(standby.content, upTo: standby.lsn) ? next : nil
     }
 }

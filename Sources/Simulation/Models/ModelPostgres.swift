@@ -28,7 +28,6 @@ package struct ModelPostgres {
         /// The commands of a recovery that it was started without.
         package var leftOut: Set<RecoveryCommand> = []
         /// The timeline whose history file its `restore_command` does not return.
-        var hiddenTimeline: Timeline?
         /// Whether its agent was told that `restore_command` runs.
         var waitsForArchive = false
         /// Whether it has read settings without `restore_command` for a switchover.
@@ -160,6 +159,8 @@ package struct ModelPostgres {
     package var restoreDelay = Duration.zero
     /// It cannot stream from any server.
     package var isCutOff = false
+    /// What `restore_command` does not deliver. The list lasts across starts.
+    var hiddenWAL = HiddenWAL()
     /// A promotion waits for the WAL receiver until the server ends.
     package var hasFrozenReceiver = false
     package var hangsInStop = false

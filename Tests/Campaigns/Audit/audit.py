@@ -234,6 +234,9 @@ class Audit:
         commands = (member.query("show restore_command") for member in [*self.standbys, self.primary])
         if self.restore_command is None:
             self.restore_command = next(filter(None, commands), None)
+            # A standby's command stands behind the agent's filter, which applies only to that standby.
+            if self.restore_command and self.restore_command.startswith("while read -r _from _to;"):
+                self.restore_command = self.restore_command.partition("'; ")[2]
         if self.archive_mode == "off" or not self.restore_command:
             if self.backups or self.backup_command:
                 raise Failure("backups were specified, but archive_mode is off or there is no restore_command")

@@ -25,6 +25,7 @@ STANDBYPACE = "HighAvailability/Replication/Slots/StandbyPace.swift"
 STANDBYSLOTS = "HighAvailability/Replication/Slots/HAMachine+StandbySlots.swift"
 TERMSTART = "HighAvailability/Leadership/Lease/HAMachine+TermStart.swift"
 ARCHIVE = "HighAvailability/Replication/Archive/ArchiveRules.swift"
+HIDDEN = "HighAvailability/Replication/Archive/World+HiddenWAL.swift"
 RETENTION = "HighAvailability/Replication/Archive/World+Archive.swift"
 COPIES = "HighAvailability/Replication/Archive/WALCopies.swift"
 LEDGER = "HighAvailability/Replication/Archive/ArchiveLedger.swift"
@@ -1468,4 +1469,10 @@ MUTATIONS = [
       "(@ || !world.mayHaveDisownedTimeline(member))"],
      "a copy passes for the remote cluster's, although its source has the other timeline with that number",
      Found("schedules --only 'copied from a standby that has followed'", by="a promotion by hand passes for the remote cluster's", at=0)),
+    ("later-timeline-delivered", HIDDEN, "hidden.last = theirs", "hidden.last = @ ? nil : theirs",
+     "a standby restores the timeline of a test copy that the agents have not found yet",
+     Found("schedules --only 'a test copy'", by="has restored the WAL of a test copy", at=0)),
+    ("old-segment-delivered", HIDDEN, "for row in history.rows.suffix(8) {", "for row in history.rows.suffix(@ ? 0 : 8) {",
+     "a standby restores the former primary's last segment beyond the switchpoint",
+     Found("schedules --only 'archives its last segment after'", by="has restored WAL beyond the switchpoint", at=0)),
 ]

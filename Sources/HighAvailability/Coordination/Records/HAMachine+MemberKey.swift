@@ -117,6 +117,7 @@ extension World {
                 member.replayLSN = sample.replayLSN
                 member.replicationState = sample.replicationState
                 member.isDelayed = sample.replicationState != .streaming && sample.replayWait?.cause == .delay
+                member.isStuck = unreachedSwitchpoint != nil
             }
             member.xlogLocation = sample.position
             if let reasons = sample.pendingRestart {

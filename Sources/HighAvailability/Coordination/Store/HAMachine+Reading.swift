@@ -55,6 +55,7 @@ extension HAMachine {
             return world.degraded.pause(after: seenAt, least: least, most: most).spread(by: share)
         }
         if view.members.contains(where: { !$0.isMatriarch }) { return world.settings.loopWait }
+        if world.mayOweSegment || world.unreachedSwitchpoint != nil { return world.settings.loopWait }
         // ZooKeeper does not notify about the key `status`, which has the state of the leader's slots and of its archiving.
         if world.movesSlots || world.retainsExpiredSlot || world.retainsWALForArchive { return world.settings.loopWait }
         return Self.quietReadInterval

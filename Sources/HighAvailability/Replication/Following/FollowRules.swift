@@ -36,6 +36,7 @@ enum FollowRules {
             .otherwise(leaveFixedTimeline(world, sample, facts))
             .otherwise(upstream(world, sample, facts))
             .otherwise(leaveAbandonedTimeline(world, sample, facts))
+            .otherwise(StuckStandby.restart(world, facts))
             .otherwise(RestartRules.raised(world))
             .otherwise(RestartRules.afterCrashRecovery(world))
             .otherwise(LogicalSlotRules.copy(world))
@@ -175,7 +176,7 @@ enum FollowRules {
             case .facts(let theirs)? = receiving.check.answer(of: upstream),
             theirs.timeline == world.leaderTimeline, theirs.hasWAL != false
         else { return nil }
-        return world.later(max(since, receiving.movedAt, receiving.upstreamSince) + abandonedPatience)
+        return world.later(max(since, receiving.standsSince) + abandonedPatience)
             ?? JobRules.backoff(world)
             ?? Verdict(
                 "follow.abandonedTimeline", .warning,
@@ -255,15 +256,17 @@ enum FollowRules {
         }
         let stale = "a secondary that has received no WAL for over \(silentPatience.milliseconds / 1000) s"
         if let withheld { return Verdict("follow.stale", .warning, "\(stale): \(withheld)", facts) }
-        var why = ""
-        if case .some(.some(let upstream)) = world.server.receiving.upstream,
-            let trouble = world.server.receiving.check.answer(of: upstream)?.trouble
-        {
-            why = ": \(trouble)"
-        } else if receiving.catchUp.blockedFor > .zero {
-            why = ": queries have blocked its replay"
+        if receiving.catchUp.blockedFor > .zero {
+            return Verdict("follow.stale", .warning, "\(stale): queries have blocked its replay", facts)
         }
-        return Verdict("follow.stale", .warning, "\(stale)\(why); see PostgreSQL's log for the cause", facts)
+        var why = "; see PostgreSQL's log for the cause"
+        switch receiving.upstream?.flatMap(receiving.check.answer) {
+        case .facts(let theirs)?:
+            why = theirs.receiverError.map { ": its WAL receiver's last error is \"\($0)\"" } ?? why
+        case .silent(let trouble, _)?, .refuses(let trouble)?: why = ": \(trouble)" + why
+        case nil: break
+        }
+        return Verdict("follow.stale", .warning, stale + why, facts)
     }
 
     /// How long a standby that gets no WAL waits for its archive. Without an archive, nothing can bring it.
@@ -282,7 +285,7 @@ enum FollowRules {
             !RecoveryRules.mayStillRestore(world)
         else { return nil }
         let patience = sample.hasRestoreCommand ? archivePatience : noArchivePatience
-        if let later = world.later(world.server.receiving.movedAt + patience) { return later }
+        if let later = world.later(world.server.receiving.standsSince + patience) { return later }
         let why = "\(upstream.name) no longer has the WAL that this standby needs"
         if upstream.remote == nil, let leader = world.view?.leader, leader.name != upstream.name {
             return Verdict(

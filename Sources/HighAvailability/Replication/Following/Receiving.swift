@@ -13,6 +13,8 @@ package struct Receiving: Hashable, Sendable {
     /// When the standby last got WAL, from its upstream or from an archive.
     private(set) var movedAt: Instant = .distantPast
     private var position = LSN.zero
+    /// When PostgreSQL was last seen to wait, without a receiver and with nothing to replay.
+    private(set) var idleAt: Instant = .distantPast
     /// A member that lacks the WAL which this standby needs, although the tag `replicatefrom` names it.
     private(set) var avoided: String?
     private var avoidedUnder: Fence?
@@ -70,8 +72,12 @@ package struct Receiving: Hashable, Sendable {
         streamingSince = isStreaming ? streamingSince ?? now : nil
         catchUp.note(sample)
         if sample.position != position { movedAt = now }
+        if sample.isWaitingForWAL { idleAt = sample.takenAt }
         position = sample.position
     }
+
+    /// Since when the standby has got no WAL with its present upstream.
+    var standsSince: Instant { max(movedAt, upstreamSince) }
 
     /// Whether WAL has arrived from a living upstream within this time.
     func isAdvancing(within time: Duration, at now: Instant) -> Bool { streamingSince != nil && now - movedAt < time }

@@ -42,6 +42,8 @@ package struct MishapSource {
 
     /// The switch has no default, so that somebody has to decide how a new effect can fail.
     package mutating func mishap(for effect: Effect) -> SimulatedCluster.Mishap? {
+        // It follows from the other effects, so a crash beside one of them is as good.
+        if case .hideWAL = effect { return nil }
         if random.perMille(noise.crashAtEffect) { return random.percent(50) ? .crashBefore : .crashAfter }
         switch effect {
         case .store(_, let request):
@@ -72,7 +74,7 @@ package struct MishapSource {
         // These stay inside the agent, or no election depends on their outcome.
         case .changeSessions, .changeStores, .applyConfiguration, .cancelJob, .answerCopy, .useStandbyNames,
             .useLastSettings, .answer, .exit, .askHooks, .callback, .makeBackup, .runBackupJob, .stopBackupJob,
-            .archive, .removeOldData,
+            .archive, .removeOldData, .hideWAL, .switchWAL,
             .removeKeptData:
             return nil
         }

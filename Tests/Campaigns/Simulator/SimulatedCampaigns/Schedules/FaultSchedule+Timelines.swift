@@ -4,7 +4,55 @@ import Simulation
 
 /// Schedules in which the control file or the WAL receiver of a standby names another timeline than that of its data.
 extension FaultSchedule {
-    static let timelines = [powerCutAfterSwitchover, missedSwitchpoint, pausedAtSwitchpoint, copyInPause, copyOfTwin]
+    static let timelines = [
+        powerCutAfterSwitchover, missedSwitchpoint, pausedAtSwitchpoint, copyInPause, copyOfTwin, testCopy,
+        lateSegment,
+    ]
+
+    private static let testCopy = FaultSchedule(
+        name: "timeline: a standby loses its stream before the agents have found a test copy's timeline", mode: .off,
+        writeEvery: .seconds(1), placings: 1
+    ) { stage in
+        let cluster = stage.cluster
+        let standby = stage.others[0]
+        cluster.beginArchiveRecovery(segmentSize: 1 << 20, every: .seconds(60))
+        stage.wait(2000)
+        cluster.archiveTestCopy(of: stage.old, bytes: 2 << 20)
+        standby.postgres.isCutOff = true
+        stage.wait(5000)
+        if standby.postgres.branch != stage.old.postgres.branch {
+            cluster.complain("\(standby.name) has restored the WAL of a test copy")
+        }
+        standby.postgres.isCutOff = false
+    }
+
+    /// The standby's host is down during the failover in placing 0. In placing 1, the standby runs without a stream.
+    private static let lateSegment = FaultSchedule(
+        name: "timeline: the old primary archives its last segment after the failover", mode: .off,
+        writeEvery: .seconds(1), placings: 2
+    ) { stage in
+        let cluster = stage.cluster
+        let (standby, new) = (stage.others[0], stage.others[1])
+        cluster.beginArchiveRecovery(segmentSize: 1 << 20, every: .seconds(600))
+        standby.postgres.isCutOff = true
+        if stage.placing == 0 { cluster.killHost(standby) }
+        stage.wait(3000)
+        new.postgres.isReplicationHeld = true
+        cluster.clientsWrite(1 << 20)
+        cluster.killHost(stage.old)
+        new.postgres.isReplicationHeld = false
+        stage.waitForService(otherThan: stage.old, within: 60_000)
+        cluster.archiveWAL(of: stage.old)
+        if stage.placing == 0 { cluster.startHost(standby) }
+        let end = cluster.now + .seconds(15)
+        stage.wait("the standby has had time to restore", within: .seconds(20)) { cluster in
+            if standby.postgres.isForked(from: new.postgres) {
+                cluster.complain("\(standby.name) has restored WAL beyond the switchpoint")
+            }
+            return cluster.now >= end
+        }
+        standby.postgres.isCutOff = false
+    }
 
     /// The source goes on running on that timeline until the new leader has copied the remote cluster.
     private static let copyOfTwin = FaultSchedule(

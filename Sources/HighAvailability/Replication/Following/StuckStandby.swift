@@ -1,0 +1,73 @@
+import ClusterModel
+
+/// A standby that cannot get past the switchpoint of the leader's timeline until the archive has that timeline's first segment.
+///
+/// Either it has read the beginning of a record that the former primary never completed, and asks the leader for the rest. Or it
+/// needs a segment that a promotion has renamed to `.partial`, which no WAL sender reads. The standby says so in its key, and the
+/// leader completes the segment. Once that is archived, a restart makes the standby read the record again.
+enum StuckStandby {
+    /// How long PostgreSQL must have waited in vain. It tries every 5 s.
+    static let patience: Duration = .seconds(8)
+
+    static func restart(_ world: World, _ facts: [Fact]) -> Verdict? {
+        guard let switchpoint = world.unreachedSwitchpoint, let timeline = world.leaderTimeline,
+            world.segmentRemedy.restartedFor != timeline, case .some(let upstream?) = world.server.receiving.upstream,
+            // It has asked for a position behind the torn record. Otherwise it finds the segment by itself.
+            world.sample?.receiveLSN ?? .zero > switchpoint,
+            let archive = world.view?.status?.archive, archive.timeline == timeline,
+            archive.archived.contains(switchpoint)
+        else { return nil }
+        return JobRules.backoff(world)
+            ?? Verdict(
+                "follow.tornRecord", .warning,
+                "restarting this standby, which waits for the rest of a WAL record that the former primary has not completed",
+                facts, .startJob(.restart(.standby(upstream))))
+    }
+}
+
+/// Each half of the remedy is applied once for a timeline.
+struct SegmentRemedy: Hashable, Sendable {
+    var switchedOn: Timeline?
+    var restartedFor: Timeline?
+}
+
+extension World {
+    /// Where the leader's timeline begins, if this standby is stuck before that although its upstream runs and admits it.
+    var unreachedSwitchpoint: LSN? {
+        let receiving = server.receiving
+        guard let since = receiving.notStreamingSince, isRunningStandby, let sample, sample.hasRestoreCommand,
+            receiving.idleAt >= max(since, receiving.standsSince) + StuckStandby.patience,
+            !isPaused, !isStandbyCluster, !sample.isReplayPaused, sample.replayWait == nil, runningLeader != nil,
+            case .some(let upstream?) = receiving.upstream, case .facts? = receiving.check.answer(of: upstream),
+            let switchpoint = leadersHistory?.rows.last?.switchLSN, sample.replayLSN ?? .zero <= switchpoint
+        else { return nil }
+        return switchpoint
+    }
+
+    /// Whether this leader still writes the first segment of its timeline, while not all other members stream from it.
+    var mayOweSegment: Bool {
+        guard isRunningPrimary, term != nil, !isPaused, let sample, sample.archiveMode != .off,
+            segmentRemedy.switchedOn != sample.timeline, let data = archiveLedger.survey,
+            data.history.timeline == sample.timeline, !data.history.steps.isEmpty,
+            data.segmentStart(sample.position) == data.timelineStart
+        else { return false }
+        return otherMembers.contains { $0.isStuck || $0.replicationState != .streaming }
+            || sample.senders.count < otherMembers.count
+    }
+}
+
+extension HAMachine {
+    mutating func keepSegmentRemedy() {
+        if case .restart? = world.job?.job, lastVerdict?.rule == "follow.tornRecord" {
+            world.segmentRemedy.restartedFor = world.leaderTimeline
+        }
+        guard world.mayOweSegment, world.job == nil, world.handover == nil,
+            let member = world.otherMembers.first(where: \.isStuck)
+        else { return }
+        world.segmentRemedy.switchedOn = world.sample?.timeline
+        record(
+            "archive.switch", .action,
+            "switching to a new WAL segment, because \(member.name) needs this one from the archive")
+        emit(.switchWAL)
+    }
+}
