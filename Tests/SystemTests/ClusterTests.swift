@@ -19,6 +19,7 @@ import Testing
                     try cluster.query(member, "select system_identifier from pg_control_system()")
                         == cluster.query(leader, "select system_identifier from pg_control_system()"),
                     "\(member.name) is of the same cluster")
+                try check(!member.logText.contains("restart.afterCrash"), "\(member.name) restarts its new copy")
             }
             // An hour's grace: the decisions are from before this line.
             let start = began + .seconds(-3600)

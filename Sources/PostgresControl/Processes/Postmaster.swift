@@ -139,7 +139,9 @@ package struct Postmaster: Sendable {
             // The server will report a damaged file. Here it only provides the minimum settings of a standby.
             logger.warning("cannot read the control file before the start: \(error)")
         }
-        var command = ServerCommand.start(layout, scope: scope, asStandby: asStandby, control: control)
+        let isBaseBackup = await blocking { [layout] in Files.exists(layout.dataDirectory + "/backup_label") }
+        var command = ServerCommand.start(
+            layout, scope: scope, asStandby: asStandby, control: control, isBaseBackup: isBaseBackup)
         command.logFile = logFile
         if let stale = PostmasterFile.read(dataDirectory: layout.dataDirectory),
             Files.facts("/proc/\(stale.processID)/cwd") != nil || ProcessFacts.read(stale.processID)?.isDead == true

@@ -15,7 +15,8 @@ package struct ServerCommand: Hashable, Sendable {
     /// Controlled parameters are on the command line, so that `ALTER SYSTEM` cannot override them. For a start in
     /// recovery, `control` raises those that must not be lower than on the primary.
     package static func start(
-        _ layout: PostgresLayout, scope: ListeningScope = .configured, asStandby: Bool, control: ControlData?
+        _ layout: PostgresLayout, scope: ListeningScope = .configured, asStandby: Bool, control: ControlData?,
+        isBaseBackup: Bool = false
     ) -> ServerCommand {
         var settings: [ServerSetting] = []
         switch scope {
@@ -30,7 +31,9 @@ package struct ServerCommand: Hashable, Sendable {
         settings.append(ServerSetting("port", String(layout.port)))
         settings.append(ServerSetting("cluster_name", layout.clusterName))
         settings += controlled(layout, asStandby: asStandby, control: control)
-        if asStandby, let state = control?.state, ![.shutDown, .shutDownInRecovery, .inArchiveRecovery].contains(state)
+        // The control file of a base backup is a running primary's too, but its recovery is no crash recovery.
+        if asStandby, !isBaseBackup, let state = control?.state,
+            ![.shutDown, .shutDownInRecovery, .inArchiveRecovery].contains(state)
         {
             settings.append(ServerSetting(StandbySettings.crashSetting, "on"))
         }
