@@ -67,8 +67,11 @@ extension HAMachine {
         }
         guard let view = world.view, let leader = view.leader, leader.name != world.me,
             world.leaderTimeline == sample.timeline, let record = view.promotions.records[sample.timeline],
-            record.fence <= leader.fence, record.isMade || record.leader == leader.name
+            record.fence <= leader.fence
         else { return }
+        // In a later term, the leader may have replaced its announcement by the record of a promotion by hand.
+        let isViewCurrent = world.peers[leader.name]?.newestFence ?? .none <= leader.fence
+        guard record.isMade || record.leader == leader.name && isViewCurrent else { return }
         mark(PromotionMarker(timeline: sample.timeline, origin: record.origin))
     }
 
