@@ -77,6 +77,7 @@ extension HAMachine {
     mutating func keepHiddenWAL() {
         // A primary restores nothing. An agent that has just started leaves its predecessor's list while it reads the store.
         guard !world.isRunningPrimary, world.hiddenWAL != nil || world.view != nil || world.job != nil else { return }
+        if case .down(.empty) = world.server.phase, world.job == nil { return }
         let wanted = world.wantedHiddenWAL
         guard wanted != world.hiddenWAL else { return }
         world.hiddenWAL = wanted
