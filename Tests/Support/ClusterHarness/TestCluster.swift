@@ -242,8 +242,10 @@ package final class TestCluster {
                     + (addresses.count == 1 ? "host: '\(addresses[0])'" : "hosts: [\(rotated(addresses, for: member))]")
                     + (secrets["store"].map { "\n  token: '\($0)'" } ?? "")
             }
+        // The test's thread is on none of the members' hosts.
+        let allowlist = network == nil ? "" : "  allowlist: [10.77.0.0/24, 127.0.0.1]\n"
         let authentication =
-            secrets["restapi"].map { "  authentication: {username: operator, password: '\($0)'}\n" } ?? ""
+            secrets["restapi"].map { "  authentication: {username: operator, password: '\($0)'}\n" } ?? allowlist
         var parameters = plan.parameters
         if plan.archives {
             // Answers as soon as the file is gone: a hanging archive that heals.
