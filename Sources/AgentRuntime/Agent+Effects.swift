@@ -161,7 +161,7 @@ extension Agent {
             let operations = PostgresOperations(layout: inForce.layout, logger: logger)
             Task { [logger] in
                 do throws(PostgresError) {
-                    try await operations.switchWAL(within: .seconds(60))
+                    try await operations.switchWAL(within: .seconds(10))
                 } catch {
                     logger.warning("cannot switch to a new WAL segment: \(error)")
                 }
@@ -323,6 +323,7 @@ extension Agent {
         runner.shutdownWaits = { yield(.shutdownWaits(id, $0)) }
         runner.isSuccessorReceiving = { await self.machine.duties.isSuccessorReceiving }
         runner.finishArchiving = { await self.finishArchiving(startsArchiver: $0) }
+        runner.awaitRecords = { _ = await withDeadline(.seconds(2)) { await self.recordsAreWritten() } }
         let duties = machine.duties
         runner.skipsHooks = hasAskedHooks || duties.isStopUrgent
         if duties.isStopPlanned { runner.holdClients = { await self.holdClients() } }
@@ -344,8 +345,6 @@ extension Agent {
             default: break
             }
             if job.isDataCopy { await self.recordsAreWritten() }
-            // PostgreSQL asks the archive at once.
-            if case .start(.standby) = job { _ = await withDeadline(.seconds(2)) { await self.recordsAreWritten() } }
             var watching: Task<Void, Never>?
             if case .promote = job { watching = Task { await self.watchRecovery(every: .milliseconds(250)) } }
             let end = await runner.run(job)

@@ -30,8 +30,16 @@ struct RestoreFilterTests {
         var hidden = HiddenWAL(stray: Timeline(2))
         hidden.last = Timeline(9)
         hidden.ends = [Timeline(1): LSN(0x1_0A00_0100)]
-        let lines = RestoreFilter.lines(hidden, segmentSize: 16 << 20)
-        try lines.map { $0 + "\n" }.joined().write(toFile: list, atomically: false, encoding: .utf8)
+        func write(agent: Int32) throws {
+            let lines = RestoreFilter.lines(hidden, segmentSize: 16 << 20, agent: agent)
+            try lines.map { $0 + "\n" }.joined().write(toFile: list, atomically: false, encoding: .utf8)
+        }
+        // No process has this number, so the agent has exited.
+        try write(agent: .max)
+        #expect(try run(command, for: "0000000A.history") == (7, "0000000A.history\n"))
+        #expect(try run(command, for: "00000002.history") == (1, ""))
+
+        try write(agent: getpid())
         let delivered = [
             "000000010000000100000009", "0000000100000000000000FF", "00000003.history", "00000009.history",
             "00000003000000010000000A", "00000009FFFFFFFF000000FF",

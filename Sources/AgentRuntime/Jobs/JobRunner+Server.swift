@@ -54,6 +54,8 @@ extension JobRunner {
         if isStandby, let target = try await fixedTimeline() {
             server.layout.startOverrides.append(ServerSetting("recovery_target_timeline", target))
         }
+        // PostgreSQL reads the filter's list at once.
+        if isStandby { await awaitRecords() }
         let log = await markLog()
         let launched: Result<(RunningPostmaster, StartOutcome), PostgresError>
         do throws(PostgresError) {

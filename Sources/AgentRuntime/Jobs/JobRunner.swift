@@ -34,6 +34,8 @@ struct JobRunner: Sendable {
     var lingering = Duration.seconds(1)
     /// Waits for the agent's work on the archiver's queue, and if an archiver is about to start, for its own `archive_command`.
     var finishArchiving: @Sendable (_ startsArchiver: Bool) async -> Void = { _ in }
+    /// Waits briefly for the pending writes to `state_dir`.
+    var awaitRecords: @Sendable () async -> Void = {}
     var surveyed: @Sendable (WALSurvey) -> Void = { _ in }
     var foundStray: @Sendable (Timeline) -> Void = { _ in }
     var explained: @Sendable (ExitCause) -> Void = { _ in }

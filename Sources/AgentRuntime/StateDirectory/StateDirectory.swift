@@ -225,11 +225,10 @@ package struct StateDirectory: Sendable {
     /// A list that cannot be replaced is removed, because it may hide what the standby needs by now.
     func save(_ hidden: HiddenWAL, dataDirectory: String) throws(AgentError) {
         do throws(AgentError) {
-            let size = hidden.ends.isEmpty ? nil : try? ControlFile.read(dataDirectory: dataDirectory)
             var hidden = hidden
+            let size = (try? ControlFile.read(dataDirectory: dataDirectory))?.geometry.walSegmentSize
             if size == nil { hidden.ends = [:] }
-            try save(
-                RestoreFilter.lines(hidden, segmentSize: UInt64(size?.geometry.walSegmentSize ?? 0)), as: .hiddenWAL)
+            try save(RestoreFilter.lines(hidden, segmentSize: UInt64(size ?? 0), agent: getpid()), as: .hiddenWAL)
         } catch {
             remove(List.hiddenWAL.rawValue)
             throw error

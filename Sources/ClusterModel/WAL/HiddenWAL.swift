@@ -12,7 +12,7 @@ public struct HiddenWAL: Hashable, Sendable {
         self.stray = stray
     }
 
-    /// The ranges of the hidden files' names. A history file sorts before the segments of its timeline.
+    /// The ranges of the names that ``ends`` and ``last`` hide. A history file sorts before the segments of its timeline.
     package func names(segmentSize: UInt64) -> [ClosedRange<String>] {
         func end(of timeline: Timeline) -> String {
             WALSegment(LSN(.max), timeline, size: segmentSize).name
@@ -20,7 +20,6 @@ public struct HiddenWAL: Hashable, Sendable {
         var ranges = ends.sorted { $0.key < $1.key }.map {
             WALSegment($0.value, $0.key, size: segmentSize).name...end(of: $0.key)
         }
-        if let name = stray.map(TimelineAncestry.fileName) { ranges.append(name...name) }
         if let last, last.next > last { ranges.append(TimelineAncestry.fileName(last.next)...end(of: Timeline(.max))) }
         return ranges
     }

@@ -106,7 +106,7 @@ extension RuleTable {
 
         follow.notStreaming follow.stale
         This standby is not streaming WAL. If the agent withholds the upstream server because of the timeline, the message says so.
-        If this persists, the message quotes the WAL receiver's last error if there is one. Otherwise read PostgreSQL's log.
+        If this persists, remove the cause that the message names. If it names none, read PostgreSQL's log.
 
         follow.demote
         Another member is the leader, so the agent stops this primary immediately to prevent a split brain.
@@ -127,7 +127,7 @@ extension RuleTable {
 
         follow.tornRecord archive.switch
         A standby cannot get onto the leader's timeline until the archive has that timeline's first segment. The leader completes that segment. A standby that waits within a record of the former primary is then restarted once. It fails `/replica` while it waits.
-        If the standby still does not stream, check that the leader archives its WAL.
+        If the standby still does not stream, run `select pg_switch_wal()` on the leader, wait until that segment is archived, and restart the standby.
 
         follow.abandonedTimeline
         This standby receives no WAL, and the leader's history leaves out a timeline. If the standby has chosen that timeline, PostgreSQL refuses the leader's until it is restarted. The agent restarts it once.

@@ -250,9 +250,15 @@ package struct PostgresConfigurationFiles: Hashable, Sendable {
     /// A promoted server has read a standby's recovery targets, which only a restart can change. If they left the file, each
     /// reload would log an error, and `pg_settings` would show a pending restart.
     private func keptRecoveryTargets(warnings: inout [String]) throws(PostgresError) -> String {
-        let targets = lines(for: StandbySettings.noRecoveryTarget, warnings: &warnings)
+        var targets = lines(for: StandbySettings.noRecoveryTarget, warnings: &warnings)
         let present = Set(try Files.readText(layout.mainConfigFile)?.split(separator: "\n") ?? [])
         guard present.isSuperset(of: targets.split(separator: "\n")) else { return "" }
+        // PostgreSQL 13 reads that setting only when it starts, too.
+        if catalog?.majorVersion == 13,
+            let line = present.first(where: { $0.hasPrefix("restore_command = 'while read") })
+        {
+            targets += line + "\n"
+        }
         return "\n# without effect since the promotion\n" + targets
     }
 

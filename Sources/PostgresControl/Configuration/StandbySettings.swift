@@ -94,7 +94,8 @@ package struct StandbySettings: Hashable, Sendable {
             put("recovery_min_apply_delay", recoveryMinApplyDelay)
         }
         if let hiddenWALList,
-            let command = (settings["restore_command"] ?? layout.restoreCommand)?.value, !command.isEmpty
+            let command = (settings["restore_command"] ?? layout.defaults.first { $0.name == "restore_command" })?
+                .value, !command.isEmpty
         {
             put("restore_command", RestoreFilter.command(command, list: hiddenWALList))
         }

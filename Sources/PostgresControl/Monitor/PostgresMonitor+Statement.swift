@@ -85,8 +85,7 @@ extension PostgresMonitor {
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN
             (SELECT json_object_agg(s.name, json_build_object('old_value', current_setting(s.name, true), 'new_value',
             coalesce((SELECT f.setting FROM pg_file_settings f WHERE f.name = s.name ORDER BY f.seqno DESC LIMIT 1), '?')))
-            FROM pg_settings s WHERE s.pending_restart AND (recovering
-              OR s.name NOT IN ('recovery_target_timeline', 'restore_command'))) END AS pending,
+            FROM pg_settings s WHERE s.pending_restart AND (recovering OR s.name <> 'recovery_target_timeline')) END AS pending,
           CASE WHEN pg_conf_load_time()::text IS DISTINCT FROM $2 THEN
             (SELECT json_agg('line ' || h.line_number || ': ' || h.error) FROM pg_hba_file_rules h WHERE h.error IS NOT NULL)
             END AS rules,

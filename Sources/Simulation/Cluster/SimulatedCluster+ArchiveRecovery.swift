@@ -30,6 +30,7 @@ extension SimulatedCluster {
         guard archivedHistory != nil, node.postgres.asksArchive, node.postgres.hangingCommand != .restore else {
             return
         }
+        if !node.hasMachine { node.postgres.hiddenWAL = HiddenWAL(stray: node.postgres.hiddenWAL.stray) }
         while let next = archivedHistory?.nextSegment(for: node.postgres),
             now >= next.archivedAt + node.postgres.restoreDelay
         {

@@ -235,7 +235,7 @@ class Audit:
         if self.restore_command is None:
             self.restore_command = next(filter(None, commands), None)
             # A standby's command stands behind the agent's filter, which applies only to that standby.
-            if self.restore_command and self.restore_command.startswith("while read -r _from _to;"):
+            if self.restore_command and self.restore_command.startswith("while read -r _from _to "):
                 self.restore_command = self.restore_command.partition("'; ")[2]
         if self.archive_mode == "off" or not self.restore_command:
             if self.backups or self.backup_command:

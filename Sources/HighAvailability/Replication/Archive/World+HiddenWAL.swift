@@ -12,10 +12,11 @@ extension World {
     fileprivate var wantedHiddenWAL: HiddenWAL {
         // pg_rewind needs the abandoned WAL, and these jobs' recoveries have their own targets.
         if job?.job.isDataCopy == true { return HiddenWAL() }
-        // Without an agent, the list would become outdated.
-        if stopping.isAsked, !isServerUp { return HiddenWAL() }
         var hidden = HiddenWAL(stray: strayTimeline)
-        guard isFiltered, let view = view ?? memory.lastLedView, view.status?.optime != nil else { return hidden }
+        guard isFiltered, let view, view.status?.optime != nil else { return hidden }
+        // Without the store, only a leader that responds tells that the cluster has not gone on to a later timeline.
+        let isConfirmed = runningLeader.flatMap { peers[$0.name] }?.role == .primary
+        guard store.trouble == nil || isConfirmed else { return hidden }
         guard let leader = runningLeader, let theirs = leaderTimeline else {
             hidden.last = max(view.highestTimeline, dataTimeline ?? Timeline(1))
             hidden.ends = endDuringPromotion

@@ -25,9 +25,9 @@ enum StuckStandby {
     }
 }
 
-/// Each half of the remedy is applied once for a timeline.
+/// Each half of the remedy is applied once for a timeline. A switch that has failed is repeated, because the segment is still owed.
 struct SegmentRemedy: Hashable, Sendable {
-    var switchedOn: Timeline?
+    var nextSwitchAt = Instant.distantPast
     var restartedFor: Timeline?
 }
 
@@ -47,7 +47,7 @@ extension World {
     /// Whether this leader still writes the first segment of its timeline, while not all other members stream from it.
     var mayOweSegment: Bool {
         guard isRunningPrimary, term != nil, !isPaused, let sample, sample.archiveMode != .off,
-            segmentRemedy.switchedOn != sample.timeline, let data = archiveLedger.survey,
+            let data = archiveLedger.survey,
             data.history.timeline == sample.timeline, !data.history.steps.isEmpty,
             data.segmentStart(sample.position) == data.timelineStart
         else { return false }
@@ -62,9 +62,10 @@ extension HAMachine {
             world.segmentRemedy.restartedFor = world.leaderTimeline
         }
         guard world.mayOweSegment, world.job == nil, world.handover == nil,
+            world.sample?.takenAt ?? .distantPast > world.segmentRemedy.nextSwitchAt,
             let member = world.otherMembers.first(where: \.isStuck)
         else { return }
-        world.segmentRemedy.switchedOn = world.sample?.timeline
+        world.segmentRemedy.nextSwitchAt = world.now + .seconds(15)
         record(
             "archive.switch", .action,
             "switching to a new WAL segment, because \(member.name) needs this one from the archive")
