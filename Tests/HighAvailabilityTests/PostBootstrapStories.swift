@@ -88,8 +88,10 @@ struct PostBootstrapStories {
             for member in cluster.all { member.isSupervised = true }
             var count = 0
             var wasRecorded = false
-            cluster.fault = { [unowned cluster] node, _ in
+            cluster.fault = { [unowned cluster] node, effect in
                 guard node.name == "pg1", !cluster.isHealthy(2) else { return nil }
+                // It is emitted together with the start of the job, and would count that moment twice.
+                if case .hideWAL = effect { return nil }
                 count += 1
                 guard count == place + 1 else { return nil }
                 isReached = true
