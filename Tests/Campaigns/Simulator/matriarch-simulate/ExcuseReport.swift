@@ -105,7 +105,7 @@ extension ExcuseReport.Kind {
         case .restores: ExcuseCounts(runs: 100, [:])
         case .backups: ExcuseCounts(runs: 400, [.paused: 64, .neededMember: 91, .noHeir: 15])
         case .sites: ExcuseCounts(runs: 400, [.stopDelayed: 2])
-        case .emptied: ExcuseCounts(runs: 0, [:])
+        case .emptied: ExcuseCounts(runs: 4500, [.replacedLeader: 144, .forgottenCluster: 10, .stopDelayed: 11])
         case .schedules:
             ExcuseCounts(
                 runs: 978,
