@@ -1474,5 +1474,5 @@ MUTATIONS = [
      Found("schedules --only 'a test copy'", by="has restored the WAL of a test copy", at=0)),
     ("old-segment-delivered", HIDDEN, "for row in history.rows.suffix(8) {", "for row in history.rows.suffix(@ ? 0 : 8) {",
      "a standby restores the former primary's last segment beyond the switchpoint",
-     Found("schedules --only 'archives its last segment after'", by="has restored WAL beyond the switchpoint", at=0)),
+     Found("schedules --only 'archives its last segment after'", by="has restored WAL beyond the switchpoint", at=1)),
 ]
