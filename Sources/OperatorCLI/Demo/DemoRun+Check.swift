@@ -8,12 +8,18 @@ extension DemoRun {
     /// Kills the leader: no row may be missing afterwards, and it must become a replica.
     func check() async throws {
         terminal.say(await table().trimmedLines)
-        guard let old = member(writer.leader) else { throw CommandFailure("no member accepts writes") }
-        terminal.say("\(old.name) is the leader. Writing a row and waiting until the replicas have it.")
+        guard let first = member(writer.leader) else { throw CommandFailure("no member accepts writes") }
+        terminal.say("\(first.name) is the leader. Writing a row and waiting until the replicas have it.")
         _ = try await query(
-            old, "create table quickstart (what text primary key); insert into quickstart values ('before')")
+            first, "create table quickstart (what text primary key); insert into quickstart values ('before')")
         for member in cluster.members { try await waitForRow("before", on: member) }
 
+        var old = first
+        try await wait("both replicas can take over", within: .seconds(60)) {
+            guard let leader = await leaderWithSuccessors() else { return false }
+            old = leader
+            return true
+        }
         let killed = SystemClock.now()
         _ = writer.takeOutages()
         terminal.say("Killed \(old.name): \(cluster.kill(old)) processes (agent, guard, PostgreSQL)")

@@ -39,6 +39,7 @@ final class DemoRun {
             isGood = !checks
         } catch {
             CommandEnvironment.current.complain("error: \(error)")
+            showLogs()
             isGood = false
         }
         terminal.endKeys()
@@ -66,24 +67,29 @@ final class DemoRun {
             throw CommandFailure("cannot start the store: \(error); its log is in \(place.directory)/store")
         }
         for member in cluster.members { try cluster.start(member) }
-        do {
-            try await wait("there are a leader and two replicas", within: .seconds(120)) {
-                if let gone = cluster.members.first(where: { $0.agentPid == nil }) {
-                    throw CommandFailure("the agent of \(gone.name) has exited; see \(gone.path).log")
-                }
-                let report = try? await self.access.fullReport()
-                return self.writer.leader != nil && report?.leader?.name == self.writer.leader
-                    && report?.members.count { $0.state == "streaming" } == cluster.members.count - 1
+        try await wait("there are a leader and two replicas", within: .seconds(120)) {
+            if let gone = cluster.members.first(where: { $0.agentPid == nil }) {
+                throw CommandFailure("the agent of \(gone.name) has exited; see \(gone.path).log")
             }
-        } catch let failure as CommandFailure {
-            for member in cluster.members {
-                let lines = (readText("\(member.path).log") ?? "").split(separator: "\n").suffix(15)
-                CommandEnvironment.current.complain("--- end of \(member.name).log\n\(lines.joined(separator: "\n"))")
-            }
-            throw failure
+            return await self.leaderWithSuccessors() != nil
         }
         place.takeKept()
         terminal.say("The cluster is ready after \((SystemClock.now() - began).components.seconds) s.")
+    }
+
+    /// The member that takes writes, if each of the others could take over. A replica that streams may not be in the quorum yet.
+    func leaderWithSuccessors() async -> DemoCluster.Member? {
+        guard let report = try? await access.fullReport(), report.leader?.name == writer.leader,
+            report.members.count(where: { $0.role == .quorum && $0.state == "streaming" }) == cluster.members.count - 1
+        else { return nil }
+        return member(writer.leader)
+    }
+
+    private func showLogs() {
+        for member in cluster.members {
+            guard let lines = readText("\(member.path).log")?.split(separator: "\n").suffix(15) else { continue }
+            CommandEnvironment.current.complain("--- end of \(member.name).log\n\(lines.joined(separator: "\n"))")
+        }
     }
 
     private func stop(leader: String?, keeps: Bool, hasFailed: Bool) async -> Bool {
