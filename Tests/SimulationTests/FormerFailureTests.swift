@@ -168,6 +168,10 @@ struct FormerFailureTests {
         #expect(violations(.make(seed: seed, limits: Scenario.Limits())) == [])
     }
 
+    @Test func `a standby that is promoted by hand in a pause leaves a free key to the last leader`() {
+        #expect(violations(.make(seed: 9_200_162, limits: .init())) == [])
+    }
+
     @Test func `a standby that has chosen an abandoned timeline follows the next leader`() {
         #expect(violations(.handovers(seed: 1_745_688_954)) == [])
     }

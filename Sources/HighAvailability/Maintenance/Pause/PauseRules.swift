@@ -50,6 +50,16 @@ enum PauseRules {
             if let candidate = view.failover?.candidate, candidate != world.me {
                 return .wait("pause.otherCandidate", "PAUSE: leaving the leader key to \(candidate)")
             }
+            // The last leader has the acknowledged commits. Whichever primary loses this race is rewound after the pause.
+            if let last = world.memory.lastHolder?.name, view.failover?.candidate == nil,
+                !world.peers.isUnreachable(last),
+                world.peers[last].map({ ElectionRules.isLivePrimary($0, world) }) == true
+            {
+                return Verdict(
+                    "pause.secondPrimary", .warning,
+                    "PAUSE: leaving the leader key to \(last), which was the leader and is still running as a primary",
+                    [Fact("leader", last)])
+            }
             return Claim(.primary, registering: view.systemIdentifier == nil ? world.systemIdentifier : nil).authorize(
                 Verdict(
                     "pause.primaryLeads", .action,
