@@ -4,8 +4,9 @@ import Testing
 
 /// Simulated clusters in the default mode whose store is emptied.
 struct EmptiedStoreTests {
-    /// In the first, the former primary has more WAL. In the second, the last leader needs a vote.
-    @Test(arguments: [5_100_086, 5_106_728] as [UInt64])
+    /// In the first, the former primary has more WAL. In the others, the last leader needs a vote; in the third from an agent
+    /// that has restarted.
+    @Test(arguments: [5_100_086, 5_106_728, 7_302_755] as [UInt64])
     func `a last leader that was never promoted registers the cluster without an operator`(seed: UInt64) {
         let outcome = SimulationRun(.emptied(seed: seed), mode: .liveness).run()
         #expect(outcome.violations.isEmpty && outcome.excuses[.forgottenCluster] == nil, "\(outcome.violations)")

@@ -90,7 +90,7 @@ struct Claim {
 
     /// Reason 2 for a primary: one that `sync` does not name was promoted by hand, or has been replaced.
     private func replaced(_ world: World) -> Verdict? {
-        let sync = world.syncForPrimaries
+        let sync = world.rememberedSync
         if sync.admits(world.me) || world.isOrderedToLead { return nil }
         guard world.isPaused else {
             return Verdict(

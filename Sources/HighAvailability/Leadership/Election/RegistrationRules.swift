@@ -144,9 +144,9 @@ enum RegistrationRules {
 }
 
 extension World {
-    /// The key `sync` that has to name a primary before it takes a free leader key. If the store has lost the cluster and this
-    /// agent has restarted since, only `state_dir` still has it.
-    var syncForPrimaries: SyncState {
+    /// The key `sync` that has to name a primary before it takes a free leader key, and that names the voters. If the store has lost
+    /// the cluster and this agent has restarted since, only `state_dir` still has it.
+    var rememberedSync: SyncState {
         guard isSynchronous, syncInForce.isEmpty, view?.initialize == .absent else { return syncInForce }
         return grants.record.sync ?? syncInForce
     }

@@ -21,7 +21,7 @@ enum VotingRules {
     /// When this member leaves the stream; nil if it need not, or not as things stand.
     static func letsGoAt(_ world: World) -> Instant? {
         // A candidate that has started since the store went back goes by what the store shows now.
-        let states = [world.syncInForce, world.isSynchronous ? world.view?.sync ?? SyncState() : SyncState()]
+        let states = [world.rememberedSync, world.isSynchronous ? world.view?.sync ?? SyncState() : SyncState()]
         // A deposed leader may be alive, so even a candidate that needs no votes leaves it first.
         guard states.contains(where: { $0.needsVote(of: world.me) }),
             world.isRunningStandby, !world.hasLetGo, world.job == nil, world.server.receiving.upstream != .some(nil)
