@@ -53,13 +53,19 @@ def parse():
     return options
 
 
+class OpenCluster(PeerCluster):
+    def environment(self, _host):
+        """The requests come from the router, and by default only Patroni would accept them."""
+        return ["PATRONI_RESTAPI_ALLOWLIST=10.0.0.0/16"]
+
+
 def run_trial(options):
     """Runs as process 1 of new namespaces, with which all hosts, networks and mounts end. Prints the outcome."""
     fault = FAULTS[options.trial]
     command = [options.patroni] if options.record else [options.bin / "matriarch", "run"]
     # Both agents get the mode that Patroni has by default.
     setup = dataclasses.replace(fault.setup, dynamic={"synchronous_mode": False} | fault.setup.dynamic)
-    cluster = PeerCluster(options, command, setup)
+    cluster = OpenCluster(options, command, setup)
     try:
         print(json.dumps(Trial(cluster).run(lambda trial: fault.act(trial, *fault.arguments))))
     finally:
