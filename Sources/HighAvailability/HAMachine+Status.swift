@@ -37,62 +37,32 @@ extension HAMachine {
     public var status: AgentStatus {
         var status = AgentStatus(name: world.me, scope: world.identity.scope)
         let member = world.describedMember
+        status.peer = world.peerStatus(askedAt: world.now)
         status.instance = world.identity.instance
-        status.state = member.state
         status.role = member.role ?? .uninitialized
         status.sample = world.isServerUp ? world.sample : nil
         status.isSampleOld = world.isSampleOld
-        status.walClients = world.walClients
         status.logicalReplication = world.logicalReplicationStatus
         status.health = world.health.status
-        status.hasPassedLogin = world.loginProof.hasPassed
-        status.claimsRewind = world.rewindTurn.isClaimed
-        status.lostCluster = world.lostCluster
-        status.stopsIsolatedAfter = world.stopsIsolatedAfter
         status.view = world.view
         status.storeLastSeen = world.store.lastSeen
         status.storeSilentSince = world.store.unwatchedSince
         status.storeRefusal = world.store.refusals.text(at: world.now)
         status.leaderUntil = world.isMakingCluster ? nil : world.term?.deadlines.quit
         status.term = world.term?.fence ?? world.guardian.armedTerm
-        status.isPaused = world.isPaused
         status.isFailsafeActive = world.failsafe.isActive || world.namedGrant != nil
-        status.grant = world.namedGrant
-        status.failsafeList = world.failsafeList
-        status.removals = world.memory.members.removals
         status.isFailsafeOn = world.isFailsafeOn
-        status.newestFence = world.memory.newestFence
-        status.timeline = world.reportedTimeline
         status.ttl = world.settings.ttl
         status.leaseLasts = min(world.settings.ttl, world.store.facts?.granted ?? world.settings.ttl)
         status.loopWait = world.settings.loopWait
         status.maximumLagOnFailover = world.settings.maximumLagOnFailover
-        status.tags = world.publishedTags
-        status.keptFromLeadingBy = world.obstacles.map(\.reason)
-        status.databases = world.databases
-        status.resumes = ResumeRules.asksForHeadStart(world)
-        status.watchdogFailed = world.reportsWatchdogFailure
-        status.systemIdentifier = world.systemIdentifier
         status.pendingRestart = world.sample?.pendingRestart
         status.scheduledRestart = member.scheduledRestart
         status.outdatedPrograms = world.outdatedPrograms
-        status.guardCoverage = member.guardCoverage ?? .unfenced
-        status.acceptsNoWrites = world.acceptsNoWrites
-        status.isAccepting = world.isAccepting
         status.isCutOff = world.isCutOff
         status.isStuck = member.isStuck
-        status.hasLetGo = world.hasLetGo
-        status.ballot = status.hasLetGo ? world.view?.syncVersion : nil
-        status.silentTerm = world.leaderHealth.unreachableTerm
         status.beatsEvery = world.beatsEvery
         status.silences = world.leaderHealth.report.current(at: world.wall)
-        status.keepsTimeline = world.keepsTimeline
-        status.remoteTimeline = world.remoteTimeline
-        status.hasUnprovenSlots = !world.unprovenSlots.isEmpty
-        status.readySlots = world.readySlots
-        status.refusedSwitchover = world.requests.refusal
-        status.handover = world.succession.notice
-        status.candidacy = world.candidateReport
         status.job = world.job?.job.name
         status.progress = world.job?.progress
         status.nextRunBy = reaction.wakeAt
@@ -120,53 +90,59 @@ extension HAMachine {
         return status
     }
 
-    /// What a peer learns from this agent: the part of ``status`` that an election needs, without the cost of the rest. It
-    /// is mutating only to be called in place, because the machine is large.
-    package mutating func peerStatus(askedAt: Instant) -> PeerStatus {
-        var status = PeerStatus(name: world.me, askedAt: askedAt, state: world.reportedState)
-        let sample = world.isServerUp ? world.sample : nil
-        status.role = world.memberRole.reported(with: sample, inStandbyCluster: world.isStandbyCluster)
+    /// The part of ``status`` that other members decide by, without the cost of the rest. It is mutating only to be called in place,
+    /// because the machine is large.
+    package mutating func peerStatus(askedAt: Instant) -> PeerStatus { world.peerStatus(askedAt: askedAt) }
+}
+
+extension World {
+    /// What this member tells the others.
+    fileprivate func peerStatus(askedAt: Instant) -> PeerStatus {
+        var status = PeerStatus(name: me, askedAt: askedAt, state: reportedState)
+        let sample = isServerUp ? self.sample : nil
+        status.role = memberRole.reported(with: sample, inStandbyCluster: isStandbyCluster)
         status.isInRecovery = sample?.isInRecovery
-        status.isStreaming = sample?.replicationState == .streaming && !world.isSampleOld
+        status.isStreaming = sample?.replicationState == .streaming && !isSampleOld
         status.receivedPosition = sample?.receiveLSN
         status.replayBacklog = sample?.replayBacklog ?? 0
         status.isReplayPaused = sample?.isReplayPaused ?? false
         status.replayWait = sample?.replayWait
-        status.isStalled = world.health.status.confirmedStall != nil
-        status.failsLogins = world.health.status.stall?.isOfLogins == true
-        status.hasPassedLogin = world.loginProof.hasPassed
-        status.claimsRewind = world.rewindTurn.isClaimed
-        status.lostCluster = world.lostCluster
-        status.stopsIsolatedAfter = world.stopsIsolatedAfter
-        status.timeline = world.reportedTimeline
-        status.position = world.isSampleOld ? nil : sample?.position
-        status.tags = world.publishedTags
-        status.keptFromLeadingBy = world.obstacles.map(\.reason)
-        status.databases = world.databases
-        status.resumes = ResumeRules.asksForHeadStart(world)
-        status.watchdogFailed = world.reportsWatchdogFailure
-        status.isPaused = world.isPaused
-        status.guardCoverage = world.guardCoverage
-        status.acceptsNoWrites = world.acceptsNoWrites
-        status.isAccepting = world.isAccepting
-        status.hasLetGo = world.hasLetGo
-        status.ballot = status.hasLetGo ? world.view?.syncVersion : nil
-        status.silentTerm = world.leaderHealth.unreachableTerm
-        status.keepsTimeline = world.keepsTimeline
-        status.remoteTimeline = world.remoteTimeline
-        status.hasUnprovenSlots = !world.unprovenSlots.isEmpty
-        status.readySlots = world.readySlots
-        status.refusedSwitchover = world.requests.refusal
-        status.handover = world.succession.notice
-        status.candidacy = world.candidateReport
-        status.newestFence = world.memory.newestFence > .none ? world.memory.newestFence : nil
-        status.failsafeList = world.failsafeList?.description
-        status.removals = world.memory.members.removals
-        if let grant = world.namedGrant {
+        status.walClients = walClients
+        status.isStalled = health.status.confirmedStall != nil
+        status.failsLogins = health.status.stall?.isOfLogins == true
+        status.hasPassedLogin = loginProof.hasPassed
+        status.claimsRewind = rewindTurn.isClaimed
+        status.lostCluster = lostCluster
+        status.stopsIsolatedAfter = stopsIsolatedAfter
+        status.timeline = reportedTimeline
+        status.position = isSampleOld ? nil : sample?.position
+        status.tags = publishedTags
+        status.keptFromLeadingBy = obstacles.map(\.reason)
+        status.databases = databases
+        status.resumes = ResumeRules.asksForHeadStart(self)
+        status.watchdogFailed = reportsWatchdogFailure
+        status.isPaused = isPaused
+        status.guardCoverage = guardCoverage
+        status.acceptsNoWrites = acceptsNoWrites
+        status.isAccepting = isAccepting
+        status.hasLetGo = hasLetGo
+        status.ballot = status.hasLetGo ? view?.syncVersion : nil
+        status.silentTerm = leaderHealth.unreachableTerm
+        status.keepsTimeline = keepsTimeline
+        status.remoteTimeline = remoteTimeline
+        status.hasUnprovenSlots = !unprovenSlots.isEmpty
+        status.readySlots = readySlots
+        status.refusedSwitchover = requests.refusal
+        status.handover = succession.notice
+        status.candidacy = candidateReport
+        status.newestFence = memory.newestFence > .none ? memory.newestFence : nil
+        status.failsafeList = failsafeList?.description
+        status.removals = memory.members.removals
+        if let grant = namedGrant {
             status.grantedTo = grant.holder
             status.grantLasts = grant.lasts
         }
-        status.systemIdentifier = world.systemIdentifier
+        status.systemIdentifier = systemIdentifier
         return status
     }
 }

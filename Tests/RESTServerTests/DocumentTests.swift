@@ -14,7 +14,7 @@ import Testing
             "state":"streaming","sync_state":"async","sync_priority":0}],"dcs_last_seen":1692356928,\
             "database_system_identifier":"7268616322854375442",\
             "patroni":{"version":"\(advertisedVersion)","scope":"demo","name":"pg1"},\
-            "x_matriarch":{"fence":"guarded","silent":false,"version":"\(matriarchVersion)","ready_slots":[],"term":"0.9",\
+            "x_matriarch":{"fence":"guarded","silent":false,"ready_slots":[],"version":"\(matriarchVersion)","term":"0.9",\
             "position":67108960}}
             """
         #expect(JSONValue.object(document).serialized() == wanted)
@@ -56,8 +56,9 @@ import Testing
         status.job = "cloning from pg1"
         status.progress = ["done": 10]
         status.acceptsNoWrites = true
-        status.grant = GrantRecord(holder: "pg3", lasts: .seconds(30))
-        status.failsafeList = EntryVersion(created: 5, number: 7)
+        status.grantedTo = "pg3"
+        status.grantLasts = .seconds(30)
+        status.failsafeList = "5:7"
         let document = MemberReport.document(status: status, now: Sample.now)
         #expect(document["x_matriarch"]?["failsafe_granted_to"] == "pg3")
         #expect(document["x_matriarch"]?["failsafe_grant_ms"] == 30000)

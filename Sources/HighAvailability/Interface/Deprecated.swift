@@ -1,20 +1,6 @@
-public import ClusterModel
+import ClusterModel
 
 // Names that earlier releases had.
-
-extension AgentStatus {
-    @available(*, deprecated, renamed: "guardCoverage")
-    public var fenceState: GuardCoverage {
-        get { guardCoverage }
-        set { guardCoverage = newValue }
-    }
-
-    @available(*, deprecated, renamed: "acceptsNoWrites")
-    public var isSilent: Bool {
-        get { acceptsNoWrites }
-        set { acceptsNoWrites = newValue }
-    }
-}
 
 extension Event {
     @available(*, deprecated, renamed: "guardServerGone")

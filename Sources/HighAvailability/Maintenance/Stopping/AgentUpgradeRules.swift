@@ -56,7 +56,7 @@ extension HAMachine {
 extension AgentStatus {
     /// Whether an agent that started beside a running server knows enough to answer health checks correctly.
     package var knowsRole: Bool {
-        guard state == .running, sample != nil else { return false }
-        return leaderUntil != nil || view.map { $0.leader?.name != name } ?? false
+        guard peer.state == .running, sample != nil else { return false }
+        return leaderUntil != nil || view.map { $0.leader?.name != peer.name } ?? false
     }
 }
