@@ -23,7 +23,7 @@ extension World {
             return hidden
         }
         hidden.last = theirs
-        if lacksWALSince.map({ now >= $0 + Self.segmentPatience }) == true { return hidden }
+        if waitsInVain { return hidden }
         guard let history = leadersHistory else {
             hidden.ends = leader.isMatriarch ? endDuringPromotion : [:]
             return hidden
@@ -64,13 +64,14 @@ extension World {
         return (theirs ?? sample?.replayLSN).map { [own: $0] } ?? [:]
     }
 
-    /// Since when this standby has stood at a position from which its upstream cannot send.
-    private var lacksWALSince: Instant? {
+    /// Whether this standby has long been waiting for WAL that its upstream cannot send. One that is delayed, paused or blocked by a
+    /// query stands still too, but waits for none.
+    private var waitsInVain: Bool {
         guard case .some(let upstream?) = server.receiving.upstream,
             case .facts(let theirs)? = server.receiving.check.answer(of: upstream), theirs.hasWAL == false,
             server.receiving.check.asked?.position == sample?.replayLSN
-        else { return nil }
-        return server.receiving.standsSince
+        else { return false }
+        return server.receiving.idleAt >= server.receiving.standsSince + Self.segmentPatience
     }
 }
 

@@ -8,15 +8,19 @@ import ClusterModel
 enum StuckStandby {
     /// How long PostgreSQL must have waited in vain. It tries every 5 s.
     static let patience: Duration = .seconds(8)
+    /// How long the leader gets to archive the segment if it keeps no record of that, as with `archive_mode = always`.
+    private static let archivingTime: Duration = .seconds(30)
 
     static func restart(_ world: World, _ facts: [Fact]) -> Verdict? {
         guard let switchpoint = world.unreachedSwitchpoint, let timeline = world.leaderTimeline,
             world.segmentRemedy.restartedFor != timeline, case .some(let upstream?) = world.server.receiving.upstream,
             // It has asked for a position behind the torn record. Otherwise it finds the segment by itself.
-            world.sample?.receiveLSN ?? .zero > switchpoint,
-            let archive = world.view?.status?.archive, archive.timeline == timeline,
-            archive.archived.contains(switchpoint)
+            world.sample?.receiveLSN ?? .zero > switchpoint
         else { return nil }
+        let isArchived = world.view?.status?.archive.map {
+            $0.timeline == timeline && $0.archived.contains(switchpoint)
+        }
+        guard isArchived ?? world.hasWaitedForWAL(patience + archivingTime) else { return nil }
         return JobRules.backoff(world)
             ?? Verdict(
                 "follow.tornRecord", .warning,
@@ -32,16 +36,19 @@ struct SegmentRemedy: Hashable, Sendable {
 }
 
 extension World {
-    /// Where the leader's timeline begins, if this standby is stuck before that although its upstream runs and admits it.
+    /// The next switchpoint in the leader's history, if this standby is stuck before it although its upstream runs and admits it.
     var unreachedSwitchpoint: LSN? {
         let receiving = server.receiving
-        guard let since = receiving.notStreamingSince, isRunningStandby, let sample, sample.hasRestoreCommand,
-            receiving.idleAt >= max(since, receiving.standsSince) + StuckStandby.patience,
+        guard hasWaitedForWAL(StuckStandby.patience), isRunningStandby, let sample, sample.hasRestoreCommand,
             !isPaused, !isStandbyCluster, !sample.isReplayPaused, sample.replayWait == nil, runningLeader != nil,
-            case .some(let upstream?) = receiving.upstream, case .facts? = receiving.check.answer(of: upstream),
-            let switchpoint = leadersHistory?.rows.last?.switchLSN, sample.replayLSN ?? .zero <= switchpoint
+            case .some(let upstream?) = receiving.upstream, case .facts? = receiving.check.answer(of: upstream)
         else { return nil }
-        return switchpoint
+        return leadersHistory?.rows.map(\.switchLSN).first { sample.replayLSN ?? .zero <= $0 }
+    }
+
+    fileprivate func hasWaitedForWAL(_ time: Duration) -> Bool {
+        let receiving = server.receiving
+        return receiving.notStreamingSince.map { receiving.idleAt >= max($0, receiving.standsSince) + time } ?? false
     }
 
     /// Whether this leader still writes the first segment of its timeline, while not all other members stream from it.
