@@ -89,7 +89,8 @@ class Campaign:
                 self.load.stopping.set()
             self.load.join()
             audits = [functools.partial(self.audit, repository) for repository in self.cluster.repositories]
-            for step in (self.check_archiver, self.check_torn_files, self.check_warnings, *audits):
+            checks = (self.check_copies, self.check_archiver, self.check_torn_files, self.check_warnings)
+            for step in (*checks, *audits):
                 with self.check():
                     step()
         # An overlap may be the reason why an event has failed.
@@ -206,6 +207,12 @@ class Campaign:
                 cluster.note(f"Moved {name} out of the archive")
                 self.moved.add(name)
         return warnings, unconfirmed
+
+    def check_copies(self):
+        for host in self.cluster.hosts:
+            log = (self.cluster.logs / f"{host.name}-agent.log").read_text(errors="replace")
+            if found := re.search(r".*\[(rejoin\.clone|follow\.forked)\].*", log):
+                raise Failure(f"{host.name} was given up, although no event has harmed its data: {found[0]}")
 
     def check_archiver(self):
         name = self.cluster.settle().sql(WRITE, "select pg_walfile_name(pg_switch_wal())")
