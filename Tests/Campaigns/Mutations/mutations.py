@@ -1476,7 +1476,7 @@ MUTATIONS = [
      "a standby restores the former primary's last segment beyond the switchpoint",
      Found("schedules --only 'archives its last segment after'", by="has restored WAL beyond the switchpoint", at=1)),
     ("second-primary-takes-key", "HighAvailability/Maintenance/Pause/PauseRules.swift",
-     "if let last = world.memory.lastHolder?.name,", "if !@, let last = world.memory.lastHolder?.name,",
+     "last != world.deposedLeader,", "!@, last != world.deposedLeader,",
      "in a pause, a standby that was promoted by hand takes the free key from the last leader, which is still running",
      Found(by="can still complete commits", at=9200162)),
 ]

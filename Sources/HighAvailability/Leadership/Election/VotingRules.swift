@@ -122,7 +122,7 @@ extension SyncState {
 
 extension World {
     /// Whether an election counts this standby's vote.
-    var isVoteNeeded: Bool { syncInForce.needsVote(of: me) }
+    var isVoteNeeded: Bool { rememberedSync.needsVote(of: me) }
 
     /// Whether this standby has disconnected from the last primary. Only then is its WAL position final, so that it can vote.
     var hasLetGo: Bool {

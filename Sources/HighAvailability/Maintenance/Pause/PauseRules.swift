@@ -51,9 +51,9 @@ enum PauseRules {
                 return .wait("pause.otherCandidate", "PAUSE: leaving the leader key to \(candidate)")
             }
             // The last leader has the acknowledged commits. Whichever primary loses this race is rewound after the pause.
-            if let last = world.memory.lastHolder?.name, view.failover?.candidate == nil,
-                !world.peers.isUnreachable(last),
-                world.peers[last].map({ ElectionRules.isLivePrimary($0, world) }) == true
+            if let last = world.memory.lastHolder?.name ?? view.status?.unfenced?.name, view.failover?.candidate == nil,
+                last != world.deposedLeader, !world.peers.isUnreachable(last),
+                world.peers[last]?.mayBeRunningPrimary == true
             {
                 return Verdict(
                     "pause.secondPrimary", .warning,
