@@ -232,7 +232,8 @@ class Campaign:
                 raise Failure(", ".join(sorted(left)))
             return True
 
-        wait("each torn file is reported with its remedy", all_reported, 60, every=1)
+        # A file that has failed before is read back only after all WAL that the leader has inherited.
+        wait("each torn file is reported with its remedy", all_reported, self.cluster.patience, every=1)
 
     def check_warnings(self):
         def none_left():
