@@ -205,6 +205,14 @@ struct SettingsDecoding {
         {
             section.allow(pair.key)
             if !pair.value.isEmpty || pair.key != "initdb" { result.methods[pair.key] = pair.value }
+            if let action = pair.value["recovery_conf"]?["recovery_target_action"],
+                action.text?.lowercased() == "shutdown"
+            {
+                section.complain(
+                    .warning, at: action.mark,
+                    path: section.path(of: pair.key) + ".recovery_conf.recovery_target_action",
+                    "is overridden: PostgreSQL is promoted at the target. To examine the data first, use pause")
+            }
         }
         return result
     }

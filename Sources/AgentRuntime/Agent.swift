@@ -139,11 +139,13 @@ package actor Agent {
         self.callbacks = CallbackQueue(
             stateDirectory: state.path, dataDirectory: setup.settings.postgresql.dataDirectory, logger: logger)
         do throws(PostgresError) {
-            // Before anyone looks at the data: an earlier agent may have been killed while it made a copy.
+            // Before anyone looks at the data: an earlier agent may have been killed while a method ran, and a server that the
+            // method has started is not this member's.
+            let wasBootstrapping = state.bootstrapVersion() != nil
+            if state.hasCopy || wasBootstrapping, let left = MethodProcesses(mark: state.path).endNow() {
+                throw PostgresError(.refused, "its process \(left) cannot be terminated")
+            }
             if state.hasCopy {
-                if let left = MethodProcesses(mark: state.path).endNow() {
-                    throw PostgresError(.refused, "its process \(left) cannot be terminated")
-                }
                 _ = try state.undoCopy(in: DataDirectory(setup.settings.postgresql.dataDirectory).resolved)
             }
         } catch {

@@ -163,7 +163,7 @@ public struct PluginFailure: Error, Hashable, Sendable, CustomStringConvertible 
 /// Makes the first data directory of a cluster, chosen by `bootstrap.method`.
 ///
 /// 1. The plugin returns when the data directory is complete, and leaves no PostgreSQL server or other process working in it.
-///    The data has the role ``JobContext/superuser``.
+///    Until then the directory is its own, and it may run a server there. The data has the role ``JobContext/superuser``.
 /// 2. It starts processes only through ``JobContext/run``. When its task is cancelled, it ends soon.
 /// 3. If it cannot complete the data directory, it throws. The agent then moves the incomplete data aside.
 /// 4. It keeps passwords out of errors, logs and command lines.
@@ -196,8 +196,8 @@ public enum RestoredRecovery: Hashable, Sendable {
 /// Makes a replica's data directory from another member or from a backup.
 ///
 /// The agent tries the methods of `postgresql.create_replica_methods` in order until one succeeds.
-/// 1. The plugin returns when the data directory is complete, and leaves no process working in it. The agent then writes the
-///    recovery settings and starts PostgreSQL.
+/// 1. The plugin returns when the data directory is complete, and leaves no process working in it. Until then the directory is
+///    its own, and it may run a server there. The agent then writes the recovery settings and starts PostgreSQL.
 /// 2. It starts processes only through ``JobContext/run``. When its task is cancelled, it ends soon.
 /// 3. If it cannot complete the data directory, it throws. The agent then tries the next method.
 /// 4. It keeps passwords out of errors, logs and command lines.

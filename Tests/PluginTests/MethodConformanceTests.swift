@@ -53,6 +53,21 @@ import WALArchive
         }
     }
 
+    @Test(arguments: BootstrapCases.withoutCommands) func `a script may recover the data with a server of its own`(
+        _ methodCase: BootstrapCase
+    ) async throws {
+        try await methodCase.run { site in
+            let body = """
+                cp -a '\(try await site.takeBackup())/.' "$data"
+                chmod 700 "$data"
+                '\(site.binary("pg_ctl"))' -D "$data" -l own.log -o '-c listen_addresses= -k \(site.directory)' start
+                '\(site.binary("pg_ctl"))' -D "$data" stop
+                """
+            let section: Yaml = ["command": try script(body, at: site)]
+            return try ScriptCommandFactory().makeBootstrapMethod(name: "recover", section.node)
+        }
+    }
+
     @Test(arguments: ReplicaCases.all + ReplicaCases.oldData) func replica(_ methodCase: ReplicaCase) async throws {
         try await methodCase.run { site in
             let body = #"rm -rf "$data"/*; '\#(site.binary("pg_basebackup"))' -N -c fast -D "$data" -d "$source""#

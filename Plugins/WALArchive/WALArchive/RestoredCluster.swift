@@ -52,7 +52,7 @@ struct RestoredCluster: SearchableBootstrap {
         for pair in reader.map("tablespace_mapping") ?? [] { tablespaces[pair.key] = pair.value.text }
         self.tablespaces = tablespaces
         var settings = ["restore_command": "\(fetchCommand) --scope \(ArchiveCommandLine.quoted(scope)) %f %p"]
-        for name in Self.targets + ["recovery_target_inclusive", "recovery_target_timeline"] {
+        for name in Self.targets + ["recovery_target_inclusive", "recovery_target_timeline", "recovery_target_action"] {
             if let text = reader.string(name) { settings[name] = text }
         }
         let given = Self.targets.filter { settings[$0] != nil }

@@ -34,7 +34,7 @@ final class GuardLink: Sendable {
     }
 
     let state = Mutex(State())
-    private let search: ServerSearch
+    let search: ServerSearch
     /// How often another program has started PostgreSQL.
     private let foundCount = Atomic(0)
     private let stateDirectory: String

@@ -5,21 +5,33 @@ import LeaseGuard
 import Logging
 import PluginInterfaces
 import PostgresControl
+import Synchronization
 import SystemServices
 
 /// Finds what runs on the data directory, whoever started it, and has the guard watch it.
-struct ServerSearch: Sendable {
+final class ServerSearch: Sendable {
     let dataDirectory: String
     let state: StateDirectory
     let logger: Logger
+    /// While a method has the data directory, a server there is the method's, and no search finds it.
+    let isLent = Atomic(false)
+
+    init(dataDirectory: String, state: StateDirectory, logger: Logger) {
+        self.dataDirectory = dataDirectory
+        self.state = state
+        self.logger = logger
+    }
 
     /// How long a guard may take to adopt a server.
     private static let patience: Duration = .seconds(2)
 
     /// The server that runs now, by the process table. Blocks briefly.
-    func find() -> FoundServer? {
-        guard let process = Postmaster.running(dataDirectory: dataDirectory) else { return nil }
-        return describe(process)
+    func find() -> FoundServer? { postmaster().map(describe) }
+
+    private func postmaster() -> RunningPostmaster? {
+        // In this order: a method may get the directory, and start a server, in between.
+        let process = Postmaster.running(dataDirectory: dataDirectory)
+        return isLent.load(ordering: .acquiring) ? nil : process
     }
 
     /// PostgreSQL removes the file before a promoted standby accepts writes. Blocks briefly.
@@ -34,7 +46,7 @@ struct ServerSearch: Sendable {
 
     /// Whether the files that describe the server can be read in time.
     func diskAnswers(within limit: Duration) async -> Bool {
-        await blocking(within: limit) {
+        await blocking(within: limit) { [self] in
             _ = PostmasterFile.read(dataDirectory: dataDirectory)
             return DataFacts.look(dataDirectory, state)
         } != nil
@@ -42,12 +54,14 @@ struct ServerSearch: Sendable {
 
     /// What is there without a guard.
     func look() async -> ServerFacts {
-        await blocking { find().map(ServerFacts.found) ?? .down(DataFacts.look(dataDirectory, state), exit: nil) }
+        await blocking { [self] in
+            find().map(ServerFacts.found) ?? .down(DataFacts.look(dataDirectory, state), exit: nil)
+        }
     }
 
     /// The same if no process of PostgreSQL is left; nil otherwise.
     func lookIfEnded() async -> ServerFacts? {
-        await blocking {
+        await blocking { [self] in
             guard find() == nil, ServerProcesses.find(in: dataDirectory).isEmpty else { return nil }
             return .down(DataFacts.look(dataDirectory, state), exit: nil)
         }
@@ -58,8 +72,8 @@ struct ServerSearch: Sendable {
     /// Throws if the guard cannot watch it: no one would notice its end.
     func adopt(_ client: GuardClient) async throws(GuardError) -> FoundServer? {
         let until = SystemClock.now() + Self.patience
-        while let process = await blocking({ Postmaster.running(dataDirectory: dataDirectory) }) {
-            let server = await blocking { describe(process) }
+        while let process = await blocking({ [self] in postmaster() }) {
+            let server = await blocking { [self] in describe(process) }
             do throws(GuardError) {
                 try await client.adopt(
                     pid: process.processID, startTime: process.startTicks, dataDirectory: dataDirectory,
@@ -88,11 +102,11 @@ struct ServerSearch: Sendable {
         if status.isKilled { return .running(pid: 0, isAdopted: status.isAdopted) }
         var before: Set<Int32> = []
         var rounds = 0
-        while !Task.isCancelled {
+        while !Task.isCancelled, !isLent.load(ordering: .acquiring) {
             if let server = try await adopt(client) { return .found(server) }
             // Even if the postmaster is dead, its child processes may still answer clients. One that is seen only once may be a
             // postmaster that has not written its file yet.
-            let left = await blocking { Set(ServerProcesses.find(in: dataDirectory)) }
+            let left = await blocking { [self] in Set(ServerProcesses.find(in: dataDirectory)) }
             let now = try await client.status()
             if let pid = now.postmaster { return .running(pid: pid, isAdopted: now.isAdopted) }
             if left.isEmpty, now.acceptsNoWrites { break }

@@ -199,6 +199,9 @@ extension SettingsTable {
         restoring("recovery_target_name", "Recover up to this restore point. Needs backup too."),
         restoring("recovery_target", .word(["immediate"]), "Recover only until the data is consistent."),
         restoring("recovery_target_inclusive", .flag, "Stop just after the target (the default), or just before it."),
+        restoring(
+            "recovery_target_action", .word(["promote", "pause"]),
+            "With pause, PostgreSQL waits at the target and allows queries, until you call pg_wal_replay_resume()."),
         restoring("recovery_target_timeline", "The timeline that recovery follows: a number, or by default latest."),
     ]
 

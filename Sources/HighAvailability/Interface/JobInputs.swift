@@ -125,7 +125,7 @@ package struct Duties: Sendable {
         primaryForClients = world.primaryForClients
         scriptsEnd = world.stopping.scriptsEnd
         isServerUp = world.isServerUp
-        maySample = isServerUp && !world.server.isKilled
+        maySample = isServerUp && !world.server.isKilled && world.job?.job != .bootstrap
         isPrimarySettled =
             world.isRunningPrimary && world.term != nil && world.view?.configuration != nil && world.job == nil
             && !world.server.needsReload

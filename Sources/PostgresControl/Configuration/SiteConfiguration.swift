@@ -84,3 +84,10 @@ struct SiteConfiguration {
         return "/" + parts.joined(separator: "/")
     }
 }
+
+extension PostgresLayout {
+    /// The value that the files of restored data give a setting. Blocks.
+    package func restoredSetting(_ name: String) -> String? {
+        SiteConfiguration.altered(dataDirectory: dataDirectory)[name] ?? SiteConfiguration(self).values[name]
+    }
+}

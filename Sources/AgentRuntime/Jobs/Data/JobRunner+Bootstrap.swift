@@ -45,17 +45,23 @@ extension JobRunner {
         let reporter = ProgressReporter(logger: logger, progress)
         let growth = Task { if method.isRestored { await Self.watchGrowth(of: data, reporter) } }
         defer { growth.cancel() }
-        do throws(PluginFailure) {
-            try await method.createDataDirectory(
-                context(data, upstream: nil, passwordFile: passwordFile, reporter: reporter))
-        } catch {
-            return Task.isCancelled ? .cancelled : .failed(error.description)
+        let context = context(data, upstream: nil, passwordFile: passwordFile, reporter: reporter)
+        let failure = try await lending(data) {
+            await PluginFailure.of { () async throws(PluginFailure) in try await method.createDataDirectory(context) }
         }
+        if let failure { return Task.isCancelled ? .cancelled : .failed(failure.description) }
         growth.cancel()
         if let fault = try await fault(ofDataIn: data, cluster: nil) {
             return .failed("bootstrap method \(name): \(fault.text)")
         }
-        if let why = try await firstStart(isRestored: method.isRestored, await exactRecovery(of: method)) {
+        var recovery = await exactRecovery(of: method)
+        // The method's own server was still recovering. A start as a primary would discard the rest of the WAL.
+        if recovery == .none, try await ControlFile.load(dataDirectory: data)?.data.state == .shutDownInRecovery,
+            await blocking({ Files.exists(data + "/recovery.signal") })
+        {
+            recovery = .asWritten
+        }
+        if let why = try await firstStart(isRestored: method.isRestored, recovery) {
             // The same backup would recover in the same way.
             return method.recovery == .none || Task.isCancelled ? .failed(why) : .useless(why)
         }
@@ -110,25 +116,24 @@ extension JobRunner {
         case .settings(let settings):
             tell(try await files.prepareRecovery(settings.map { ServerSetting($0.key, $0.value) }))
         }
+        let log = await markLog()
+        let began = SystemClock.wallTime()
         if recovery != .none {
-            // Promote it at the end of recovery, whatever the restore command has configured. No client can read it before.
+            if await pausesAtTarget(recovery), try await !recoverWithPause(log) { return await recoveryFailure(log) }
+            // No client can read the data before it is promoted.
             server.layout.controlledParameters.removeAll { $0.name == "hot_standby" }
             server.layout.controlledParameters += [
                 ServerSetting("hot_standby", "off"), ServerSetting("recovery_target_action", "promote"),
             ]
         }
-        let log = await markLog()
-        let began = SystemClock.wallTime()
         let process = try await server.start(scope: scope, asStandby: recovery != .none, logFile: logFile)
         let isReady =
             recovery == .none
             ? try await server.waitUntilAccepting(process, within: .seconds(300)) == .accepting
-            : try await recover(process, log)
+            : try await recover(process, log, pauses: false)
         guard isReady else {
-            let lines = await lastLines(of: log)
             return recovery == .none
-                ? "the new server did not start\(log.errors(in: lines))"
-                : "the restored data did not recover\(LogTail.recoveryFailure(in: lines))\(log.elsewhere)"
+                ? "the new server did not start\(log.errors(in: await lastLines(of: log)))" : await recoveryFailure(log)
         }
         let operations = PostgresOperations(layout: layout, scope: scope, logger: logger)
         if recovery != .none, let command = try await operations.restoreCommand(within: .seconds(60)),
@@ -153,39 +158,7 @@ extension JobRunner {
         return nil
     }
 
-    /// Waits until restored data has recovered and takes writes. That may take hours, so an operator sees how far it is.
-    private func recover(_ process: RunningPostmaster, _ log: LogMark) async throws(PostgresError) -> Bool {
-        let until = SystemClock.now() + .seconds(7 * 86_400)
-        let directory = layout.dataDirectory
-        var last: RecoveryProgress?
-        var movedAt = SystemClock.now()
-        var isTold = false
-        while SystemClock.now() < until {
-            if PostmasterFile.read(dataDirectory: directory)?.status == .ready { return true }
-            guard process.isRunning else { return false }
-            let now = await blocking { RecoveryProgress.read(postmaster: process.processID) }
-            if now != last {
-                last = now
-                movedAt = SystemClock.now()
-                isTold = false
-            }
-            if !isTold, SystemClock.now() - movedAt >= .seconds(30) {
-                isTold = true
-                let what =
-                    now.restoreCommand.map { "restore_command (process \($0)) has not exited" } ?? "see \(log.place)"
-                logger.warning("the recovery of the restored data has made no progress for 30 s: \(what)")
-            }
-            progress(now.file.map { ["step": "replaying WAL", "file": .string($0)] } ?? ["step": "recovery"])
-            do {
-                try await Task.sleep(for: .milliseconds(500))
-            } catch {
-                throw PostgresError(.cancelled, "the recovery was cancelled")
-            }
-        }
-        return false
-    }
-
-    private func waitUntilServerIsGone() async {
+    func waitUntilServerIsGone() async {
         let until = SystemClock.now() + .seconds(10)
         while SystemClock.now() < until {
             if link.client?.latestStatus.postmaster == nil,

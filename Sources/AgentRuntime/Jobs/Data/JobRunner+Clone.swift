@@ -166,14 +166,15 @@ extension JobRunner {
         let reporter = ProgressReporter(total: size?.total, logger: logger, progress)
         let growth = Task { if !method.keepsData { await Self.watchGrowth(of: site.draft, reporter) } }
         defer { growth.cancel() }
-        do throws(PluginFailure) {
-            var context = self.context(site.draft, upstream: upstream, passwordFile: nil, reporter: reporter)
-            context.outside = site.drafts
-            try await method.createReplica(context)
-        } catch {
+        var context = self.context(site.draft, upstream: upstream, passwordFile: nil, reporter: reporter)
+        context.outside = site.drafts
+        let failure = try await lending(site.draft) { [context] in
+            await PluginFailure.of { () async throws(PluginFailure) in try await method.createReplica(context) }
+        }
+        if let failure {
             try await processes.end()
             try await undoCopy(isOurs: true)
-            return DataFault(text: error.description)
+            return DataFault(text: failure.description)
         }
         if let fault = try await fault(
             ofDataIn: site.draft, cluster: inputs.systemIdentifier ?? facts?.systemIdentifier)

@@ -16,7 +16,12 @@ struct MethodProcesses: Sendable {
     ///
     /// - Returns: one that cannot be ended; nil if all have ended.
     func endNow() -> Int32? {
-        MarkedProcesses.end(Self.variable, [mark], grace: .seconds(5)).left.first
+        // With SIGTERM, a postmaster would wait for its sessions, and its processes may have lost the mark.
+        for process in MarkedProcesses.find(Self.variable, [mark])
+        where Postmaster.running(dataDirectory: "/proc/\(process)/cwd")?.processID == process {
+            kill(process, SIGQUIT)
+        }
+        return MarkedProcesses.end(Self.variable, [mark], grace: .seconds(5)).left.first
     }
 
     /// The same. Throws if one cannot be ended.

@@ -252,7 +252,7 @@ extension HAMachine {
     /// Samples PostgreSQL once in each `loop_wait`, and more often while its state is in question.
     mutating func keepSampling() -> Instant? {
         guard world.isServerUp, !world.server.samples.isInFlight, !world.stopping.isLeaving,
-            world.server.shutDown == nil, !world.server.isKilled
+            world.server.shutDown == nil, !world.server.isKilled, world.job?.job != .bootstrap
         else { return world.server.samples.oldAt }
         var due = world.server.samples.nextAt
         if world.election.isUnderWay || world.isLagging || isChangingTimeline || world.sample == nil {
