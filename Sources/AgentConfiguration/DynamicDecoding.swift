@@ -68,6 +68,12 @@ struct DynamicDecoding {
         settings.synchronousMode = reader.word("synchronous_mode").flatMap(DynamicSettings.SynchronousMode.init) ?? .off
         settings.synchronousZoneStrict = reader.flag("synchronous_zone_strict")
         settings.synchronousModeStrict = reader.flag("synchronous_mode_strict") || settings.synchronousZoneStrict
+        settings.synchronousCrossSite =
+            lenient("synchronous_cross_site", String?.none) { $1.text.flatMap($0.word).map(Optional.some) } ?? nil
+        if settings.synchronousZoneStrict, settings.synchronousCrossSite ?? "remote_only" != "remote_only" {
+            reader.warn("synchronous_cross_site", "is overridden by synchronous_zone_strict; remove one of them")
+            settings.synchronousCrossSite = nil
+        }
         settings.managesStandbySlots =
             lenient("manage_synchronized_standby_slots", Bool?.none) {
                 $1.text.flatMap { ValueText.boolean($0) }.map(Optional.some)
@@ -142,6 +148,7 @@ struct DynamicDecoding {
                 "is not a port or a list of ports" + (isStrict ? "" : ": the standby leader cannot connect"))
         }
         result.primarySlotName = section.string("primary_slot_name", allowEmpty: true)
+        result.applicationName = section.string("application_name", allowEmpty: true).flatMap { $0.isEmpty ? nil : $0 }
         result.createReplicaMethods = section.stringList("create_replica_methods")
         result.restoreCommand = section.string("restore_command", allowEmpty: true)
         result.archiveCleanupCommand = section.string("archive_cleanup_command", allowEmpty: true)

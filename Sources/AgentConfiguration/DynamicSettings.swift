@@ -32,6 +32,8 @@ package struct DynamicSettings: Sendable, Equatable {
     package var synchronousModeStrict = false
     /// Matriarch only: without a standby outside the leader's zone, commits wait.
     package var synchronousZoneStrict = false
+    /// The value of `synchronous_cross_site`, in lower case.
+    package var synchronousCrossSite: String?
     /// `manage_synchronized_standby_slots`; nil if it is not set.
     package var managesStandbySlots: Bool?
     /// Matriarch only.
@@ -74,6 +76,7 @@ package struct StandbyClusterSettings: Sendable, Equatable {
     package var host: String?
     package var port: String?
     package var primarySlotName: String?
+    package var applicationName: String?
     package var createReplicaMethods: [String]?
     package var restoreCommand: String?
     package var archiveCleanupCommand: String?

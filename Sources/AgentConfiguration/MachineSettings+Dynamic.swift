@@ -25,7 +25,9 @@ extension MachineSettings {
                 mode: dynamic.synchronousMode == .quorum ? .quorum : .on, isStrict: dynamic.synchronousModeStrict,
                 count: dynamic.synchronousNodeCount,
                 maximumLag: dynamic.maximumLagOnSyncnode > 0 ? UInt64(dynamic.maximumLagOnSyncnode) : nil)
-            synchronous.isZoneStrict = dynamic.synchronousZoneStrict
+            synchronous.zones = dynamic.synchronousCrossSite.flatMap(ZoneChoice.init) ?? .spread
+            synchronous.isZoneStrict =
+                dynamic.synchronousZoneStrict || synchronous.isStrict && synchronous.zones == .remoteOnly
         }
         if dynamic.managesStandbySlots ?? synchronous.isOn, !dynamic.isStandbyCluster {
             slots.standbySlots = dynamic.usesSlots ? .managed : .withoutSlots

@@ -87,6 +87,7 @@ import Testing
         preferred_zone: east
         preferred_zone_after: 5
         synchronous_zone_strict: true
+        synchronous_cross_site: remote_only
         manage_synchronized_standby_slots: true
         synchronous_mode: true
         synchronous_mode_strict: true
@@ -100,7 +101,7 @@ import Testing
         ignore_slots: [{name: a}]
         member_slots_ttl: 5
         partner: {urls: [a], wait_at_start: true, accept: loss, pending: {host: a}, state: {role: standby}}
-        standby_cluster: {host: a, port: 1, primary_slot_name: a, create_replica_methods: [a], restore_command: a,
+        standby_cluster: {host: a, port: 1, primary_slot_name: a, application_name: a, create_replica_methods: [a], restore_command: a,
                           archive_cleanup_command: a, recovery_min_apply_delay: 1}
         postgresql:
           krbsrvname: a

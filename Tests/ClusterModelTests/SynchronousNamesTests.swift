@@ -2,6 +2,14 @@ import ClusterModel
 import Testing
 
 struct SynchronousNamesTests {
+    @Test(arguments: ["NAME", "ANY 1 (NAME)", #"1 ("NAME")"#]) func `the placeholder is known in each form`(
+        form: String
+    ) {
+        let text = form.replacing("NAME", with: SynchronousNames.placeholder)
+        #expect(SynchronousNames.isBlocking(text))
+        #expect((SynchronousNames(text)?.text == text) == !form.contains("\""))
+    }
+
     @Test(arguments: [
         ("", SynchronousNames.noStandby),
         ("pg2", SynchronousNames(1, of: ["pg2"])),

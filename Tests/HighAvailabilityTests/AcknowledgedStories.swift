@@ -160,7 +160,7 @@ struct AcknowledgedStories {
         var synchrony = Synchrony()
         synchrony.beginBlocking(EffectID(1))
         synchrony.write(next, isStart: false, at: moment.now)
-        _ = synchrony.endBlocking(EffectID(1), succeeded: true, moment)
+        _ = synchrony.endBlocking(EffectID(1), proving: .blocking, moment)
         #expect(synchrony.written == next)
         #expect(synchrony.acknowledgement.isBlocked == (next == .blocking))
     }

@@ -91,7 +91,7 @@ struct StandbyPaceTests {
     @Test func `the only standby in another zone stays although it delays clients`() {
         var plan = SynchronousPlan(
             me: "a", settings: SynchronousSettings(mode: .quorum, isStrict: false, count: 1),
-            standbys: [.init("b", isElsewhere: true), .init("c")], written: .noStandby, acknowledgement: .alone,
+            standbys: [.init("b", otherZone: "far"), .init("c")], written: .noStandby, acknowledgement: .alone,
             isProven: true, caughtUp: [], sync: SyncState(leader: "a"))
         plan.delayingClients = ["b"]
         #expect(plan.wanted.names == ["b"])

@@ -73,6 +73,48 @@ struct ZoneStories {
         #expect(cluster.violations.isEmpty)
     }
 
+    /// The leader is in zone a. In the table, the standbys are in the order of their rank, and a capital is tagged `nofailover`.
+    @Test(arguments: [
+        (ZoneChoice.spread, "aabc", 2, [0, 2], [0, 2, 3]), (.any, "aabc", 2, [0, 1], [0, 1, 2, 3]),
+        (.balanced, "abbc", 2, [1, 3], [0, 1, 2, 3]), (.balanced, "abb", 2, [0, 1], [0, 1, 2]),
+        (.preferRemote, "aabc", 2, [2, 3], [2, 3]), (.preferRemote, "aab", 2, [0, 2], [0, 2]),
+        (.preferRemote, "aB", 1, [0], [0]),
+        (.remoteOnly, "aab", 2, [2], [2]), (.remoteOnly, "aa", 1, [], []), (.preferLocal, "bca", 1, [2], [2]),
+        (.preferLocal, "bca", 2, [0, 2], [0, 2]), (.localOnly, "bca", 2, [2], [2]), (.localOnly, "bc", 1, [], []),
+    ])
+    func `synchronous_cross_site chooses the standbys`(
+        zones: ZoneChoice, layout: String, count: Int, on: [Int], quorum: [Int]
+    ) {
+        let standbys = layout.enumerated().map { index, zone in
+            SynchronousPlan.Standby(
+                "\(index)", priority: Int64(9 - index), isNoFailover: zone.isUppercase,
+                otherZone: zone == "a" ? nil : zone.lowercased())
+        }
+        for (mode, expected) in [(SynchronousSettings.Mode.on, on), (.quorum, quorum)] {
+            var plan = SynchronousPlan(
+                me: "leader", settings: SynchronousSettings(mode: mode, count: count), standbys: standbys,
+                written: .noStandby,
+                acknowledgement: .alone, isProven: true, caughtUp: [], sync: SyncState(leader: "leader"))
+            plan.hasZone = true
+            plan.settings.zones = zones
+            #expect(plan.wanted.names == expected.map(String.init), "\(mode)")
+            plan.settings.isStrict = true
+            #expect(plan.wanted.isBlocking == expected.isEmpty, "\(mode)")
+        }
+    }
+
+    @Test(arguments: [SynchronousSettings.Mode.on, .quorum])
+    func `with local_only, a switchover may leave the zone`(mode: SynchronousSettings.Mode) throws {
+        let cluster = try cluster("aabb", mode) { $0.synchronous.zones = .localOnly }
+        let leader = try #require(cluster.primary)
+        let far = cluster.all.filter { $0.settings.tags.zone != leadersZone(cluster) }.map(\.name)
+        cluster.ask(leader, .switchover(leader: leader, candidate: far[0], scheduledAt: nil))
+        #expect(cluster.run(until: { $0.primary == far[0] }, within: .seconds(2)) != nil, "\(cluster.story())")
+        try settle(cluster)
+        #expect(cluster.storeCopy.sync?.value.standbys == [far[1]])
+        #expect(cluster.violations.isEmpty)
+    }
+
     @Test(arguments: [SynchronousSettings.Mode.on, .quorum])
     func `a switchover may stay in the zone`(mode: SynchronousSettings.Mode) throws {
         let cluster = try cluster("aabb", mode)

@@ -30,7 +30,8 @@ extension JobRunner {
             return settings
         }
         settings.isStandbyLeader = true
-        settings.applicationName = StandbyLogin.standbyLeader(layout.memberName, scope: setup.settings.scope)
+        settings.applicationName =
+            section?.applicationName ?? StandbyLogin.standbyLeader(layout.memberName, scope: setup.settings.scope)
         // Only the leader replays later. The others get from it what it has replayed or not, and replay it at once.
         settings.recoveryMinApplyDelay = section?.recoveryMinApplyDelay
         if let first = remote.servers.first {

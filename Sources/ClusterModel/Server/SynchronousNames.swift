@@ -7,6 +7,14 @@ public struct SynchronousNames: Hashable, Sendable {
     /// Every commit waits until another value is in effect.
     public static let blocking = SynchronousNames(1, of: [placeholder])
 
+    /// Whether every commit waits, in either mode.
+    package var isBlocking: Bool { number > 0 && names == [Self.placeholder] }
+
+    /// The same for a server's setting, in whichever form it was written.
+    package static func isBlocking(_ text: String) -> Bool {
+        text.utf8.count >= placeholder.utf8.count && text.contains(placeholder) && Self(text)?.isBlocking == true
+    }
+
     /// How many of the standbys a commit waits for.
     public var number: Int
     /// The `application_name` of each standby, sorted.
@@ -39,9 +47,10 @@ public struct SynchronousNames: Hashable, Sendable {
     // MARK: - PostgreSQL's syntax
 
     /// The value as it is written: every name is quoted, because it may be a keyword or have other characters than
-    /// letters.
+    /// letters. The placeholder has Patroni's form, which monitoring scripts compare.
     public var text: String {
         guard number > 0, !names.isEmpty else { return "" }
+        if number == 1, isBlocking { return isQuorum ? "ANY 1 (\(Self.placeholder))" : Self.placeholder }
         let list = names.map { name in
             // The machine asks at each event, and `replacing` is slow.
             "\"" + (name.utf8.contains(UInt8(ascii: "\"")) ? name.replacing("\"", with: "\"\"") : name) + "\""

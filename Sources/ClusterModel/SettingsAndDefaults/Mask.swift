@@ -15,7 +15,8 @@ package enum Mask {
     private static let harmlessSettings: Set = [
         "preferred_zone", "slots.*.database", "slots.*.plugin", "ignore_slots", "standby_cluster.host",
         "standby_cluster.port", "standby_cluster.primary_slot_name", "standby_cluster.recovery_min_apply_delay",
-        "standby_cluster.create_replica_methods", "partner.urls", "backup.schedule", "backup.jobs.*.schedule",
+        "standby_cluster.create_replica_methods", "standby_cluster.application_name", "partner.urls", "backup.schedule",
+        "backup.jobs.*.schedule",
         "postgresql.create_replica_methods", "postgresql.custom_conf", "postgresql.config_base_name",
         "postgresql.krbsrvname",
     ]

@@ -81,6 +81,11 @@ extension SettingsTable {
             "Turn synchronous_mode_strict on, and make commits wait while no standby outside the leader's zone is streaming."
         ),
         SettingRow(
+            "synchronous_cross_site",
+            .word(["any", "balanced", "prefer_remote", "remote_only", "prefer_local", "local_only"]),
+            "In which zones the leader chooses synchronous standbys. If it is not set, each commit reaches another zone whenever that is possible."
+        ),
+        SettingRow(
             "synchronous_node_count", .number, default: 1, least: 0, most: 10_000,
             "The number of synchronous standbys that a commit waits for."),
         SettingRow(
@@ -121,6 +126,10 @@ extension SettingsTable {
             "The host of the remote cluster that this standby cluster follows. Separate several hosts with commas."),
         SettingRow(
             "standby_cluster.port", .text, "The PostgreSQL port of the remote cluster, or one port for each host."),
+        SettingRow(
+            "standby_cluster.application_name", .text,
+            "The name under which the standby leader logs in to the remote cluster. The default is NAME/standby_leader@SCOPE."
+        ),
         SettingRow(
             "standby_cluster.primary_slot_name", .text,
             "The replication slot of the remote cluster from which this cluster streams."

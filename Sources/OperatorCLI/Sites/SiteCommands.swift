@@ -137,6 +137,11 @@ struct RemoteOptions: ParsableArguments {
         help: ArgumentHelp(
             "A replication slot of the other cluster, for this one to stream through.", valueName: "name"))
     var slot: String?
+    @Option(
+        name: .customLong("application-name"),
+        help: ArgumentHelp(
+            "The name under which this cluster's leader logs in to the other cluster.", valueName: "name"))
+    var applicationName: String?
 
     /// If the options specify no cluster, the section that was used last counts, or else the partner's servers. Nil if there
     /// is neither.
@@ -154,6 +159,7 @@ struct RemoteOptions: ParsableArguments {
         if let port { section["port"] = Int64(port).map(JSONValue.integer) ?? .string(port) }
         if let restoreCommand { section["restore_command"] = .string(restoreCommand) }
         if let slot { section["primary_slot_name"] = .string(slot) }
+        if let applicationName { section["application_name"] = .string(applicationName) }
         return section
     }
 }

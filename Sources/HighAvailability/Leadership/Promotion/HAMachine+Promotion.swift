@@ -129,9 +129,9 @@ extension HAMachine {
     }
 
     mutating func checkpointed(_ id: EffectID, _ succeeded: Bool) {
-        let isBlocked =
-            succeeded && world.isRunningStandby && world.sample?.synchronousNames == SynchronousNames.blocking.text
-        if world.synchrony.endBlocking(id, succeeded: isBlocked, world.moment) { return }
+        let blocking = world.settings.synchronous.blocking
+        let isBlocked = succeeded && world.isRunningStandby && world.sample?.synchronousNames == blocking.text
+        if world.synchrony.endBlocking(id, proving: isBlocked ? blocking : nil, world.moment) { return }
         if world.promotion.endCheckpoint(id, succeeded: succeeded), !succeeded {
             world.upkeep.wait(until: world.now + .seconds(1))
         }

@@ -38,7 +38,9 @@ extension HAMachine {
 
     /// Warns when commits stop waiting for another zone.
     mutating func noteZoneAlone(_ names: SynchronousNames) {
-        guard let zone = world.settings.tags.zone, names.number > 0, names != .blocking else { return }
+        guard let zone = world.settings.tags.zone, names.number > 0, !names.isBlocking,
+            world.settings.synchronous.zones.wantsOtherZone
+        else { return }
         func isNear(_ login: String) -> Bool {
             world.view?.members.contains { member in
                 SynchronousNames.fold(member.name) == StandbyLogin.memberName(login)

@@ -15,7 +15,7 @@ public struct ZoneLoss: Hashable, Sendable {
     public static func all(in view: ClusterView) -> [ZoneLoss] {
         guard let leader = view.leader.flatMap({ view.member($0.name) }) else { return [] }
         let isSynchronous = ClusterMode(view: view).isSynchronous && !ClusterMode(view: view).isStandbyCluster
-        func isOn(_ key: String) -> Bool { isSynchronous && view.configuration?[key]?.flag == true }
+        let zones = ZoneChoice(required: view.configuration)
         let eligibility = Eligibility(view: view)
         return Set(view.members.compactMap(\.tags.zone)).sorted().map { zone in
             let rest = view.members.filter { $0.tags.zone != zone && $0.name != leader.name && $0.state == .running }
@@ -31,13 +31,11 @@ public struct ZoneLoss: Hashable, Sendable {
                     view.isPaused || isSynchronous && !loss.keepsCommits ? [] : heirs.filter(eligibility.admits)
                 loss.leaders = heirs.map(\.name).sorted()
             }
-            loss.blocksCommits = heirs.contains { heir in
-                let standbys = rest.filter { $0.name != heir.name && !$0.tags.isNoSync }
-                guard isOn("synchronous_zone_strict"), let own = heir.tags.zone else {
-                    return standbys.isEmpty && (isOn("synchronous_mode_strict") || isOn("synchronous_zone_strict"))
+            loss.blocksCommits =
+                ClusterMode(view: view).isStrict
+                && heirs.contains { heir in
+                    !rest.contains { $0.name != heir.name && !$0.tags.isNoSync && zones.admits($0, under: heir) }
                 }
-                return standbys.allSatisfy { $0.tags.zone ?? own == own }
-            }
             return loss
         }
     }

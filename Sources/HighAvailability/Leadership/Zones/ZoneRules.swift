@@ -2,10 +2,45 @@ import ClusterModel
 
 /// What follows from the members' zones (`site` or `tags.zone`): which standbys commits wait for, and where the leader should be.
 enum ZoneRules {
+    /// The standbys that a leader with a zone may name, in the order in which it takes them.
+    ///
+    /// - Parameter standbys: the best first.
+    static func choose(_ standbys: [SynchronousPlan.Standby], _ settings: SynchronousSettings) -> [SynchronousPlan
+        .Standby]
+    {
+        let zones = settings.zones
+        if settings.isZoneStrict, zones != .remoteOnly { return spread(standbys, settings) ?? [] }
+        switch zones {
+        case .spread: return spread(standbys, settings) ?? standbys
+        case .any: return standbys
+        case .balanced: return promotableFirst(inTurns(standbys))
+        case .remoteOnly, .localOnly: return standbys.filter { zones.admits(isElsewhere: $0.isElsewhere) }
+        case .preferRemote, .preferLocal:
+            // The others only make up for preferred standbys that are missing, or cannot be promoted.
+            let preferred = standbys.filter { $0.isElsewhere == zones.wantsOtherZone }
+            let missing = max(0, settings.count - preferred.count { !$0.isNoFailover })
+            return promotableFirst(
+                preferred + standbys.filter { $0.isElsewhere != zones.wantsOtherZone }.prefix(missing))
+        }
+    }
+
+    private static func promotableFirst(_ standbys: [SynchronousPlan.Standby]) -> [SynchronousPlan.Standby] {
+        standbys.filter { !$0.isNoFailover } + standbys.filter(\.isNoFailover)
+    }
+
+    /// The best one of each zone, then the second best, and so on. In each turn, the leader's zone comes last.
+    private static func inTurns(_ standbys: [SynchronousPlan.Standby]) -> [SynchronousPlan.Standby] {
+        let places = standbys.enumerated().map { index, standby in
+            let turn = standbys[..<index].count { $0.otherZone == standby.otherZone }
+            return (order: (turn, standby.isElsewhere ? 0 : 1, index), standby: standby)
+        }
+        return places.sorted { $0.order < $1.order }.map(\.standby)
+    }
+
     /// The standbys of which any `count` include one outside the leader's zone, in their order; nil if none is there.
     ///
     /// The same condition lets those outside elect a leader by themselves: an election needs all voters but `count - 1`.
-    static func spread(
+    private static func spread(
         _ standbys: [SynchronousPlan.Standby], _ settings: SynchronousSettings
     ) -> [SynchronousPlan.Standby]? {
         // A `nofailover` standby in another zone counts only with `synchronous_zone_strict`, because it would require a manual failover.
@@ -58,6 +93,7 @@ enum ZoneRules {
     static func mayInherit(_ peer: PeerStatus, _ world: World) -> Bool {
         guard let zone = peer.tags.zone, !peer.tags.isNoSync else { return false }
         return zone == world.settings.tags.zone || world.isPreferred(peer.tags)
+            || world.settings.synchronous.zones.wantsOwnZone
     }
 }
 
@@ -67,6 +103,9 @@ extension World {
         guard let ours = settings.tags.zone, let theirs = tags.zone else { return false }
         return ours != theirs
     }
+
+    /// That member's zone, if it is another one.
+    func otherZone(of tags: Tags) -> String? { isElsewhere(tags) ? tags.zone : nil }
 
     /// Whether a commit that must reach another zone might be acknowledged without it.
     func breaksZoneRule(_ names: SynchronousNames) -> Bool {

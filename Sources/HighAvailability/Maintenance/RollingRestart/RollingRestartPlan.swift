@@ -142,15 +142,11 @@ package struct RollingRestartPlan: Sendable {
     }
 
     private func wouldBlockCommits(_ step: Step) -> Bool {
-        let isZoneStrict = configuration["synchronous_zone_strict"]?.flag == true
+        let zones = ZoneChoice(required: configuration)
         guard mode.isStrict else { return false }
         let others = all.filter { $0.name != leader.name && $0.name != step.member && $0.canBeSynchronous }
         func hasStandby(_ primary: Member) -> Bool {
-            others.contains { standby in
-                guard standby.name != primary.name else { return false }
-                guard isZoneStrict, let zone = primary.tags.zone else { return true }
-                return standby.tags.zone != nil && standby.tags.zone != zone
-            }
+            others.contains { $0.name != primary.name && zones.admits($0, under: primary) }
         }
         return step.kind == .standby ? !hasStandby(leader) : !others.contains(where: hasStandby)
     }

@@ -218,8 +218,10 @@ extension World {
             view?.member(step.member)?.serverStart ?? step.server == step.server
         else { return standbys }
         let others = standbys.filter { $0.name != step.member }
-        let needsOtherZone = settings.synchronous.isZoneStrict && settings.tags.zone != nil
-        let suffice = !settings.synchronous.isStrict || others.contains { $0.isElsewhere || !needsOtherZone }
+        let hasSubstitute = others.contains {
+            settings.tags.zone == nil || settings.synchronous.suffices(isElsewhere: $0.isElsewhere)
+        }
+        let suffice = !settings.synchronous.isStrict || hasSubstitute
         return suffice ? others : standbys
     }
 }

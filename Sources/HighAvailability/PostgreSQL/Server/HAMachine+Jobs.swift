@@ -189,6 +189,9 @@ extension HAMachine {
         record(
             "promote.done", .action, "promoted: writes are possible",
             [Fact("fence", fence), Fact("timeline", timeline)])
+        if world.settings.synchronous.isStrict, world.synchrony.written?.isBlocking == true {
+            record("sync.names", .warning, SynchronyRules.strictText)
+        }
         tellScripts(.primary, timeline: timeline, because: world.callbacks.leadCause) { $0.promoted() }
         world.publication.outdate()
     }

@@ -93,7 +93,7 @@ extension HAMachine {
     /// The sample alone does not decide: it still shows that setting while a candidate writes another one.
     private mutating func keepBlocked() -> Instant? {
         guard world.mayTakeOver, world.term == nil, world.isRunningStandby, !world.election.isUnderWay,
-            world.standbyNames == .blocking, world.sample?.synchronousNames == SynchronousNames.blocking.text,
+            let names = world.standbyNames, names.isBlocking, world.sample?.synchronousNames == names.text,
             !world.synchrony.acknowledgement.isBlocked,
             world.synchrony.blocking == nil
         else { return nil }
@@ -115,12 +115,13 @@ extension HAMachine {
                     "synchronous_mode is off: commits wait for standbys only if you have set synchronous_standby_names"
                 case .some(.noStandby):
                     "no synchronous standby is available: commits are acknowledged by the primary alone"
-                case .some(.blocking): "no synchronous standby is available: commits wait until one is streaming"
+                case .some(let names) where names.isBlocking: SynchronyRules.strictText
                 case .some(let names):
                     "commits wait for \(names.isQuorum ? "any " : "")\(names.number) of "
                         + names.names.map(StandbyLogin.memberName).joined(separator: ", ")
                 }
-            record("sync.names", names?.number == 0 ? .warning : .action, text, [Fact("value", names?.text ?? "")])
+            let isAlone = names.map { $0.number == 0 || $0.isBlocking } ?? false
+            record("sync.names", isAlone ? .warning : .action, text, [Fact("value", names?.text ?? "")])
             if let names { noteZoneAlone(names) }
         }
         world.synchrony.write(names, isStart: false, at: world.now)

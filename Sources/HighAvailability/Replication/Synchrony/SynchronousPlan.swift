@@ -15,20 +15,21 @@ package struct SynchronousPlan: Hashable, Sendable {
         package var priority: Int64 = 1
         package var isNoFailover = false
         package var position = LSN.zero
-        /// Whether it is known to be in another zone than the leader.
-        package var isElsewhere = false
+        /// Its zone, if that is known to be another than the leader's.
+        package var otherZone: String?
+        package var isElsewhere: Bool { otherZone != nil }
 
         package init(
             _ name: String, login: String? = nil, priority: Int64 = 1, isNoFailover: Bool = false,
             position: LSN = .zero,
-            isElsewhere: Bool = false
+            otherZone: String? = nil
         ) {
             self.name = name
             self.login = login ?? name
             self.priority = priority
             self.isNoFailover = isNoFailover
             self.position = position
-            self.isElsewhere = isElsewhere
+            self.otherZone = otherZone
         }
     }
 
@@ -123,11 +124,10 @@ package struct SynchronousPlan: Hashable, Sendable {
         if keepsStandbys, written.number > 0 { return written }
         if awaitsFirst, written.number > 0, standbys.isEmpty || canBeProven { return written }
         var fit = ranked(promptStandbys)
-        if let spread = ZoneRules.spread(fit, settings) {
-            fit = spread
-        } else if settings.isZoneStrict, hasZone {
+        if hasZone { fit = ZoneRules.choose(fit, settings) }
+        if fit.isEmpty, hasZone, settings.isZoneStrict || settings.isStrict && settings.zones.isExclusive {
             // Commits wait for the last standbys to return, unless those that are here would complete them.
-            return written.number > 0 && !canBeProven ? written : .blocking
+            return written.number > 0 && !canBeProven ? written : settings.blocking
         }
         let isQuorum = settings.mode == .quorum
         // A voter that is ahead and may not lead would keep all others from leading.
@@ -138,7 +138,7 @@ package struct SynchronousPlan: Hashable, Sendable {
         if number > 0 { return SynchronousNames(number, of: names, isQuorum: isQuorum) }
         guard settings.isStrict else { return .noStandby }
         // Commits wait for the last standbys to return.
-        return written.number > 0 ? written : .blocking
+        return written.number > 0 ? written : settings.blocking
     }
 
     /// The standbys that would not slow down commits or logical replication clients.
@@ -147,7 +147,7 @@ package struct SynchronousPlan: Hashable, Sendable {
         // A single standby is compared with the primary.
         let furthest = standbys.count == 1 ? max(position, standbys[0].position) : standbys.map(\.position).max()
         // The last one in another zone has no substitute, however slow it is.
-        let far = standbys.filter(\.isElsewhere).max {
+        let far = standbys.filter { $0.isElsewhere && (settings.zones.wantsOtherZone || settings.isZoneStrict) }.max {
             ($0.isNoFailover ? 0 : 1, $0.position) < ($1.isNoFailover ? 0 : 1, $1.position)
         }
         if let limit = settings.maximumLag, let furthest {

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// What the dynamic configuration says about synchronous replication.
 public struct SynchronousSettings: Hashable, Sendable {
     /// `synchronous_mode`.
@@ -12,11 +14,13 @@ public struct SynchronousSettings: Hashable, Sendable {
     public var mode: Mode
     /// `synchronous_mode_strict`: without a standby, commits wait instead of being acknowledged by the primary alone.
     public var isStrict: Bool
-    /// `synchronous_zone_strict`: standbys in the leader's zone are not enough, even if there are no others.
-    /// It implies ``isStrict``.
+    /// `synchronous_zone_strict`, or `remote_only` in strict mode: standbys in the leader's zone are not enough, even if there are
+    /// no others. It implies ``isStrict``.
     public var isZoneStrict = false {
         didSet { if isZoneStrict { isStrict = true } }
     }
+    /// `synchronous_cross_site`.
+    package var zones = ZoneChoice.spread
     /// `synchronous_node_count`: for how many standbys a commit waits.
     public var count: Int
     /// `maximum_lag_on_syncnode`: how many bytes a synchronous standby may be behind the furthest one; nil: any number.
@@ -30,4 +34,12 @@ public struct SynchronousSettings: Hashable, Sendable {
     }
 
     public var isOn: Bool { mode != .off }
+
+    /// The value with which every commit waits.
+    var blocking: SynchronousNames {
+        SynchronousNames(1, of: [SynchronousNames.placeholder], isQuorum: mode == .quorum)
+    }
+
+    /// Whether a leader that has a zone completes commits in strict mode with only this standby.
+    func suffices(isElsewhere: Bool) -> Bool { (isZoneStrict ? .remoteOnly : zones).admits(isElsewhere: isElsewhere) }
 }

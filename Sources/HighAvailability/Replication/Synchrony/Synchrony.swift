@@ -106,7 +106,7 @@ package struct Synchrony: Hashable, Sendable {
             isWritten = true
         }
         // A checkpoint that is under way says nothing about the next value.
-        if names != .blocking { blocking = nil }
+        if names?.isBlocking != true { blocking = nil }
         if isStart {
             acknowledgement = Acknowledgement(names ?? .noStandby)
         } else if names != written || !isKnown || !isWritten {
@@ -141,18 +141,20 @@ package struct Synchrony: Hashable, Sendable {
     }
 
     /// Ends that checkpoint. Returns false if it was another one.
-    mutating func endBlocking(_ id: EffectID, succeeded: Bool, _ moment: Moment) -> Bool {
+    ///
+    /// - Parameter names: the value that blocks commits, if the checkpoint has proved it.
+    mutating func endBlocking(_ id: EffectID, proving names: SynchronousNames?, _ moment: Moment) -> Bool {
         guard blocking == id else { return false }
         blocking = nil
-        guard succeeded else {
+        guard let names else {
             nextBlockingAt = moment.now + blockingRetry.pause(moment.random)
             return true
         }
         blockingRetry.reset()
-        written = .blocking
+        written = names
         isKnown = true
         isWritten = true
-        acknowledgement = Acknowledgement(.blocking)
+        acknowledgement = Acknowledgement(names)
         return true
     }
 
@@ -230,7 +232,7 @@ package struct Synchrony: Hashable, Sendable {
     /// Processes a sample of the running primary.
     mutating func note(_ sample: PostgresSample, at now: Instant) {
         let isTakenUp = written.map { sample.synchronousNames == $0.text }
-        if isWritten, isTakenUp ?? (sample.synchronousNames != SynchronousNames.blocking.text) {
+        if isWritten, isTakenUp ?? !SynchronousNames.isBlocking(sample.synchronousNames) {
             retry.reset()
             nextAt = .distantPast
         }

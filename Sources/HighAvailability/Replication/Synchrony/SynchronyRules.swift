@@ -4,6 +4,9 @@ import ClusterModel
 enum SynchronyRules {
     /// How long a primary waits for its standbys before it gives way.
     static let blockedPatience: Duration = .seconds(5)
+    /// Patroni's sentence, for which operators search their logs.
+    static let strictText =
+        "No active replication connections from Patroni members and synchronous_mode_strict is requested. Commits will be delayed."
 
     /// In strict mode a primary without standbys takes no writes. If it is only cut off from members that reach the store,
     /// one of them can do better.
@@ -11,8 +14,12 @@ enum SynchronyRules {
         guard let since = world.synchrony.blockedSince, world.settings.synchronous.isStrict
         else { return nil }
         if let later = world.later(max(since + blockedPatience, world.synchrony.nextGivingWayAt)) { return later }
-        // Commits wait for another zone, and this member is not the one that is cut off.
-        if world.settings.synchronous.isZoneStrict, world.sample?.senders.isEmpty == false { return nil }
+        // Commits wait for a certain zone, and this member is not the one that is cut off.
+        if world.settings.synchronous.zones.isExclusive || world.settings.synchronous.isZoneStrict,
+            world.sample?.senders.isEmpty == false
+        {
+            return nil
+        }
         return StepDown(.blockedCommits(since: since)).decide(
             "sync.giveWay", "no standby can be reached, so no commit can be acknowledged", [Fact("fence", term.fence)],
             world)

@@ -72,7 +72,7 @@ extension World {
         let position = sample.synchronousCommit == "remote_apply" ? sender?.replayLSN : sender?.flushLSN
         return SynchronousPlan.Standby(
             member.name, login: login, priority: tags.syncPriority, isNoFailover: tags.isNoFailover,
-            position: position ?? .zero, isElsewhere: isElsewhere(tags))
+            position: position ?? .zero, otherZone: otherZone(of: tags))
     }
 
     /// Whether a standby receives WAL, or will again in a moment.
@@ -102,7 +102,7 @@ extension World {
         guard settings.synchronous.isOn else { return nil }
         guard settings.synchronous.isStrict || mayTakeOver else { return .noStandby }
         if isCandidate, !settings.synchronous.isStrict, areStandbysBehind { return .noStandby }
-        return election.vacancy == nil && !isCandidate ? .blocking : firstStandbys ?? .blocking
+        return (election.vacancy == nil && !isCandidate ? nil : firstStandbys) ?? settings.synchronous.blocking
     }
 
     /// The members that will follow this one if it wins the election. As a primary it completes commits as soon as one of them
@@ -117,9 +117,10 @@ extension World {
         }.map { member in
             SynchronousPlan.Standby(
                 member.name, login: marksLogins ? StandbyLogin.member(member.name) : member.name,
-                isNoFailover: member.tags.isNoFailover, isElsewhere: isElsewhere(member.tags))
+                isNoFailover: member.tags.isNoFailover, otherZone: otherZone(of: member.tags))
         }.sorted { $0.login < $1.login }
-        let others = (ZoneRules.spread(following, settings.synchronous) ?? following).map(\.login)
+        let others = (settings.tags.zone == nil ? following : ZoneRules.choose(following, settings.synchronous)).map(
+            \.login)
         let number = min(settings.synchronous.count, others.count)
         guard number > 0 else { return nil }
         let isQuorum = settings.synchronous.mode == .quorum
@@ -149,7 +150,7 @@ extension World {
             let isRacing = mayTakeOver && (election.isUnderWay || !lease.isNone) && synchrony.isEffective
             return !(isRacing && sample.synchronousNames == synchrony.written?.text)
         }
-        return sample.synchronousNames == SynchronousNames.blocking.text
+        return SynchronousNames.isBlocking(sample.synchronousNames)
     }
 
     /// The setting for a primary that starts again: it acknowledges nothing that a later leader would lack.
@@ -160,7 +161,7 @@ extension World {
             return SynchronousNames(satisfying: sync, login: knownLogin(of:))
         }
         // A leader that has started without the store does not know who may lead next. What it found running was right.
-        if view == nil { return synchrony.written ?? .blocking }
+        if view == nil { return synchrony.written ?? settings.synchronous.blocking }
         var names = SynchronousNames(satisfying: syncInForce, login: knownLogin(of:))
         if let election = synchrony.election, election != syncInForce {
             // Either of the two may be in the store. A member that may lead by either has everything.
@@ -168,7 +169,7 @@ extension World {
             names = SynchronousNames(voters.count, of: voters.map(knownLogin(of:)))
         }
         let breaksStrictMode = names.number == 0 && settings.synchronous.isStrict
-        return breaksStrictMode || breaksZoneRule(names) ? .blocking : names
+        return breaksStrictMode || breaksZoneRule(names) ? settings.synchronous.blocking : names
     }
 
     /// Whether commits on the leader may wait for this standby.

@@ -78,5 +78,12 @@ extension Scenario {
         synchronous.isZoneStrict = zones > 0 && random.percent(50)
         if zones > 0, random.percent(40) { synchronous.count = 2 }
         if random.percent(30) { synchronous.maximumLag = random.pick([1024, 65_536]) }
+        // From a copy, so that earlier seeds keep their faults.
+        var copy = random
+        if zones > 0, !synchronous.isZoneStrict, copy.percent(50) {
+            // In strict mode, an exclusive choice may leave no standby, and commits would wait for ever.
+            let isStrict = synchronous.isStrict
+            synchronous.zones = copy.pick(ZoneChoice.allCases.filter { !isStrict || !$0.isExclusive })
+        }
     }
 }
