@@ -6,7 +6,7 @@ import Simulation
 extension FaultSchedule {
     static let plannedStops = [
         wholeCluster(.off, "asynchronous"), wholeCluster(.on, "synchronous"), wholeCluster(.quorum, "quorum"),
-        leaderBehindSlowLink, resumedSnapshot,
+        leaderBehindSlowLink, resumedSnapshot, standbyJustBack,
     ]
 
     /// The placing selects the order of the stops, that of the starts, and whether the last leader's server starts slowly.
@@ -35,6 +35,21 @@ extension FaultSchedule {
             last.postgres.startTakes = usual
             stage.judgeNoLoss()
         }
+    }
+
+    private static let standbyJustBack = FaultSchedule(
+        name: "planned stop: the leader, while its only standby returns", members: 2, placings: 2
+    ) { stage in
+        let standby = stage.others[0]
+        stage.stopAgent(standby)
+        stage.wait("the standby leaves /sync", within: .seconds(30)) { _ in stage.voters.isEmpty }
+        standby.postgres.startTakes = .seconds(stage.placing)
+        stage.cluster.start(standby)
+        stage.wait("the leader hears of it", within: .seconds(30)) { _ in
+            [.starting, .running].contains(stage.old.machine?.world.peers[standby.name]?.state)
+        }
+        stage.stopAgent(stage.old)
+        stage.waitForService(otherThan: stage.old, within: 10_000)
     }
 
     /// With placing 1, the leader has unlogged tables, and so starts directly.
