@@ -10,7 +10,9 @@ extension JobRunner {
     /// Copies the permanent logical slots of the leader, also over older copies: the newer one needs fewer old rows, so it
     /// is known to be complete much sooner. PostgreSQL reads them when it starts, which must not fail because of them.
     func copyLogicalSlots() async {
-        guard layout.copiesLogicalSlots, let leader = inputs.leader, (catalog?.majorVersion ?? 15) < 17 else { return }
+        guard layout.copiesLogicalSlots, !inputs.isBehindNoStream, let leader = inputs.leader,
+            (catalog?.majorVersion ?? 15) < 17
+        else { return }
         let layout = self.layout
         let wanted = inForce.effective.dynamic.slots.filter { $0.kind == .logical }.map(\.name)
         do throws(PostgresError) {

@@ -22,7 +22,8 @@ enum LogicalSlotRules {
     /// When its turn begins; nil if it has nothing to copy.
     private static func turnBegins(_ world: World) -> Instant? {
         let slots = world.logicalSlots
-        guard !world.settings.tags.isNoFailover, !slots.copyable.isEmpty, let since = slots.copyableSince,
+        guard !world.settings.tags.isNoFailover, !slots.copyable.isEmpty, !world.isBehindNoStream,
+            let since = slots.copyableSince,
             !world.isPaused, world.job == nil, world.isRunningStandby, world.term == nil
         else { return nil }
         let standbys = (world.otherMembers.map(\.name) + [world.me]).filter { $0 != world.view?.leader?.name }.sorted()

@@ -56,7 +56,8 @@ extension World {
     /// Clients' own logical slots that a former primary still has, and from which no client continues here. They retain WAL on
     /// this server and dead catalog rows on the primary. From version 16 on, clients can read other slots on a standby.
     var slotsLeftBehind: Set<String> {
-        guard let sample, sample.isInRecovery, term == nil, view?.leader != nil, sample.receiver?.status == "streaming"
+        guard let sample, sample.isInRecovery, term == nil || isStandbyCluster, view?.leader != nil,
+            sample.receiver?.status == "streaming"
         else { return [] }
         let left = sample.slots.filter { sample.serverVersion < 160_000 || $0.isFailover && !$0.isSynced }
         return Set(left.filter { !$0.isPhysical && !settings.slots.reserves($0) }.map(\.name))
@@ -79,6 +80,19 @@ extension World {
             case .some(.some(let upstream)) = server.receiving.upstream
         else { return false }
         return upstream.name == leader.name || settings.tags.replicateFrom != nil
+    }
+
+    /// Whether this standby gets its WAL through a member tagged `nostream`. Then the leader never learns which old rows it needs,
+    /// and no copy of a logical slot can become complete.
+    var isBehindNoStream: Bool {
+        guard settings.tags.replicateFrom != nil else { return false }
+        let sources = cascade
+        var name = me
+        while let source = Cascade.source(of: name, sources, leader: view?.leader?.name) {
+            if view?.member(source)?.tags.isNoStream == true { return true }
+            name = source
+        }
+        return false
     }
 
     /// The leader's slot that tells it which old rows this standby needs: ours, or that of the member through which we
