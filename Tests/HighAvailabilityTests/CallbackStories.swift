@@ -24,6 +24,17 @@ struct CallbackStories {
         #expect(cluster[others[1]].callbacks == ["on_start replica"])
     }
 
+    @Test func `the call for a primary that was found running has the fence`() throws {
+        let (cluster, leader, _) = try calmCluster()
+        cluster[leader].callbacks = []
+        cluster.killAgent(cluster[leader])
+        cluster.start(cluster[leader])
+        cluster.run(for: .seconds(15))
+        #expect(cluster[leader].callbacks == ["on_start primary"])
+        let fence = try #require(cluster[leader].machine?.world.term?.fence)
+        #expect(cluster[leader].calls.last?.fence == fence)
+    }
+
     @Test func `scripts are told the old role, the term, the timeline, the position and the cause`() throws {
         let (cluster, old, others) = try calmCluster()
         let start = try #require(cluster[others[0]].calls.last)

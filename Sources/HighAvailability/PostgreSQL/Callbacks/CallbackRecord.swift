@@ -11,6 +11,8 @@ package struct CallbackRecord: Hashable, Sendable {
     package private(set) var isStopped = false
     /// The role in the last call of an earlier instance of the agent.
     private var earlierRole: MemberRole?
+    /// Whether a primary was found running, of which the scripts may know from an earlier agent.
+    fileprivate var isPrimaryUntold = false
     /// Why PostgreSQL is being started, stopped or changed.
     private(set) var cause: String?
     /// Why this member took the leader key.
@@ -21,13 +23,17 @@ package struct CallbackRecord: Hashable, Sendable {
     /// The role that scripts know of.
     var knownRole: MemberRole? { role ?? earlierRole }
     /// Whether the scripts still believe that this member is the primary.
-    package var saysPrimary: Bool { role == .primary && !isStopped }
+    package var saysPrimary: Bool { role == .primary && !isStopped || isPrimaryUntold }
     /// Whether a running PostgreSQL is news to the scripts.
     var saysDown: Bool { role == nil || role == .demoted || isStopped }
 
     /// An earlier instance of the agent may have told them so before it ended together with PostgreSQL.
     mutating func assumePrimary() {
         role = .primary
+    }
+
+    mutating func withholdPrimary() {
+        isPrimaryUntold = true
     }
 
     /// Continues after an earlier instance of the agent.
@@ -106,6 +112,7 @@ extension HAMachine {
         _ choose: (inout CallbackRecord) -> CallbackAction
     ) {
         let old = world.callbacks.knownRole
+        world.callbacks.isPrimaryUntold = false
         var call = CallbackCall(choose(&world.callbacks), role)
         call.oldRole = old
         call.fence = world.term?.fence

@@ -198,6 +198,10 @@ extension HAMachine {
             if role == .replica, world.callbacks.knownRole == .standbyLeader, !world.isLedByOther {
                 // It may get its lease back in a moment, and then nothing has changed for clients.
                 world.server.samples.hurry(at: world.now + .seconds(1))
+            } else if role == .primary, world.term == nil, !world.runsWithoutLease {
+                // The call needs the fence. A primary that gets no lease is stopped, and must not attract clients before.
+                world.callbacks.withholdPrimary()
+                world.server.samples.hurry(at: world.now + .milliseconds(200))
             } else {
                 tellScripts(role, because: "PostgreSQL was found running") { $0.started(as: role) }
             }
@@ -293,6 +297,11 @@ extension HAMachine {
 }
 
 extension World {
+    /// Whether a primary is left running during a pause, and is not about to get the leader key.
+    fileprivate var runsWithoutLease: Bool {
+        isPaused && lease.isNone && (isLedByOther || now - (server.servesSince ?? now) >= settings.retryTimeout)
+    }
+
     /// Whether a new leader may wait for this standby before it completes a commit.
     fileprivate var isAwaitedAsFirst: Bool {
         guard mayTakeOver, isSynchronous, isRunningStandby, job == nil, let leader = view?.leader, leader.name != me,
