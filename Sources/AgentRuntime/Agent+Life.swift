@@ -134,6 +134,7 @@ extension Agent {
             bootstrapVersion: state.bootstrapVersion(), grants: state.grants(complain: complain),
             migration: hasUnopenedStore ? nil : setup.beginning(state), slotNames: state.lines(of: .memberSlots))
         start.completeSlots = state.completeSlots()
+        start.failedBootstraps = state.failedBootstraps()
         start.twin = state.lines(of: .twin).first.flatMap { Timeline(text: $0) }
         start.isForked = !state.lines(of: .forked).isEmpty
         start.isIncomplete = !state.lines(of: .incomplete).isEmpty

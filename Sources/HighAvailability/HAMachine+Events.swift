@@ -11,6 +11,10 @@ extension HAMachine {
         case .reloadWanted:
             world.server.noteNewSettings(jobRuns: world.job != nil)
             world.jobs.forgetUselessBackup()
+        case .reloadAsked: world.scripts = ScriptBackoff()
+        case .newLeaderAnnounced:
+            world.store.reads.want()
+            askPeers(world.view?.leader.map { [$0.name] } ?? [])
         case .store(let link, let event): handle(event, from: link)
         case .prepared(let id, let store):
             // Two migrations were begun at once: the running one no longer has the store with which it began.
@@ -150,6 +154,7 @@ extension HAMachine {
         world.memory.remember(start.cachedConfiguration)
         world.store.rememberSession(start.hasSavedSession)
         world.bootstrap.resume(start.bootstrapVersion)
+        world.scripts.resume(start.failedBootstraps, at: world.now)
         world.rejoin.keepOldData(start.hasOldData)
         world.migrations.resume(start.migration)
         world.memberSlots.remember(start.slotNames, at: world.now)

@@ -40,6 +40,7 @@ package struct World: Sendable {
     @Shared package internal(set) var promotion = Promotion()
     @Shared package internal(set) var lineage = Lineage()
     @Shared package internal(set) var jobs = ServerJobs()
+    @Shared var scripts = ScriptBackoff()
     @Shared package internal(set) var rejoin = Rejoin()
     @Shared var leaderHistory = LeaderHistory()
     var rewindTurn = RewindTurn()

@@ -212,6 +212,7 @@ extension Agent {
         await takeAddresses(settings)
         apply(local: settings, dynamic: inForce.effective.dynamic, isMixed: lastMixed)
         yield(.reloadWanted)
+        yield(.reloadAsked)
         logger.info("configuration reloaded")
         return nil
     }

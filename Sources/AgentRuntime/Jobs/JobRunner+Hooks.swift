@@ -9,11 +9,12 @@ import SystemServices
 /// The hooks that the agent waits for.
 extension JobRunner {
     func prePromote(_ fence: Fence) async -> JobEnd {
-        let (end, _) = await ask(inForce.effective.postgresql.prePromote, "pre_promote", ["fence": .string("\(fence)")])
+        let (end, output) = await ask(
+            inForce.effective.postgresql.prePromote, "pre_promote", ["fence": .string("\(fence)")])
         switch end {
         case .exited(0): return .done
         case .cancelled: return .cancelled
-        default: return .failed("pre_promote \(end.explanation)")
+        default: return .failed("pre_promote \(end.explanation)\(output)")
         }
     }
 

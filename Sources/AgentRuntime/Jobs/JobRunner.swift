@@ -56,6 +56,10 @@ struct JobRunner: Sendable {
     func run(_ job: Job) async -> JobEnd {
         let foundBefore = link.serversFound
         let end = await prepared(for: job).carryOut(job)
+        if job.isDataCopy || job == .postBootstrap {
+            let hasScript = setup.settings.bootstrap?.postBootstrap != nil
+            await blocking { [state] in state.note(end, of: job, hasPostBootstrap: hasScript) }
+        }
         switch (job, end) {
         case (_, .done), (_, .made), (_, .damaged): return end
         case (.start, _), (.restart, _), (.promote, _):

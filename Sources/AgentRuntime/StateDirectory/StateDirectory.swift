@@ -202,6 +202,8 @@ package struct StateDirectory: Sendable {
         case forked
         /// The list of the `RestoreFilter`, which PostgreSQL reads.
         case hiddenWAL = "hidden_wal"
+        /// How many bootstraps have failed in a row, and why the last one did.
+        case failedBootstraps = "failed_bootstraps"
     }
 
     /// Empty if there is no readable record.

@@ -65,7 +65,11 @@ extension RuleTable {
 
         clone.wait clone.waitForLeader
         This member waits for a server from which it can take a base backup.
-        If this persists, start a member that has data.
+        If this persists, find out with `matriarch list` why the cluster has no running leader.
+
+        clone.noData
+        The cluster exists in the store, but no running member has a database to copy.
+        Start a member that has the data. If there is none, stop all agents, run `matriarch remove`, and bootstrap again, from a backup if you have one.
 
         clone.noRoom clone.keepOldData
         There is not enough disk space for a new base backup next to the old data directory.
@@ -166,7 +170,7 @@ extension RuleTable {
         job.overtaken job.sourceChanged job.termOver
         A job is abandoned, because another program has started PostgreSQL, the leader has changed, or this member is no longer the leader.
 
-        job.failed job.backoff
+        job.failed job.backoff job.methodBackoff
         A job has failed. The agent retries it at increasing intervals.
         Fix the cause that the message reports.
 

@@ -251,6 +251,10 @@ extension RuleTable {
         race.behind race.holdBack race.gaveWay race.sitOut
         This member leaves the leader key to another member for a limited time. The message gives the reason.
 
+        race.prePromote
+        `pre_promote` has failed on this member, which stays out of elections for `ttl`.
+        Repair the script. To try again at once, reload this agent, or run `matriarch failover --candidate` with this member.
+
         race.letGo
         This standby disconnects from the last primary, so that its vote counts in the election.
 

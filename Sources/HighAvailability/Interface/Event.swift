@@ -160,6 +160,7 @@ public struct InstanceStart: Hashable, Sendable {
     public var hasOldData = false
     /// The key `initialize` of a bootstrap that an earlier instance did not finish.
     public var bootstrapVersion: EntryVersion?
+    package var failedBootstraps: FailedBootstraps?
     /// The grants of an earlier instance; nil only in tests.
     public var grants: GrantFile?
     /// The record of a migration to another store.
@@ -265,6 +266,10 @@ public enum Event: Hashable, Sendable {
     case identity(MemberIdentity)
     /// PostgreSQL's settings have changed, or an operator wants them to be applied again.
     case reloadWanted
+    /// An operator has reloaded the agent, and may have repaired a script.
+    case reloadAsked
+    /// A Patroni member reports that it is being promoted.
+    case newLeaderAnnounced
 
     /// From this connection to a store; see ``StoreEvent``.
     case store(StoreLinkID, StoreEvent)

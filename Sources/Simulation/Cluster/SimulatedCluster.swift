@@ -339,6 +339,7 @@ package final class SimulatedCluster {
         judgeIdentities(member, reaction)
         judgeCosts(member, reaction)
         judgeStepDowns(member, reaction)
+        judgeScripts(member, event, reaction)
         for decision in reaction.decisions {
             note(member, decision)
             judgeSoundData(member, decision)

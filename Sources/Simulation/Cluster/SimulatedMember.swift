@@ -200,6 +200,7 @@ package final class SimulatedMember {
     /// Why another member was allowed to take the leader key while no guard enforced a lease here.
     var passedOver: Excuse?
     var absence = Absence()
+    var scriptCalls = ScriptCalls()
     /// What the present instance of its agent was told and has asked for.
     package var witness = Witness()
     /// The run of PostgreSQL that an operator started or promoted, and until when nobody could have stopped it.

@@ -56,6 +56,7 @@ HANDOVER = "HighAvailability/Leadership/Handover/HandoverRules.swift"
 JOB = "HighAvailability/PostgreSQL/Server/JobRules.swift"
 JOBS = "HighAvailability/PostgreSQL/Server/HAMachine+Jobs.swift"
 LEASE = "HighAvailability/Leadership/Lease/HAMachine+Lease.swift"
+SCRIPTS = "HighAvailability/PostgreSQL/Server/ScriptBackoff.swift"
 LINK = "HighAvailability/Coordination/Store/StoreLink.swift"
 LOSTCLUSTER = "HighAvailability/Coordination/ReturnedStore/LostClusterRules.swift"
 MAJORITY = "HighAvailability/Leadership/Election/MajorityRules.swift"
@@ -1479,4 +1480,21 @@ MUTATIONS = [
      "last != world.deposedLeader,", "!@, last != world.deposedLeader,",
      "in a pause, a standby that was promoted by hand takes the free key from the last leader, which is still running",
      Found(by="can still complete commits", at=9200162)),
+    ("key-ends-sit-out", LEASE, "BootstrapRules.isLeaderServing(world) {", "@ || BootstrapRules.isLeaderServing(world) {",
+     "members whose promotions fail hand the leader key to each other without a break",
+     Found("schedules --only 'fails on both standbys'", by="attempts to promote within one lease", at=1)),
+    ("pre-promote-without-break", SCRIPTS, "settings.hasPrePromote,", "!@, settings.hasPrePromote,",
+     "a pre_promote that has failed runs again at once",
+     Found("schedules --only 'fails on both standbys'", by="pre_promote runs again", at=0)),
+    ("method-without-break", SCRIPTS, "world.now < until else", "!@, world.now < until else",
+     "a new leader ends the delay after a failed replica method",
+     Found("schedules --only 'replica method fails'", by="runs again", at=0)),
+    ("remote-only-takes-any", "HighAvailability/Leadership/Zones/ZoneChoice.swift", "{ !isExclusive ||", "{ @ || !isExclusive ||",
+     "with remote_only, a standby in the leader's zone acknowledges commits",
+     Found("schedules --only 'remote_only in strict mode'", by="only the remote standby votes", at=0)),
+    ("lagging-voter-admitted", SYNCHRONYSTATE, "            guard have.count >= min(written.number, named.count) else { return }",
+     "            if @ {\n                acknowledgement = Acknowledgement(written)\n                caughtUp = named\n                proof = .done\n                return\n            }\n"
+     "            guard have.count >= min(written.number, named.count) else { return }",
+     "after the quorum has become stricter, a voter may lead alone before it has caught up",
+     Found("schedules --only 'quorum becomes stricter'", by="lead alone, although it lacks", at=1)),
 ]

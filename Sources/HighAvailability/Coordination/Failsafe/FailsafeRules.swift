@@ -14,6 +14,8 @@ enum FailsafeRules {
         }
         let grant = world.liveGrant
         guard let until = grant?.until ?? world.sitsOutLostGrants else { return nil }
+        // A new member of a registered cluster can only restore a backup, which concerns no leader.
+        if grant == nil, world.dataDirectory == .empty, view.systemIdentifier != nil { return nil }
         let holder = grant?.holder ?? ""
         let facts = [Fact("holder", holder), Fact("for_ms", milliseconds: until - world.now)]
         if let verdict = followMeanwhile(world, holder, facts) { return verdict }

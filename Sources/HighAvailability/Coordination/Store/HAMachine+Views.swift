@@ -146,7 +146,6 @@ extension HAMachine {
                 "leader.changed", leader.name == world.me ? .routine : .action,
                 "\(leader.name) is the leader",
                 [Fact("leader", leader.name), Fact("fence", leader.fence), Fact("before", before?.leader?.name)])
-            world.lease.sitOut(until: .distantPast)
             if leader.fence != world.succession.notice?.term { world.succession.withdrawNotice() }
             world.memory.noteNewLeader(at: world.now)
             world.jobs.forgetFailures()

@@ -71,6 +71,7 @@ enum BootstrapRules {
                 return Verdict("bootstrap.obstacle", .warning, "not bootstrapping a new cluster: \(obstacle.text)")
             }
             if let refusal = copyHindrance(world, nil) { return refusal }
+            if let verdict = ScriptBackoff.verdict(after: world.scripts.bootstrap, world) { return verdict }
             return Verdict("bootstrap.race", .action, "trying to bootstrap a new cluster", [], .beginInitialize)
         case .inProgress(let version):
             if version == world.bootstrap.version {
@@ -101,20 +102,22 @@ enum BootstrapRules {
                     "the cluster has no leader: creating the data directory with the replica methods that need no leader",
                     [Fact("system_identifier", identifier)], .startJob(.clone(nil, removesOld: false)))
             }
-            let way =
-                world.otherMembers.isEmpty
-                ? "; if the data is lost on all members, delete the key 'initialize' in the store to create a new cluster"
-                : ""
-            return .wait(
-                "clone.waitForLeader", "waiting for a leader to copy from\(way)",
-                [Fact("system_identifier", identifier)])
+            let facts = [Fact("system_identifier", identifier)]
+            if world.otherMembers.contains(where: \.showsData) {
+                return .wait("clone.waitForLeader", "waiting for a leader to copy from", facts)
+            }
+            return Verdict(
+                "clone.noData", .warning,
+                "the cluster exists in the store, but no running member has a database: start a member that has one. If the data is "
+                    + "lost everywhere, stop all agents, run `matriarch remove \(world.identity.scope)`, and start them again: that "
+                    + "restores a backup if bootstrap.method names one, and otherwise creates an empty cluster", facts)
         case .invalid:
             return .wait("bootstrap.invalid", "waiting: the key 'initialize' does not hold a system identifier")
         }
     }
 
-    /// Why no copy begins now: there is no room, or the configured methods would restore the same useless backup. A copy that
-    /// the leader itself makes is no backup.
+    /// Why no copy begins now: there is no room, the last one has just failed, or the configured methods would restore the same
+    /// useless backup. A copy that the leader itself makes is no backup.
     static func copyHindrance(_ world: World, _ source: UpstreamTarget?) -> Verdict? {
         let isReleased =
             world.rejoin.lackOfRoom?.oldDataNeed == .asVoter && !world.syncInForce.hasVoter(world.me)
@@ -123,7 +126,9 @@ enum BootstrapRules {
                 "clone.noRoom", "waiting for disk space (matriarch reinit checks again immediately): \(lack.text)",
                 until: lack.nextAt)
         }
-        guard let why = world.jobs.uselessBackup, source?.isCopiedDirectly != true else { return nil }
+        guard let why = world.jobs.uselessBackup, source?.isCopiedDirectly != true else {
+            return ScriptBackoff.verdict(after: world.scripts.replicaMethod, world)
+        }
         return .wait("restore.useless", "not restoring the same backup again (reload this agent to try again): \(why)")
     }
 
@@ -156,10 +161,11 @@ enum BootstrapRules {
                 return .wait(
                     "bootstrap.lost", "another member has bootstrapped the cluster: waiting to copy its leader's data")
             }
-            return Verdict(
-                "bootstrap.lost", .warning,
-                "another member has bootstrapped the cluster: copying its data, and moving this member's data aside",
-                [Fact("source", target.name)], .startJob(.clone(target, removesOld: world.settings.removesOldData)))
+            return ScriptBackoff.verdict(after: world.scripts.replicaMethod, world)
+                ?? Verdict(
+                    "bootstrap.lost", .warning,
+                    "another member has bootstrapped the cluster: copying its data, and moving this member's data aside",
+                    [Fact("source", target.name)], .startJob(.clone(target, removesOld: world.settings.removesOldData)))
         }
     }
 

@@ -118,6 +118,7 @@ package struct Eligibility {
         var found = requirements.objections(to: own).filter { $0 != .notStandby }
         if let obstacle = world.strictObstacle { found.append(.obstacle(obstacle.text)) }
         if world.now < world.lease.sitOutUntil { found.append(.sittingOut(until: world.lease.sitOutUntil)) }
+        if let objection = world.prePromoteObjection { found.append(objection) }
         if world.settings.requiresGuard, !world.guardian.isReady { found.append(.noGuard) }
         if let timeline = own.timeline, world.isTwin(on: timeline) { found.append(.twin) }
         if let restore = world.missedRestore, !world.isOrderedToLead { found.append(.beforeRestore(restore.timeline)) }

@@ -7,6 +7,7 @@ package enum Objection: Hashable, Comparable, Sendable {
     /// An ``Obstacle`` that makes the member ineligible.
     case obstacle(String)
     case sittingOut(until: Instant)
+    case prePromoteFailed(String, until: Instant)
     case noFailover
     case noWatchdog
     case noGuard
@@ -73,7 +74,7 @@ package enum Objection: Hashable, Comparable, Sendable {
         switch self {
         case .notMember: "no such member"
         case .unreachable: "does not respond"
-        case .obstacle(let why), .poorHost(let why): why
+        case .obstacle(let why), .poorHost(let why), .prePromoteFailed(let why, _): why
         case .sittingOut: "it has just failed as the leader"
         case .noFailover: "its tags forbid a promotion"
         case .noWatchdog: "its watchdog failed"
@@ -109,6 +110,9 @@ package enum Objection: Hashable, Comparable, Sendable {
         case .notMember, .unreachable, .notStandby, .noPosition: return stays("race.noAnswer")
         case .sittingOut(let until):
             return stays("race.sitOut", [Fact("for_ms", milliseconds: until - world.now)]).until(until)
+        case .prePromoteFailed(_, let until):
+            return Verdict("race.prePromote", .warning, "not taking part in the election for up to ttl: \(text)")
+                .until(until)
         case .noFailover:
             return Verdict(
                 "race.noFailover", .action,

@@ -11,6 +11,10 @@ extension HAMachine {
         keepKilled()
         var deadlines = [keepPosture(), keepGuarded()]
         world.lease.limitSittingOut(ttl: world.settings.ttl, at: world.now)
+        // A member that only holds the key may fail as this one did, and the two would take turns without a break.
+        if world.now < world.lease.sitOutUntil, world.isLedByOther, BootstrapRules.isLeaderServing(world) {
+            world.lease.sitOut(until: .distantPast)
+        }
         if let verdict = DemotionRules.expired(world).otherwise(DemotionRules.unproven(world)) {
             if verdict.isAnswer { carryOut(verdict) }
             deadlines.append(verdict.until)

@@ -224,6 +224,7 @@ extension HAMachine {
         // In a pause, only what the agent has stopped itself is started again.
         world.server.noteOwnStop(at: world.now)
         world.jobs.forgetFailures()
+        world.scripts.forgetMethodFailures()
         return OperatorAnswer(.done, "reinitialize started")
     }
 

@@ -112,7 +112,7 @@ extension HAMachine {
                 break
             }
             enterPromotion(.none)
-            world.lease.sitOut(until: world.now + world.settings.ttl)
+            world.scripts.prePromoteFailed(failure, at: world.now)
             if let term = world.term { self.end(term, "pre_promote failed") }
         case .promote(let fence, _, let timeline):
             if end == .done { return finishPromotion(fence, timeline) }
@@ -196,6 +196,13 @@ extension HAMachine {
         world.publication.outdate()
     }
 
+    /// Patroni's sentence, for which operators search their logs.
+    private static func copyText(_ source: UpstreamTarget?, _ world: World) -> String {
+        guard let source else { return "bootstrapped (without leader)" }
+        if source.remote != nil { return "bootstrapped clone from remote member" }
+        return "bootstrapped from \(source.name == world.view?.leader?.name ? "leader" : "replica") '\(source.name)'"
+    }
+
     /// Data that was copied from another member, or rewound to it.
     private mutating func finishCopy(_ job: Job, _ end: JobEnd) {
         var isRewind = false
@@ -204,6 +211,8 @@ extension HAMachine {
         if world.rejoin.isNewlyIncomplete, !end.hasReplacedData { noteIncomplete(false) }
         switch end {
         case .made(let control):
+            world.scripts.forgetMethodFailures()
+            if case .clone(let source, _) = job { record("job.done", .action, Self.copyText(source, world)) }
             if case .clone(_, removesOld: true) = job { world.rejoin.keepOldData(true) }
             noteForked(false)
             if world.rejoin.twin != nil { emit(.persistTwin(nil)) }
@@ -226,8 +235,11 @@ extension HAMachine {
             world.jobs.wait(until: .distantPast)
         case .failed(let why) where isRewind && world.jobs.ownFailures >= 3:
             giveUpRewinding(because: "rewinding failed \(world.jobs.ownFailures) times: \(why)")
+        case .failed(let why) where !isRewind: world.scripts.replicaMethodFailed(why, at: world.now)
         case .noCopy(let failure):
             if failure.isDataGone { world.server.replaceData(.empty) }
+            // A lack of space has its own delay, which ends when space is freed.
+            if !failure.lacksRoom { world.scripts.replicaMethodFailed(failure.text, at: world.now) }
             if failure.isUseless {
                 world.jobs.noteUselessBackup(failure.text)
                 world.rejoin.noteUselessBackup()

@@ -266,7 +266,7 @@ extension FaultSchedule {
 
 extension FaultSchedule.Stage {
     /// The leader's host is lost, and the store ends its session at once.
-    fileprivate func lose(_ leader: SimulatedMember) {
+    func lose(_ leader: SimulatedMember) {
         let session = cluster.store.leader?.value.session
         cluster.killHost(leader)
         if let session { cluster.store.end(session) }
@@ -274,7 +274,7 @@ extension FaultSchedule.Stage {
     }
 
     /// The leader is lost with WAL that no standby has received.
-    fileprivate func loseWithLastCommits(_ leader: SimulatedMember) {
+    func loseWithLastCommits(_ leader: SimulatedMember) {
         for member in cluster.all { member.postgres.isReplicationHeld = true }
         cluster.clientsWrite(4096)
         lose(leader)

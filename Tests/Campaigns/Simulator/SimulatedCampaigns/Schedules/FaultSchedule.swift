@@ -52,7 +52,7 @@ package struct FaultSchedule: Sendable {
         + rollingRestarts
         + restores
         + archives + orders + timelines + migrations + grants + successions + crashes + longRuns + remedies + reverts
-        + identities + plannedStops + silences
+        + identities + plannedStops + silences + scripts + admissions
 
     package var name: String
     var members = 3
