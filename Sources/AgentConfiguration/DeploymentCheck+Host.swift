@@ -11,7 +11,7 @@ extension DeploymentCheck.Probes {
         dataDirectory: { HostProbes.dataDirectory($0) })
 }
 
-private enum HostProbes {
+enum HostProbes {
     /// How long a program may take to print its version.
     static let patience: Duration = .seconds(5)
 

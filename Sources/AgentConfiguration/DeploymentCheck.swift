@@ -135,6 +135,7 @@ package enum DeploymentCheck {
         for (path, file) in files {
             if let file, !probes.isReadable(file) { complain(path, "cannot read the file '\(file)'") }
         }
+        complaints += CallbackScripts.complaints(about: postgresql.callbacksNode)
         return complaints.inReadingOrder()
     }
 

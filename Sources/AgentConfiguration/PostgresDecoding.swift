@@ -150,18 +150,32 @@ struct PostgresDecoding {
         if let recovery = reader.parameters("recovery_conf", severity) {
             settings.recoveryConf = recovery
             settings.recoveryConf.removeAll { setting in
-                let name = setting.name.lowercased()
-                let isOwned =
-                    name.hasPrefix("recovery_target") && (name, setting.value) != ("recovery_target_timeline", "latest")
-                    || ["primary_conninfo", "primary_slot_name"].contains(name)
-                if isOwned { reader.warn("recovery_conf", "'\(setting.name)' is set by the agent; ignored here") }
-                return isOwned
+                if Self.isOwned(setting) {
+                    reader.warn("recovery_conf", "'\(setting.name)' is set by the agent; ignored here")
+                }
+                return Self.isOwned(setting)
             }
         }
     }
 
+    /// Whether the agent decides this recovery setting of a standby.
+    private static func isOwned(_ setting: PostgresParameter) -> Bool {
+        let name = setting.name.lowercased()
+        return name.hasPrefix("recovery_target") && (name, setting.value) != ("recovery_target_timeline", "latest")
+            || ["primary_conninfo", "primary_slot_name"].contains(name)
+    }
+
+    private func parameters(_ key: String) -> ParameterList? {
+        var list = reader.parameters(key, severity)
+        list?.removeAll { setting in
+            if Self.isOwned(setting) { warn(about: setting.name, in: key, "is set by the agent; ignored here") }
+            return Self.isOwned(setting)
+        }
+        return list
+    }
+
     private mutating func parameters() {
-        settings.parameters = reader.parameters("parameters", severity) ?? ParameterList()
+        settings.parameters = parameters("parameters") ?? ParameterList()
         settings.parametersPrimary = roleParameters("parameters_primary")
         settings.parametersReplica = roleParameters("parameters_replica")
         settings.parametersStandbyLeader = roleParameters("parameters_standby_leader")
@@ -178,7 +192,7 @@ struct PostgresDecoding {
     }
 
     private func roleParameters(_ key: String) -> ParameterList? {
-        guard var list = reader.parameters(key, severity) else { return nil }
+        guard var list = parameters(key) else { return nil }
         for name in list.names where ControlledParameters.isControlled(name) {
             list[name] = nil
             warn(about: name, in: key, "is controlled by the agent and cannot differ by role; ignored")

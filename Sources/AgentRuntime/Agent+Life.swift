@@ -14,6 +14,8 @@ extension Agent {
     /// Runs until the state machine decides that the agent exits. Returns the exit status and the reason.
     package func run() async -> (code: Int32, text: String) {
         await loadCatalog()
+        reportOverrides()
+        warnOfOldRoleName()
         let told = Task { [callbacks] in await callbacks.run() }
         let runner = self.runner
         // Listed before this agent makes any of its own.

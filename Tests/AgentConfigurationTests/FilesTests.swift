@@ -5,6 +5,21 @@ import Testing
 @testable import AgentConfiguration
 
 @Suite struct FilesTests {
+    @Test(arguments: [
+        (#"[ "$2" = master ] && up"#, true), ("case $2 in master|primary) up;; esac", false),
+        ("# for the primary\nif role == 'master':", true), ("# the master\nssh db-master /etc/master/up", false),
+    ])
+    func `a callback that knows only the role master is reported`(script: String, isReported: Bool) throws {
+        try withDirectory { directory in
+            let file = try #require(fopen(directory + "/script", "w"))
+            fputs(script, file)
+            fclose(file)
+            let line = "sh \(directory)/script /dev/zero"
+            let section = try YAMLParser.parse(text: "{on_start: \(line), on_stop: \(line)}", source: "c")
+            #expect(CallbackScripts.complaints(about: section).count == (isReported ? 1 : 0))
+        }
+    }
+
     /// Makes a directory for one test and removes it afterwards.
     private func withDirectory<Result>(_ body: (String) throws -> Result) throws -> Result {
         var template = Array("/tmp/configuration-tests-XXXXXX".utf8CString)

@@ -6,6 +6,15 @@ import Testing
 @testable import AgentConfiguration
 
 @Suite struct SettingsTests {
+    @Test(arguments: [
+        ("postgresql.parameters.recovery_target_time", "now"), ("postgresql.parameters_replica.primary_conninfo", "a"),
+        ("bootstrap.own", "{command: a, recovery_conf: {recovery_target_action: shutdown}}"),
+    ])
+    func `a recovery setting that the agent replaces is reported`(key: String, value: String) throws {
+        let complaints = Samples.complaints(try Samples.minimal(setting: key, to: value))
+        #expect(complaints.count { $0.hasPrefix("warning") && $0.contains(key) } == 1, "\(complaints)")
+    }
+
     @Test func `relative directories are below the agent's working directory`() throws {
         let text = Samples.minimal.replacing("data_dir: /srv/pg1", "data_dir: data/postgresql0")
         let settings = try #require(Samples.load(text).settings)

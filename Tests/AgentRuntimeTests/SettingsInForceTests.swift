@@ -58,6 +58,32 @@ struct SettingsInForceTests {
         #expect(own.layout.parameter("max_locks_per_transaction") == "64" && own.machine.slots.standbySlots == .off)
     }
 
+    @Test(arguments: [
+        ("", ZoneChoice.spread, false), (#""synchronous_cross_site":"Remote_Only","#, .remoteOnly, false),
+        (#""synchronous_cross_site":"remote_only","synchronous_mode_strict":"true","#, .remoteOnly, true),
+        (#""synchronous_cross_site":"local_only","synchronous_mode_strict":true,"#, .localOnly, false),
+        (#""synchronous_cross_site":"local_only","synchronous_zone_strict":true,"#, .spread, true),
+    ])
+    func `strict mode with remote_only requires another zone`(json: String, zones: ZoneChoice, isZoneStrict: Bool)
+        throws
+    {
+        let settings = try inForce("", dynamic: #"{\#(json)"synchronous_mode":true}"#).machine.synchronous
+        #expect(settings.zones == zones && settings.isZoneStrict == isZoneStrict)
+    }
+
+    @Test(arguments: [
+        ("synchronous_standby_names: dr", #"{"synchronous_mode":true}"#),
+        ("hot_standby_feedback: off", #"{"slots":{"a":{"type":"logical","database":"d","plugin":"p"}}}"#),
+        ("synchronized_standby_slots: dr", #"{"manage_synchronized_standby_slots":true}"#),
+    ])
+    func `a parameter that another setting overrides is reported`(parameter: String, dynamic: String) throws {
+        let lines = "parameters: {\(parameter)}"
+        let reports = try inForce(lines, dynamic: dynamic).overriddenParameters
+        #expect(reports.count == 1 && reports.first?.contains(parameter.prefix { $0 != ":" }) == true)
+        #expect(try inForce(lines).overriddenParameters == [])
+        #expect(try inForce("", dynamic: dynamic).overriddenParameters == [])
+    }
+
     @Test func `the machine knows whether there is a health check`() throws {
         #expect(try inForce("\nhealth_check: {command: check, failures: 7}").machine.ownCheckFailures == 7)
         #expect(try inForce("").machine.ownCheckFailures == nil)

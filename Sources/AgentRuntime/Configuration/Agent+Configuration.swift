@@ -70,7 +70,9 @@ extension Agent {
             } catch {
                 logger.error("cannot change the callbacks: \(error)")
             }
+            warnOfOldRoleName()
         }
+        reportOverrides()
         if inForce.watchdog != before.watchdog {
             let order = inForce.watchdog
             Task { [link] in await link.use(order) }
@@ -85,6 +87,21 @@ extension Agent {
         // A standby cluster also has settings for recovery.
         if inForce.layout != before.layout || effective.standbyCluster != before.effective.standbyCluster {
             yield(.reloadWanted)
+        }
+    }
+
+    func reportOverrides() {
+        let overridden = inForce.overriddenParameters
+        for text in overridden where !remarks.all.contains(text) { logger.warning("\(text)") }
+        remarks.set(overridden, of: .forced)
+    }
+
+    /// In the background, because the scripts' disk may not respond.
+    func warnOfOldRoleName() {
+        Task { [callbacks = inForce.effective.postgresql.callbacksNode, logger] in
+            for complaint in await blocking({ CallbackScripts.complaints(about: callbacks) }) {
+                logger.warning("\(complaint)")
+            }
         }
     }
 

@@ -13,6 +13,8 @@ final class ConfigurationRemarks: Sendable {
         case parameters
         /// `ALTER SYSTEM` overrides some of them.
         case overrides
+        /// The agent overrides some of them.
+        case forced
         /// PostgreSQL did not start with the newest parameters.
         case start
         /// This member's own file has changes that need a restart of the agent.
