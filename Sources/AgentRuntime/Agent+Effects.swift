@@ -349,6 +349,7 @@ extension Agent {
             if case .promote = job { watching = Task { await self.watchRecovery(every: .milliseconds(250)) } }
             let end = await runner.run(job)
             watching?.cancel()
+            if case .promote = job, end == .done { self.wakePatroniMembers() }
             if case .notStarted(let failure) = end { self.lastStart.failure = failure.text }
             yield(.jobEnded(id, end))
             self.forget(id)

@@ -65,6 +65,8 @@ struct AgentAPI: AgentControl {
 
     func freshView(within limit: Duration) async -> ClusterView? { await agent.freshView(within: limit) }
 
+    func wakeUp() { agent.wakeUp() }
+
     func statusChanges() -> AsyncStream<Void> { agent.statusChanges() }
 
     func prepareMigration(_ body: JSONObject) async -> OperatorAnswer { await agent.prepareMigration(body) }

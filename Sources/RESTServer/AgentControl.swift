@@ -24,6 +24,9 @@ package protocol AgentControl: Sendable {
     /// The same for a candidate that asks this member to give the last leader no more grants.
     func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer
 
+    /// Looks for a new leader now; never waits.
+    func wakeUp()
+
     /// Reloads the configuration, as SIGHUP does. Returns nil on success, else the errors.
     func reload() async -> String?
 
@@ -57,6 +60,8 @@ package protocol AgentControl: Sendable {
 
 extension AgentControl {
     package func callbacks() -> CallbackReport { CallbackReport() }
+
+    package func wakeUp() {}
 
     package func answer(_ question: PageQuestion) async -> JSONObject { ["error": "this agent has no web page"] }
 

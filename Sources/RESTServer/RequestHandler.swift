@@ -151,7 +151,9 @@ struct RequestHandler: Sendable {
         func document(_ status: AgentStatus) async -> RESTAnswer {
             var document = MemberReport.document(
                 of: LiveStatus(status, now: now()), withSite: request.query["site"] == "true")
-            if request.query["details"] == "true" { document["details"] = MemberDetails.document(status, now: now()) }
+            if request.query["details"] == "true" {
+                document["details"] = MemberDetails.document(status, callbacks: control.callbacks(), now: now())
+            }
             return .json(await shown(document, to: request, masking: Mask.report))
         }
         var status = control.status()
@@ -201,11 +203,11 @@ struct RequestHandler: Sendable {
         let segment = request.firstSegment
         let endpoint = "\(request.method) \(segment)"
         let begunAt = wallTime()
-        let isFailsafe = endpoint == "POST failsafe" || endpoint == "POST turn-away"
+        let isFailsafe = ["POST failsafe", "POST turn-away"].contains(endpoint)
         switch endpoint {
         case "PATCH config", "PUT config", "POST switchover", "POST failover", "DELETE switchover", "POST restart",
             "DELETE restart", "POST reinitialize", "POST reload", "POST failsafe", "POST sigterm", "POST citus",
-            "POST upgrade-agent", "DELETE reinitialize",
+            "POST upgrade-agent", "DELETE reinitialize", "POST wakeup",
             "PUT store", "POST store", "DELETE store", "POST turn-away", "DELETE slot-warning",
             "POST remove-member", "POST restore", "DELETE restore", "POST rolling-restart", "DELETE rolling-restart":
             if var refusal = await access().refusal(of: request, isFailsafe: isFailsafe, isMember: isMember) {
@@ -226,7 +228,7 @@ struct RequestHandler: Sendable {
         } catch {
             answer = error.answer
         }
-        if !isFailsafe, segment != "mpp", segment != "citus" {
+        if !isFailsafe, !["mpp", "citus", "wakeup"].contains(segment) {
             await audit(request, answer, begunAt: begunAt, isAdmitted: true)
         }
         return answer
@@ -306,7 +308,8 @@ struct RequestHandler: Sendable {
             guard control.status().isFailsafeOn else { return .errorPage(502, "failsafe_mode is not enabled") }
             return await failsafe(try await body(of: request))
         default:
-            // mpp, citus: not supported, whatever the body contains.
+            // The body of wakeup has no meaning, and mpp and citus are not supported.
+            if endpoint == "POST wakeup" { control.wakeUp() }
             var answer = RESTAnswer.text("OK")
             answer.endsConnection = request.contentLength ?? 0 > 0 || !request.hasContentLength
             return answer
@@ -319,7 +322,7 @@ struct RequestHandler: Sendable {
         let answer = await withDeadline(within) { [control] in await control.perform(wanted) }
         guard let answer else {
             return .text(
-                "\(wanted.name): status unknown, still running after \(Int(within.seconds)) seconds",
+                "\(wanted.name) status unknown after \(Int(within.seconds)) seconds; operation may still be in progress",
                 status: 503)
         }
         if let document = answer.document { return .json(document, status: answer.code.rawValue) }

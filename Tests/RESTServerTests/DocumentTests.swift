@@ -140,11 +140,19 @@ import Testing
         #expect(roles == ["standby_leader", "sync_standby", "replica"])
     }
 
+    @Test func aLeaderWhosePromotionHasBegun() throws {
+        var view = Sample.view()
+        view.members[0].role = .promoted
+        let document = ClusterDocument.make(view: view)
+        #expect(document["members"]?.array?.first?["role"] == "promoted")
+        #expect(ClusterReport(.object(document))?.leader?.name == "pg1")
+    }
+
     @Test func metricsOfAPrimary() {
         let text = MetricsDocument.make(status: Sample.primary(), now: Sample.now)
         let lines = Set(text.split(separator: "\n").map(String.init))
         for (name, value) in [
-            ("patroni_version", "040106"), ("patroni_postgres_running", "1"),
+            ("patroni_version", "050000"), ("patroni_postgres_running", "1"),
             ("patroni_postmaster_start_time", "1724873966.352526"), ("patroni_primary", "1"),
             ("patroni_xlog_location", "67108960"), ("patroni_replica", "0"),
             ("patroni_xlog_received_location", "0"), ("patroni_postgres_server_version", "150018"),

@@ -16,6 +16,7 @@ final class FakeAgent: AgentControl {
         var grantAnswer = GrantAnswer.off
         var reloadRefusal: String?
         var reloads = 0
+        var wakeUps = 0
         var kept: [Decision] = []
         var freshSample: PostgresSample?
         /// How often PostgreSQL was looked at, and how long a look takes.
@@ -68,6 +69,8 @@ final class FakeAgent: AgentControl {
             return state.grantAnswer
         }
     }
+
+    func wakeUp() { state.withLock { $0.wakeUps += 1 } }
 
     func reload() async -> String? {
         state.withLock { state in

@@ -111,6 +111,12 @@ import Testing
             ])
     }
 
+    @Test func aNewLeaderWakesTheAgent() async {
+        let answer = await ask("POST", "/wakeup")
+        #expect(answer.status == 200 && answer.bodyText == "OK")
+        #expect(agent.state.withLock { $0.wakeUps } == 1)
+    }
+
     @Test mutating func aRequestThatTakesTooLongIsOfUnknownStatus() async {
         handler.patience.restart = .milliseconds(200)
         agent.state.withLock { $0.performDelay = .seconds(5) }

@@ -35,7 +35,7 @@ struct ScriptBootstrap: BootstrapMethod {
     func createDataDirectory(_ context: JobContext) async throws(PluginFailure) {
         let tail = LineTail()
         context.logger.info("bootstrap method \(name): running \(section.executable)")
-        context.progress(JobProgress(step: "running the bootstrap script of method \(name)"))
+        context.progress(JobProgress(step: "running \(section.executable), the bootstrap method \(name)"))
         let end = await context.run(command(context), ScriptOutput.reader(name, context.logger, tail))
         guard end.isSuccess else {
             throw PluginFailure("bootstrap method \(name): \(section.executable) \(end.explanation)\(tail.suffix)")

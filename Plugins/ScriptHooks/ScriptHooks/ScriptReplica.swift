@@ -22,7 +22,7 @@ struct ScriptReplica: ReplicaCreationMethod {
     func createReplica(_ context: JobContext) async throws(PluginFailure) {
         let tail = LineTail()
         context.logger.info("replica creation method \(name): running \(section.executable)")
-        context.progress(JobProgress(step: "running replica creation method \(name)"))
+        context.progress(JobProgress(step: "running \(section.executable), the replica creation method \(name)"))
         let end = await context.run(command(context), ScriptOutput.reader(name, context.logger, tail))
         guard end.isSuccess else {
             throw PluginFailure(

@@ -14,6 +14,16 @@ extension Agent {
         post(body, "/turn-away", addresses, id, limit)
     }
 
+    /// Patroni members wait for up to 2 s for this call of a new leader before they follow it. Nothing waits for their answers.
+    func wakePatroniMembers() {
+        let addresses = machine.status.view?.members.compactMap { member -> PeerAddress? in
+            let major = member.version.flatMap { Int($0.prefix { $0 != "." }) } ?? 0
+            guard !member.isMatriarch, major >= 5, let url = member.apiURL else { return nil }
+            return PeerAddress(name: member.name, apiURL: url)
+        }
+        post([:], "/wakeup", addresses ?? [], nil, .seconds(2))
+    }
+
     private func post(_ body: JSONValue, _ path: String, _ addresses: [PeerAddress], _ id: EffectID?, _ limit: Duration)
     {
         let peers = self.peers

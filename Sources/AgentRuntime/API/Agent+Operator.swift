@@ -32,6 +32,9 @@ extension Agent {
         return await shared.askGrant { yield(.turnAwayAsked($0, request)) }
     }
 
+    /// `POST /wakeup`.
+    package nonisolated func wakeUp() { yield(.newLeaderAnnounced) }
+
     /// Takes a new sample of PostgreSQL, which the state machine sees too.
     package func freshSample(within limit: Duration) async -> PostgresSample? {
         guard machine.duties.maySample, let monitor else { return nil }

@@ -90,7 +90,7 @@ extension ClusterReport {
     package func knowsLag(of member: Member) -> Bool { knowsPosition(of: member) && leader.map(knowsPosition) != false }
 }
 
-extension ClusterReport.Role {
+extension ClusterReport.Member {
     /// `Standby Leader`
-    package var title: String { rawValue.asTitle }
+    package var roleTitle: String { (json["role"] == "promoted" ? "promoted" : role.rawValue).asTitle }
 }

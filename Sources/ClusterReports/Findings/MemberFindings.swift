@@ -38,6 +38,12 @@ extension ClusterReport {
                     brief: "\(name): \(reasons)"))
         }
         guard let status = member.status else { return found }
+        if let failure = status.details?.failedCallback {
+            found.append(
+                ClusterFinding(
+                    .agent, of: name, .warning, "The last callback on \(name) has failed: \(failure)",
+                    remedy: "see its output with `matriarch callbacks`, and make up for what it should have done"))
+        }
         found += mismatches(of: member).map { mismatch in
             ClusterFinding(
                 .mismatch, of: name, .warning, "On \(name), \(mismatch)",
@@ -213,7 +219,8 @@ extension MemberActivity {
     /// Further lines of a finding.
     fileprivate var explanation: String {
         var lines = isWorthTelling ? ["Its agent reports: \(text)" + (retryIn.map { " (in \($0.ageText))" } ?? "")] : []
-        lines += failure.map { ["The last attempt has failed: \($0)"] } ?? []
+        lines += step.map { ["The current step: \($0)"] } ?? []
+        if let failure, !text.contains(failure) { lines.append("The last attempt has failed: \(failure)") }
         return lines.map { "\n  " + $0 }.joined()
     }
 }

@@ -40,7 +40,7 @@ struct PresentState {
         let state = report.stateInWords(of: member) + (member.condition == .notStreaming ? ", but not streaming" : "")
         return [
             "name": .string(member.name), "host": .optional(member.address),
-            "api": .optional(member.base), "role": .string(member.role.title), "leads": .bool(member.isLeader),
+            "api": .optional(member.base), "role": .string(member.roleTitle), "leads": .bool(member.isLeader),
             "synchronous": .bool(member.isSynchronous), "quorum": .bool(member.role == .quorum),
             "state": .string(state), "healthy": .bool(member.condition.works && member.health.stall == nil),
             "timeline": member.key.timeline.map { .integer(Int64($0.number)) } ?? .null,

@@ -60,6 +60,14 @@ public struct CallbackReport: Sendable {
 
     public init() {}
 
+    /// How the last callback that told a role has failed, unless the next one is running.
+    var lastFailure: String? {
+        guard running.isEmpty, let run = last.last(where: { $0.event["action"] != "on_reload" }),
+            run.outcome == .failed || run.outcome == .timedOut
+        else { return nil }
+        return run.failure
+    }
+
     /// The document of `GET /callbacks`.
     ///
     /// - Parameter showsOutput: scripts may print secrets, so only those who may change the cluster read it.

@@ -8,6 +8,9 @@ package struct ClusterReport: Sendable {
         case standbyLeader = "standby_leader"
         case synchronous = "sync_standby"
         case quorum = "quorum_standby"
+
+        /// What `GET /cluster` calls a leader whose promotion has begun.
+        static let promoted = MemberRole.promoted.rawValue
     }
 
     /// A position as text, which may be `unknown`, and how many bytes it is behind the leader.
@@ -48,7 +51,8 @@ package struct ClusterReport: Sendable {
             guard let name = json["name"]?.string else { return nil }
             self.json = json
             self.name = name
-            role = json["role"]?.string.flatMap(Role.init) ?? .replica
+            role =
+                json["role"] == .string(Role.promoted) ? .leader : json["role"]?.string.flatMap(Role.init) ?? .replica
             let state = json["state"]?.string ?? MemberState.unknown.rawValue
             self.state = state
             base = json["api_url"]?.string.flatMap(ServiceURL.apiBase(of:))
@@ -269,7 +273,10 @@ public enum ClusterDocument {
     }
 
     private static func role(of member: Member, view: ClusterView, mode: ClusterMode) -> String {
-        if member.name == view.leader?.name { return mode.isStandbyCluster ? "standby_leader" : "leader" }
+        if member.name == view.leader?.name {
+            return mode.isStandbyCluster
+                ? "standby_leader" : member.role == .promoted ? ClusterReport.Role.promoted : "leader"
+        }
         if mode.isSynchronous, view.sync.standbys.contains(where: { $0.lowercased() == member.name.lowercased() }) {
             return mode.isQuorum ? "quorum_standby" : "sync_standby"
         }
@@ -280,7 +287,7 @@ public enum ClusterDocument {
         let role = role(of: member, view: view, mode: mode)
         let isLeader = member.name == view.leader?.name
         var entry: JSONObject = ["name": .string(member.name), "role": .string(role)]
-        let replication = role == "leader" ? nil : member.replicationState
+        let replication = isLeader && !mode.isStandbyCluster ? nil : member.replicationState
         entry["state"] = .string(replication?.rawValue ?? member.stateText)
         if let apiURL = member.apiURL { entry["api_url"] = .string(apiURL) }
         if let server = member.connURL.flatMap({ ServiceURL($0)?.address }) {

@@ -30,6 +30,8 @@ package struct MemberDetails: Sendable {
     package let reloads: Int64?
     /// Whether its `pg_hba.conf` changes with its role; nil in older releases.
     package let hasRulesByRole: Bool?
+    /// How the last callback that told a role has failed; nil if it has not.
+    package let failedCallback: String?
 
     init(_ json: JSONValue) {
         self.json = json
@@ -49,13 +51,16 @@ package struct MemberDetails: Sendable {
         admission = json["admission"]?.string
         reloads = json["reloads"]?.integer
         hasRulesByRole = json["rules_by_role"]?.bool
+        failedCallback = ReportedHealth.line(json["failed_callback"])
         storeSilence = Duration(reported: json["store_silent_ms"])
         storeRefusal = ReportedHealth.line(json["store_refusal"])
         let silent = json["silent_ms"]?.object?.members ?? []
         silentMembers = silent.reduce(into: [:]) { $0[$1.key] = Duration(reported: $1.value) }
     }
 
-    package static func document(_ status: AgentStatus, now: Instant) -> JSONValue {
+    package static func document(_ status: AgentStatus, callbacks: CallbackReport = CallbackReport(), now: Instant)
+        -> JSONValue
+    {
         let sample = status.sample
         let archive = status.archive.report
         let free = status.disks.spaces.map(\.bytes).reduce(0, &+)
@@ -83,6 +88,7 @@ package struct MemberDetails: Sendable {
             "admission": status.admission.map(JSONValue.string) ?? .null,
             "reloads": .integer(Int64(status.reloads)),
             "rules_by_role": .bool(status.hasRulesByRole),
+            "failed_callback": callbacks.lastFailure.map(JSONValue.string) ?? .null,
             "archive": [
                 "known": .bool(archive.isKnown), "waiting": .integer(Int64(archive.waiting)),
                 "missing": .integer(Int64(status.archive.missing)), "backup_running": .bool(archive.isBackupRunning),
@@ -109,6 +115,8 @@ package struct MemberActivity: Sendable {
     /// Why the last job has failed, such as a start of PostgreSQL, and how long it is until the next attempt.
     package var failure: String?
     package var retryIn: Duration?
+    /// What the running job is doing, such as the script that it waits for.
+    package var step: String?
     /// Why the standby cannot use its upstream.
     package var upstreamTrouble: String?
     package var storeTrouble: String?
@@ -129,6 +137,7 @@ package struct MemberActivity: Sendable {
             "rule": .string(activity.rule), "text": .string(activity.text), "weight": .string(activity.weight.rawValue),
         ]
         object["failure"] = activity.failure.map(JSONValue.string)
+        object["step"] = activity.step.map(JSONValue.string)
         if retryAt > now { object["retry_ms"] = .integer((retryAt - now).milliseconds) }
         object["upstream_trouble"] = activity.upstreamTrouble.map(JSONValue.string)
         object["store_trouble"] = activity.storeTrouble.map(JSONValue.string)
@@ -145,7 +154,8 @@ extension MemberActivity {
         self.init(
             rule: rule, text: line(json["text"]) ?? "",
             weight: json["weight"]?.string.flatMap(Decision.Weight.init) ?? .routine, failure: line(json["failure"]),
-            retryIn: Duration(reported: json["retry_ms"]), upstreamTrouble: line(json["upstream_trouble"]),
+            retryIn: Duration(reported: json["retry_ms"]), step: line(json["step"]),
+            upstreamTrouble: line(json["upstream_trouble"]),
             storeTrouble: line(json["store_trouble"]), mayCancelCopy: json["may_cancel_copy"]?.bool == true)
     }
 }
@@ -154,6 +164,7 @@ extension HAMachine {
     var activity: MemberActivity.Source {
         var activity = MemberActivity(failure: world.jobs.lastFailure, storeTrouble: world.store.trouble)
         activity.mayCancelCopy = world.hasFailedRequestedCopy
+        activity.step = world.job?.progress?["step"]?.string
         if let verdict = lastVerdict {
             activity.rule = verdict.rule.description
             activity.text = verdict.text

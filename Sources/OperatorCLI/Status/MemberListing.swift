@@ -56,7 +56,7 @@ enum MemberListing {
             (.init(name: "Cluster", isTabular: false), { _ in .string(report.scope ?? "") }),
             (.init(name: "Member"), { .string($0.name) }),
             (.init(name: "Host", expendable: 1), { .optional(showsPort ? $0.address : $0.host) }),
-            (.init(name: "Role"), { .string($0.role.title) }),
+            (.init(name: "Role"), { .string($0.roleTitle) }),
             (.init(name: "State"), { .string(isTable ? report.stateInWords(of: $0) : report.state(of: $0)) }),
             (.init(name: "TL", alignment: .right), { $0.key.timeline.map { .integer(Int64($0.number)) } ?? .null }),
             (.init(name: "Receive LSN", alignment: .right, expendable: 4), { position($0, $0.received) }),

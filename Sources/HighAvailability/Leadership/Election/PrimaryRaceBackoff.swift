@@ -11,7 +11,7 @@ extension ElectionRules {
         else { return nil }
         return .wait(
             "race.backoff",
-            "not taking part in the election yet: WAL is still arriving from the last leader (primary_race_backoff)",
+            "My (\(world.me)) wal position moved since last heart beat loop: not taking part in the election yet (primary_race_backoff)",
             [
                 Fact("position", sample.position), Fact("waited_ms", milliseconds: waited),
                 Fact("limit_ms", milliseconds: limit),

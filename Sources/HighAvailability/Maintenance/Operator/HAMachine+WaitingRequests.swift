@@ -137,6 +137,7 @@ extension HAMachine {
         if let zone = pending.zone, view.member(leader).map(world.tags)?.zone != zone {
             text = "Switched over to \"\(leader)\" instead of a member in site \(zone)"
         }
+        if !isWritable { text += ", but its promotion has not ended: `matriarch list` shows what it waits for" }
         answer(pending.id, OperatorAnswer(.done, text))
         return nil
     }
