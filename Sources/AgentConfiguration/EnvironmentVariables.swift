@@ -86,7 +86,7 @@ enum EnvironmentVariables {
                 store.uppercased() + "_", [store],
                 [
                     "HOST", "HOSTS", "PORT", "USE_PROXIES", "PROTOCOL", "SRV", "SRV_SUFFIX", "URL", "PROXY", "CACERT",
-                    "CERT", "KEY", "USERNAME", "PASSWORD",
+                    "CERT", "KEY", "VERIFY", "VERIFY_HOSTNAME", "HOSTNAME_CHECKS_COMMON_NAME", "USERNAME", "PASSWORD",
                 ], lists: ["HOSTS"])
         }
         add(

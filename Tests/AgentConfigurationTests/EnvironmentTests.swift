@@ -116,6 +116,13 @@ import Testing
         #expect(missing.settings?.name == "pg1")
     }
 
+    @Test(arguments: ["verify", "verify_hostname", "hostname_checks_common_name"])
+    func `the verification of etcd's certificates has variables`(key: String) {
+        let variables = ["PATRONI_ETCD3_" + key.uppercased(): "false"]
+        let loaded = ConfigurationLoader.tree(path: nil, environment: variables, knownStores: Samples.stores)
+        #expect(loaded.tree?["etcd3"]?[key]?.text == "false")
+    }
+
     @Test func `commands take what they need, even from half a configuration`() {
         let variables = ["PATRONI_CTL_USERNAME": "u", "PATRONI_CTL_PASSWORD": "p", "PATRONI_ETCD3_HOSTS": "a:2379"]
         let alone = ConfigurationLoader.tree(path: nil, environment: variables, knownStores: Samples.stores)

@@ -2,6 +2,7 @@
     import ClusterModel
     import ConfigurationTree
     import Logging
+    import NIOSSL
     import PluginInterfaces
     import StoreConformance
     import Testing
@@ -101,6 +102,22 @@
             #expect(
                 complaints(["host": text("a"), "password": text("s")])
                     == ["c.yml:9:1: etcd3.password: has no effect without username; the agent does not authenticate"])
+        }
+
+        @Test func `verification is on unless it is turned off, which is warned of`() throws {
+            let (hosts, off) = (list("https://a"), text("false"))
+            #expect(try settings(["hosts": hosts]).verification == .fullVerification)
+            #expect(try settings(["hosts": hosts, "verify_hostname": off]).verification == .noHostnameVerification)
+            #expect(try settings(["hosts": hosts, "verify": off, "verify_hostname": off]).verification == .none)
+            for (key, words) in [
+                ("verify", "is off"), ("verify_hostname", "is off"),
+                ("hostname_checks_common_name", "false is not carried out"),
+            ] {
+                #expect(complaints(["hosts": hosts, key: text("true")]) == [])
+                #expect(complaints(["hosts": hosts, key: off]).map { $0.contains("\(key): \(words)") } == [true])
+                #expect(complaints(["srv": text("a.example"), key: off]).map { $0.contains(words) } == [true])
+                #expect(complaints(["host": text("a"), key: off]).map { $0.contains("without TLS") } == [true])
+            }
         }
 
         @Test func certificates() throws {

@@ -78,6 +78,28 @@
             }
         }
 
+        @Test(arguments: [
+            ("verify", "true", "ca.crt", "for another host"), ("verify_hostname", "false", "ca.crt", "it works"),
+            ("verify_hostname", "false", "other.crt", "needs the CA 'ca'"),
+            ("verify", "false", "other.crt", "it works"),
+        ])
+        func `etcd's certificate is verified as far as the settings say`(
+            key: String, value: String, authority: String, outcome: String
+        ) async throws {
+            try await files.issue("next", key: "server", hosts: "DNS:next.example")
+            try files.install("next.crt", as: "server.crt")
+            let (server, address) = try await start("etcd3")
+            defer { server.stop() }
+            let store = try open(
+                "etcd3",
+                section([
+                    "hosts": address, "protocol": "https", "cacert": files.path(authority),
+                    "cert": files.path("client.crt"), "key": files.path("client.key"), key: value,
+                ]))
+            await expect(store, says: outcome)
+            await store.close()
+        }
+
         @Test(arguments: stores) func `each file is renewed alone, and each fault is said`(_ name: String) async throws
         {
             let (server, address) = try await start(name)

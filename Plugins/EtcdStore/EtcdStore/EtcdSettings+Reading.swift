@@ -1,4 +1,5 @@
 import ConfigurationTree
+import NIOSSL
 
 extension EtcdSettings {
     /// Reads the section; the settings are nil if there is an error.
@@ -152,10 +153,24 @@ extension EtcdSettings {
             reader.warn("key", "has no effect without cert, the certificate that belongs to the key")
             keyPath = nil
         }
-        guard !endpoints.isEmpty, !endpoints.contains(where: \.isSecure) else { return }
-        for key in ["cacert", "cert", "key"] where reader.has(key) {
+        if reader.bool("verify_hostname") == false { verification = .noHostnameVerification }
+        if reader.bool("verify") == false { verification = .none }
+        let rejectsCommonName = reader.bool("hostname_checks_common_name") == false
+        if !endpoints.isEmpty, !requiresTLS {
+            for key in ["cacert", "cert", "key", "verify", "verify_hostname", "hostname_checks_common_name"]
+            where reader.has(key) {
+                reader.warn(
+                    key, "has no effect without TLS: set protocol to https, or write https:// before each server")
+            }
+        } else if verification == .none {
+            reader.warn("verify", "is off: anyone who can intercept the connection can impersonate etcd")
+        } else if verification == .noHostnameVerification {
+            reader.warn("verify_hostname", "is off: any server with a certificate of a trusted CA can impersonate etcd")
+        } else if rejectsCommonName {
             reader.warn(
-                key, "has no effect without TLS: set protocol to https, or write https:// before each server")
+                "hostname_checks_common_name",
+                "false is not carried out: if a certificate has no subject alternative names, its common name is accepted"
+            )
         }
     }
 }

@@ -1,5 +1,6 @@
 import ClusterModel
 import ConfigurationTree
+import NIOSSL
 
 /// A domain whose SRV records name the servers.
 struct ServiceDomain: Hashable, Sendable {
@@ -19,6 +20,7 @@ struct EtcdSettings: Hashable, Sendable {
     var password: Secret?
     /// The CA that signed the servers' certificates; nil means the system's CAs.
     var caPath: String?
+    var verification = CertificateVerification.fullVerification
     var certificatePath: String?
     /// Nil if the certificate's file contains the key.
     var keyPath: String?

@@ -29,7 +29,7 @@ final class GatewayClient: Sendable {
         let files = TLSFiles(
             .init(store: "etcd3"), authority: settings.caPath, certificate: settings.certificatePath,
             key: settings.keyPath)
-        tls = try ClientTLS(files, verification: .fullVerification, remedies: Self.remedies)
+        tls = try ClientTLS(files, verification: settings.verification, remedies: Self.remedies)
         http = SingleAttemptHTTPClient(
             tls: tls.configuration, connectTimeout: settings.connectTimeout, idleTimeout: .seconds(60), on: Self.loops)
     }

@@ -105,6 +105,13 @@ extension SettingsTable {
         SettingRow("etcd3.cacert", .text, authorities),
         SettingRow("etcd3.cert", .text, certificate),
         SettingRow("etcd3.key", .text, privateKey),
+        SettingRow("etcd3.verify", .flag, default: true, "Check the servers' certificates."),
+        SettingRow(
+            "etcd3.verify_hostname", .flag, default: true, "Verify the host names in the servers' certificates."),
+        SettingRow(
+            "etcd3.hostname_checks_common_name", .flag,
+            "Accept the common name of a certificate without subject alternative names. Matriarch always does, and warns if this is false."
+        ),
         SettingRow("etcd3.connect_timeout", .duration, default: 1, most: 60, ours: true, connectTimeout),
     ]
 
