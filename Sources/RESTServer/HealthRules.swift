@@ -24,7 +24,9 @@ package enum HealthRules {
         var replicaOK =
             !status.tags.isNoLoadBalance && role == .replica && isRunning && !live.isUnfitForReads
             && !isLagging(query: query, live: live)
-        if let wanted = query["replication_state"], wanted != live.replicationState?.rawValue { replicaOK = false }
+        if let wanted = query["replication_state"], !wanted.isEmpty, wanted != live.replicationState?.rawValue {
+            replicaOK = false
+        }
 
         if !hasView, status.isPaused {
             leaderOK = role == .primary || role == .standbyLeader

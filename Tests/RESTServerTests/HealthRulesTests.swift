@@ -127,6 +127,7 @@ import Testing
         Case("replica", "/replica?lag=many", 200), Case("replica", "/read-only?lag=10", 503),
         Case("replica", "/async?lag=10", 503),
         Case("replica", "/replica?replication_state=streaming", 200),
+        Case("replica", "/replica?replication_state=", 200),
         Case("replica", "/replica?replication_state=in+archive+recovery", 503),
         Case("replica, archive", "/replica?replication_state=in%20archive%20recovery", 200),
         Case("replica, archive", "/replica?replication_state=streaming", 503),
