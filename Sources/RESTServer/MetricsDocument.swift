@@ -3,8 +3,9 @@ package import HighAvailability
 
 /// The text of `GET /metrics`, in Prometheus format. Matriarch's own metrics have their own prefix.
 package enum MetricsDocument {
+    /// - Parameter certificateEnd: when the REST API's certificate expires; nil without TLS.
     package static func make(
-        status: AgentStatus, callbacks: CallbackReport = CallbackReport(), now: Instant
+        status: AgentStatus, callbacks: CallbackReport = CallbackReport(), certificateEnd: WallTime? = nil, now: Instant
     ) -> String {
         let live = LiveStatus(status, now: now)
         var page = Page(labels: "{scope=\"\(escaped(status.scope))\",name=\"\(escaped(status.name))\"}")
@@ -76,6 +77,11 @@ package enum MetricsDocument {
         page.gauge(
             "patroni_failover_priority", "Failover priority of this member, 0 if it cannot be promoted.",
             String(status.tags.failoverPriority))
+        if let certificateEnd {
+            page.gauge(
+                "patroni_restapi_certificate_expiry", "Epoch seconds at which the certificate in use expires.",
+                String(certificateEnd.seconds))
+        }
         addOwn(&page, live, callbacks, now)
         addHealth(&page, live)
         if let partner = status.partner { add(partner, &page) }

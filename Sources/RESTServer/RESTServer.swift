@@ -254,13 +254,13 @@ package final class RESTServer: Service {
         state.withLock { $0.access = access }
     }
 
-    private func loadTLS(_ settings: RESTSettings) async throws(RESTServerError) -> NIOSSLContext? {
+    private func loadTLS(_ settings: RESTSettings) async throws(RESTServerError) -> TLSContexts.Loaded? {
         try await blocking { [logger] () throws(RESTServerError) in
-            guard let context = try TLSContexts.load(settings) else { return nil }
-            for warning in settings.ciphers.map({ CipherList.warnings($0, in: context) }) ?? [] {
+            guard let loaded = try TLSContexts.load(settings) else { return nil }
+            for warning in settings.ciphers.map({ CipherList.warnings($0, in: loaded.context) }) ?? [] {
                 logger.warning("\(warning)")
             }
-            return context
+            return loaded
         }
     }
 }

@@ -1,3 +1,4 @@
+import ClusterModel
 import ConfigurationTree
 import NIOSSL
 import NetworkClients
@@ -5,17 +6,24 @@ import Synchronization
 
 /// The TLS context for new connections; replaced when the certificate's files change.
 final class TLSContexts: Sendable {
-    private let context = Mutex<NIOSSLContext?>(nil)
+    struct Loaded {
+        let context: NIOSSLContext
+        let certificateEnd: WallTime?
+    }
+
+    private let loaded = Mutex<Loaded?>(nil)
 
     /// Nil means plain HTTP.
-    var current: NIOSSLContext? { context.withLock { $0 } }
+    var current: NIOSSLContext? { loaded.withLock { $0?.context } }
+    /// When the certificate in use expires. Its file may already have another one, whose key is still missing.
+    var certificateEnd: WallTime? { loaded.withLock { $0?.certificateEnd } }
 
-    func replace(with new: NIOSSLContext?) {
-        context.withLock { $0 = new }
+    func replace(with new: Loaded?) {
+        loaded.withLock { $0 = new }
     }
 
     /// Reads certificate, key and CAs. Blocks on files: do not call it on the cooperative pool.
-    static func load(_ settings: RESTSettings) throws(RESTServerError) -> NIOSSLContext? {
+    static func load(_ settings: RESTSettings) throws(RESTServerError) -> Loaded? {
         guard settings.isTLS else { return nil }
         let caPath = settings.caPath.flatMap { $0.isEmpty ? nil : $0 }
         let files = TLSFiles(
@@ -37,7 +45,9 @@ final class TLSContexts: Sendable {
             case .optional: configuration.certificateVerification = .optionalVerification
             case .required: configuration.certificateVerification = .noHostnameVerification
             }
-            return try NIOSSLContext(configuration: configuration)
+            return Loaded(
+                context: try NIOSSLContext(configuration: configuration),
+                certificateEnd: chain.first.map { WallTime(seconds: Int64($0.notValidAfter)) })
         } catch {
             throw RESTServerError((error as? TLSFileProblem ?? files.problem(ofContext: error)).description)
         }
