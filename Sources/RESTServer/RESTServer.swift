@@ -162,6 +162,7 @@ package final class RESTServer: Service {
         var handler = RequestHandler(
             control: control, access: { [self] in state.withLock { $0.access } }, logger: logger)
         handler.servesPage = { [self] in state.withLock { $0.settings.servesPage } }
+        handler.certificateEnd = { [contexts] in contexts.certificateEnd }
         let transport = HTTPTransport(
             handler: handler,
             settings: { [self] in state.withLock { $0.settings } }, streams: streams, reports: threads.reports)

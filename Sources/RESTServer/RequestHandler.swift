@@ -32,6 +32,7 @@ struct RequestHandler: Sendable {
     var logger: Logger
     var patience = Patience()
     var servesPage: @Sendable () -> Bool = { true }
+    var certificateEnd: @Sendable () -> WallTime? = { nil }
     private let journals = SharedWork<[JSONValue]>()
     private let samples = SharedWork<PostgresSample?>()
     private let views = SharedWork<ClusterView?>()
@@ -94,7 +95,9 @@ struct RequestHandler: Sendable {
             return .json(.object(JSONObject(members)))
         case "metrics":
             return .plain(
-                MetricsDocument.make(status: control.status(), callbacks: control.callbacks(), now: now()))
+                MetricsDocument.make(
+                    status: control.status(), callbacks: control.callbacks(), certificateEnd: certificateEnd(),
+                    now: now()))
         case "store" where request.path == "/store/migration":
             return .json(.object(MigrationReport.document(control.status())))
         case "restore":

@@ -123,6 +123,36 @@ import Testing
         }
     }
 
+    @Test func `the metric has the expiry of the certificate in use`() async throws {
+        #expect(!MetricsDocument.make(status: Sample.primary(), now: Sample.now).contains("certificate_expiry"))
+        try await files.issue("old", key: "server", .expired)
+        try await files.issue("next")
+        try files.install("old.crt", as: "api.crt")
+        let next = try #require(CertificateEnd(of: files.path("next.crt"), isAuthority: false)).end.seconds
+        try await serving { base, server in
+            func expiry() async throws -> Int64? {
+                var configuration = ControlConfiguration()
+                configuration.isInsecure = true
+                configuration.certificateFile = settings.certificatePath
+                configuration.keyFile = settings.keyPath
+                let api = try RESTClusterAPI(configuration)
+                let outcome = await api.get("/metrics", from: base, within: .seconds(60))
+                await api.close()
+                let line = outcome.answer?.body.split(separator: "\n").first {
+                    $0.hasPrefix("patroni_restapi_certificate_expiry{")
+                }
+                return line?.split(separator: " ").last.flatMap { Int64($0) }
+            }
+            #expect(try await expiry() == 1_612_325_106)
+            try files.install("next.crt", as: "api.crt")
+            #expect(await server.reloadCertificates() != nil)
+            #expect(try await expiry() == 1_612_325_106)
+            try files.install("next.key", as: "api.key")
+            #expect(await server.reloadCertificates() == nil)
+            #expect(try await expiry() == next)
+        }
+    }
+
     @Test func `the server uses each file that was renewed alone`() async throws {
         try await files.issue("old", key: "server", .expired)
         try await files.issue("next", hosts: "DNS:next.example")
