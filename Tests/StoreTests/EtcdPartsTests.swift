@@ -30,7 +30,7 @@
             ("3.4.23", false, false), ("3.4.30", false, false), ("3.4.31", true, false), ("3.4.42", true, true),
             ("3.5.0", false, false), ("3.5.12", false, false), ("3.5.13", true, false), ("3.5.28", true, true),
             ("3.6.0-rc.1", true, false), ("3.6.9", true, true), ("3.7.1", true, true), ("4.0.0", true, true),
-            ("3.3.27", false, false),
+            ("3.3.27", false, false), ("3.5.35", true, true),
         ]) func releases(_ text: String, _ leavesLeases: Bool, _ readsNewest: Bool) throws {
             let release = try #require(EtcdRelease(text))
             #expect(release.leavesForeignLeases == leavesLeases)

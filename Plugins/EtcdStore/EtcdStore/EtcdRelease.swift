@@ -37,7 +37,8 @@ struct EtcdRelease: Hashable, Sendable, Comparable, CustomStringConvertible {
         }
     }
 
-    /// Whether a linearizable read never returns old data: fixed in 3.4.42, 3.5.28 and 3.6.9.
+    /// Whether a linearizable read returns the newest data while etcd's members stay the same: fixed in 3.4.42, 3.5.28 and
+    /// 3.6.9. A leader that has removed itself can still return old data before 3.5.36, which is too rare for a warning.
     var readsNewestData: Bool {
         switch (major, minor) {
         case (3, 4): patch >= 42
