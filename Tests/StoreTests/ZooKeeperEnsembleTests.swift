@@ -86,6 +86,24 @@
             await rival.close()
         }
 
+        @Test func aServerWithoutAQuorumIsSaidToAnswer() async throws {
+            let ensemble = try ZooKeeperEnsemble(2)
+            defer { ensemble.stop() }
+            try ensemble.servers[0].start()
+            let store = openZooKeeper(ensemble.addresses, root: "/service/demo/")
+            var text = ""
+            let isSaid = await eventually(within: patience * 2) {
+                do throws(StoreError) {
+                    _ = try await store.read(.all, .linearizable, within: .seconds(2))
+                } catch {
+                    text = error.message
+                }
+                return text.contains("\(ensemble.addresses[0]) answers, but does not serve clients")
+            }
+            #expect(isSaid, "\(text)")
+            await store.close()
+        }
+
         @Test func aFrozenServerIsLeftForOneThatAnswers() async throws {
             let ensemble = try await ZooKeeperEnsemble.started(tick: 500, syncLimit: 6, extra: longSessions)
             defer { ensemble.stop() }

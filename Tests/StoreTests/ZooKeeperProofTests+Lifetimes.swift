@@ -142,6 +142,7 @@
             let elections = [.milliseconds(2500), .seconds(10), nil].map(ZooKeeperClusterStore.election)
             #expect(elections.map { $0.remedy != nil } == [false, true, true])
             #expect(elections[0].text.hasSuffix("(2500 ms)"))
+            #expect(findings([2000, 2000]).contains { $0.remedy?.contains("two survives no failure") == true })
             let mixed = findings([2000, 2000, 500]).filter { $0.grade == .warning }
             #expect(mixed.map { $0.text.contains("zk3 of 1000 to 10000 ms") } == [true])
             let configured = findings([2000, 2000, 2000], 500).filter { $0.grade == .warning }

@@ -33,6 +33,7 @@
             var longestLimit = Duration.zero
             var expectsLease: Bool?
             var serversWithTLS: [ServerAddress] = []
+            var idleServers: [ServerAddress] = []
 
             func addresses(of announcement: EnsembleAnnouncement?) -> [ServerAddress] {
                 announcement?.addresses(like: servers, isEncrypted: encryption != nil) ?? []
@@ -251,6 +252,12 @@
             }
         }
 
+        /// The servers that have answered the last survey, if none of them served clients.
+        var idleServers: [ServerAddress] {
+            get { state.withLock { $0.idleServers } }
+            set { state.withLock { $0.idleServers = newValue } }
+        }
+
         /// Finds the servers to use now. Blocks.
         ///
         /// - Parameter limit: nil for one that grows while all servers are slow.
@@ -266,6 +273,7 @@
             var survey = choice.best { ServerSurvey($0, within: usual, orUpTo: longest) }
             state.withLock { state in
                 survey.origins = state.origins
+                state.idleServers = survey.serving.isEmpty ? survey.alive : []
                 if let fastest = survey.fastest {
                     state.surveyLimit.succeeded(after: fastest)
                 } else if SystemClock.now() - began >= longest {

@@ -95,7 +95,8 @@
                 found.append(
                     StoreFinding(
                         .warning, "zookeeper.hosts contains only \(answers.count) of the ensemble's servers",
-                        remedy: "add all of them, so that the agent can use the others when these fail"))
+                        remedy: "add all of them, so that the agent can use the others when these fail. If there are "
+                            + "only two, add a third server: an ensemble of two survives no failure"))
             }
             return found
         }

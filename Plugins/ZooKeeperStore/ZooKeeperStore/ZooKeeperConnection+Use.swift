@@ -213,6 +213,12 @@
                 return StoreError(
                     .notAuthorized, "cannot use ZooKeeper at \(route.hosts): \(ZooKeeperCode.loginRequired)")
             }
+            if state.trouble == nil, route.trouble == nil, let idle = route.idleServers.map(route.shown).min() {
+                return StoreError(
+                    .unreachable,
+                    "cannot use ZooKeeper at \(route.hosts): \(idle) answers, but does not serve clients; check that a "
+                        + "quorum of the ensemble's servers runs, and that they can reach each other")
+            }
             let why =
                 state.trouble ?? route.trouble ?? (refusal == nil ? "no server answers" : "a server does not answer")
             if !route.retired.isEmpty {

@@ -297,6 +297,7 @@
         func receive(_ event: HandleEvent) {
             switch event {
             case .connected(let identity, let negotiated, let server):
+                route.idleServers = []
                 let reserve = route.reserve
                 let (waiters, generation, stray) = state.withLock {
                     state -> ([PendingReply<Bool>], Int?, ZooKeeperHandle?) in
