@@ -17,7 +17,7 @@ extension TrialSubject {
             // `ALTER SYSTEM` writes an empty text as an empty name, which PostgreSQL tries to load.
             return (bare.isEmpty && name.contains("\"") ? "\"\"" : bare, "the next start of PostgreSQL")
         }
-        var ofPrimary = (server.slotPlugins + configuration.dynamic.slots.compactMap(\.plugin)).map {
+        var ofPrimary = Set(slotPlugins.values).sorted().map {
             ($0, "logical replication slots on this member")
         }
         if server["archive_mode"] != "off", let name = primaryValue("archive_library") {
@@ -33,6 +33,39 @@ extension TrialSubject {
         }
     }
 
+    /// The plugin of each logical slot that this member has, or would have as the leader.
+    private var slotPlugins: [String: String] {
+        var plugins = server?.slotPlugins ?? [:]
+        for slot in configuration.dynamic.slots { plugins[slot.name] = mayLead ? slot.plugin : nil }
+        return plugins
+    }
+
+    /// Advancing a slot loads no plugin, so the copy on a standby shows nothing of this.
+    var refusedPlugins: [FailedTrial] {
+        guard let server, let running = server.settings["output_plugin_libraries"] else { return [] }
+        let list = primaryValue("output_plugin_libraries") ?? running
+        return Self.refusals(of: slotPlugins, by: [list] + server.pluginListsOfRoles)
+    }
+
+    /// Reports each slot whose plugin is in none of the lists. PostgreSQL compares the names exactly.
+    static func refusals(of plugins: [String: String], by lists: [String]) -> [FailedTrial] {
+        let allowed = lists.flatMap { words(in: $0) }
+        return plugins.filter { !allowed.contains($0.value) }.sorted { $0.key < $1.key }.map { slot, plugin in
+            FailedTrial(
+                "output_plugin_libraries omits \(plugin), so a client of the logical replication slot \(slot) would fail on this member",
+                remedy: "if every role with REPLICATION may use that plugin, add it to this parameter, and reload")
+        }
+    }
+
+    /// Splits a text at the commas and spaces that are not in double quotes.
+    private static func words(in text: some StringProtocol) -> [String] {
+        var isQuoted = false
+        return text.split { character in
+            if character == "\"" { isQuoted.toggle() }
+            return !isQuoted && (character == "," || character.isWhitespace)
+        }.map { String($0.filter { $0 != "\"" }) }
+    }
+
     // MARK: Certificates
 
     /// The agent checks the certificates of the REST API and of the store itself.
@@ -44,7 +77,12 @@ extension TrialSubject {
             files.append((option.value, option.name == "sslrootcert"))
         }
         var found: [FailedTrial] = []
-        if let server, server["ssl"] == "on", let certificate = server["ssl_cert_file"].map(serverPath) {
+        if let server, server["ssl"] == "on", server["ssl_sni"] == "on",
+            let hosts = try? Files.readText(serverPath(server["hosts_file"] ?? "pg_hosts.conf")),
+            let certificates = Self.certificates(ofHosts: hosts)
+        {
+            files += certificates.map { (serverPath($0), false) }
+        } else if let server, server["ssl"] == "on", let certificate = server["ssl_cert_file"].map(serverPath) {
             files.append((certificate, false))
             files += server["ssl_ca_file"].map { [(serverPath($0), true)] } ?? []
             found +=
@@ -63,6 +101,17 @@ extension TrialSubject {
                         $0, remedy: "renew the file, which PostgreSQL's connections use, and run `matriarch reload`")
                 }
             }
+    }
+
+    /// The certificates in the text of `pg_hosts.conf`. Nil if it has no entries: only then does `ssl_sni` use `ssl_cert_file`.
+    static func certificates(ofHosts text: String) -> [String]? {
+        let entries = text.split(whereSeparator: \.isNewline).map { line in
+            // Spaces may follow the commas between the names of an entry.
+            words(in: line.prefix { $0 != "#" }.replacing(/,\s*/, with: "+"))
+        }.filter { !$0.isEmpty }
+        if entries.isEmpty { return nil }
+        let directives = ["include", "include_if_exists", "include_dir"]
+        return Set(entries.filter { $0.count > 1 && !directives.contains($0[0]) }.map { $0[1] }).sorted()
     }
 
     /// A running server keeps its old files if it cannot load the new ones.

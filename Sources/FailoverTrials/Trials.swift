@@ -29,7 +29,7 @@ package struct Trials: Sendable {
         await trials.tryServer()
         await trials.tryArchive()
         await trials.look(at: "the scripts") { $0.failedScripts }
-        await trials.look(at: "the libraries") { $0.missingLibraries }
+        await trials.look(at: "the libraries") { $0.missingLibraries + $0.refusedPlugins }
         await trials.look(at: "PostgreSQL's certificates") { $0.failedCertificates(at: SystemClock.wallTime()) }
         await trials.look(at: "the directories") { $0.failedDirectories }
         return trials

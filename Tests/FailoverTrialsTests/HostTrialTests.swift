@@ -78,6 +78,32 @@ struct HostTrialTests {
         }
     }
 
+    @Test(
+        arguments: [
+            (["pgoutput, test_decoding"], ["feed"]), (["pgoutput,wal2json"], []), ([#""wal2json" , pgoutput"#], []),
+            (["pgoutput", "wal2json"], []), (["pgoutput, WAL2JSON, $libdir/wal2json"], ["feed"]),
+            ([""], ["audit", "feed"]),
+            // `ALTER SYSTEM` makes one name of a list in one pair of quotes.
+            ([#""pgoutput, wal2json""#], ["audit", "feed"]),
+        ] as [([String], [String])])
+    func eachSlotWhosePluginIsNotListedIsReported(lists: [String], slots: [String]) {
+        let found = TrialSubject.refusals(of: ["feed": "wal2json", "audit": "pgoutput"], by: lists)
+        #expect(found.count == slots.count)
+        #expect(zip(found, slots).allSatisfy { "\($0)".contains("slot \($1) would fail") })
+    }
+
+    @Test(
+        arguments: [
+            ("# HOSTNAME CERTIFICATE KEY\n \n", nil), ("include_dir hosts.d\n", []),
+            (
+                "* a.crt a.key # all\nx.example, y.example\t\"/my tls/b.crt\" b.key ca.crt\n",
+                ["/my tls/b.crt", "a.crt"]
+            ),
+        ] as [(String, [String]?)])
+    func certificatesOfTheHostsFile(text: String, certificates: [String]?) {
+        #expect(TrialSubject.certificates(ofHosts: text) == certificates)
+    }
+
     @Test func aReasonIsTheSameOnEachMember() {
         let attempt = #"connection to server at "10.0.0.1", port 5432 failed: FATAL:  password authentication failed"#
         let route = "PostgreSQL at 10.0.0.1:5432: \(attempt) \(attempt)"

@@ -6,8 +6,10 @@ package struct ServerSurvey: Hashable, Sendable {
     /// The values of ``names``, as far as this version has them.
     package var settings: [String: String] = [:]
     package var libraries: LibraryPath
-    /// The output plugins of the logical replication slots.
-    package var slotPlugins: [String] = []
+    /// The output plugin of each logical replication slot, by the slot's name.
+    package var slotPlugins: [String: String] = [:]
+    /// The values of `output_plugin_libraries` that are set for a role or a database.
+    package var pluginListsOfRoles: [String] = []
     /// The agent's roles whose passwords have expired, or do so within two weeks: `rewinder expires on 2030-01-31`.
     package var expiringRoles: [String] = []
     package var isInRecovery = false
@@ -29,9 +31,9 @@ package struct ServerSurvey: Hashable, Sendable {
 
     static let names = [
         "archive_cleanup_command", "archive_command", "archive_library", "archive_mode", "data_checksums",
-        "full_page_writes", "hba_file", "ident_file", "recovery_end_command", "restore_command",
-        "shared_preload_libraries", "ssl", "ssl_ca_file", "ssl_cert_file", "ssl_crl_file", "ssl_key_file",
-        "ssl_passphrase_command", "wal_log_hints",
+        "full_page_writes", "hba_file", "hosts_file", "ident_file", "output_plugin_libraries", "recovery_end_command",
+        "restore_command", "shared_preload_libraries", "ssl", "ssl_ca_file", "ssl_cert_file", "ssl_crl_file",
+        "ssl_key_file", "ssl_passphrase_command", "ssl_sni", "wal_log_hints",
     ]
 }
 
@@ -50,14 +52,16 @@ extension PostgresOperations {
                 """
             let settings = try await run(connection, statement, until)
             let plugins = try await run(
-                connection, "SELECT DISTINCT plugin FROM pg_replication_slots ORDER BY 1", until)
+                connection, "SELECT slot_name, plugin FROM pg_replication_slots", until)
+            let lists = try await run(connection, Self.pluginListsStatement, until)
             let expiring = try await connection.query(
                 Self.expiringStatement, [layout.superuser, layout.replication, layout.rewindLogin].map(\.user),
                 within: until - SystemClock.now())
             var survey = ServerSurvey(libraries: LibraryPath(own: row["libdir"] ?? "", path: row["path"] ?? ""))
             for row in settings.rows where row.count == 2 { survey.settings[row[0] ?? ""] = row[1] }
             survey.settings["restore_command"] = survey.settings["restore_command"].map(RestoreFilter.removed)
-            survey.slotPlugins = plugins.rows.joined().compactMap(\.self)
+            for row in plugins.rows where row.count == 2 { survey.slotPlugins[row[0] ?? ""] = row[1] }
+            survey.pluginListsOfRoles = lists.rows.joined().compactMap(\.self)
             survey.expiringRoles = expiring.rows.joined().compactMap(\.self)
             survey.isInRecovery = row["recovery"] == "t"
             survey.freeSenders = row["senders"].flatMap { Int($0) } ?? 1
@@ -67,6 +71,11 @@ extension PostgresOperations {
             return survey
         }
     }
+
+    private static let pluginListsStatement = """
+        SELECT split_part(entry, '=', 2) FROM pg_db_role_setting, unnest(setconfig) AS entry
+          WHERE split_part(entry, '=', 1) = 'output_plugin_libraries' ORDER BY 1
+        """
 
     private static let expiringStatement = """
         SELECT format('%I %s on %s', rolname, CASE WHEN rolvaliduntil < now() THEN 'expired' ELSE 'expires' END,
