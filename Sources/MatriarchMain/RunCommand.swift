@@ -53,6 +53,12 @@ struct RunCommand: AsyncParsableCommand {
             pause()
             throw ExitCode(1)
         }
+        // Before `state_dir` is created, which could be inside that data.
+        if let objection = OfficialImage.objection(toUsing: settings.postgresql.dataDirectory, environment: environment)
+        {
+            report("error: \(objection)")
+            throw ExitCode(1)
+        }
         // The guard inherits the environment as it is now.
         ChildEnvironment.removeSettings(
             loaded.consumedEnvironment.union(["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]))

@@ -61,6 +61,8 @@ def run_once(variant, sql):
         result = wait("PostgreSQL accepts writes", lambda: member.exec("psql", "-Atqc", sql), 120, tolerates=Failure)
         require(member.exec("psql", "-Atc", "show server_version").startswith(f"{variant.version}."), "another version")
         require(member.exec("id", "-u") == "999", "postgres has another ID than in the official image")
+        if not variant.has_own_file:
+            member.exec("pg_controldata")
         member.exec("test", "-e", "/dev/shm/matriarch.alive")
         require(member.is_healthy(), "the health check fails")
         data = member.volume("/data" if variant.has_own_file else "/var/lib/postgresql") / "pgdata"
