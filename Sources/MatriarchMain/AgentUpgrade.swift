@@ -90,6 +90,8 @@ final class AgentUpgrade: Sendable {
         sigemptyset(&blocked)
         for number in AgentSignals.handled { sigaddset(&blocked, number) }
         pthread_sigmask(SIG_SETMASK, &blocked, &before)
+        // The new program sends no keep-alive until it has read its configuration and secrets.
+        FirstProcess.expectLife(within: nil)
         execve(process.program, arguments, variables)
         let failure = String(cString: strerror(errno))
         pthread_sigmask(SIG_SETMASK, &before, nil)

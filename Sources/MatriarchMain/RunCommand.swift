@@ -177,10 +177,12 @@ struct AgentProcess {
         // PATRONI_CONFIGURATION turns the other variables off, but the image's health check still reads this file.
         let path = setup.settings.livenessFile ?? setup.environment["MATRIARCH_LIVENESS_FILE"]
         let file = (path == "" ? nil : path).map { LivenessFile(path: $0, logger: logger) }
-        guard watchdog != nil || file != nil else { return }
+        guard watchdog != nil || file != nil || FirstProcess.isParent else { return }
         await agent.showLife { limit in
             watchdog?(limit)
             file?.extend(by: limit)
+            // PostgreSQL stops with the container, and during a pause no agent would start it again.
+            FirstProcess.expectLife(within: agent.status.isPaused ? nil : limit)
         }
     }
 }

@@ -45,6 +45,34 @@ import Testing
     }
 
     @Test(.timeLimit(.minutes(30)))
+    func `process 1 kills a hung leader's agent, and PostgreSQL stops cleanly`() async throws {
+        var plan = ClusterPlan(.embedded)
+        plan.members = 1
+        plan.ttl = 30
+        try await TestCluster.with(plan, starts: false) { cluster in
+            let member = cluster.members[0]
+            try cluster.start(
+                member, through: ["/usr/bin/unshare", "--pid", "--fork", "--kill-child", "--mount-proc"])
+            try cluster.waitUntilHealthy(within: 90)
+            let first = try #require(member.agentPid.flatMap { children(of: $0).first })
+            let agent = try #require(
+                children(of: first).first { readText("/proc/\($0)/cmdline") == readText("/proc/\(first)/cmdline") })
+            // The shorter limit of a leader comes with a keep-alive, which is sent 16 times in a lease.
+            sleep(5)
+
+            kill(agent, SIGSTOP)
+            try member.agent?.waitForEnd(within: 90)
+            try check(member.agent?.exitStatus == 137, "process 1 ended with \(member.agent?.exitStatus ?? -1)")
+            try check(member.logText.contains("the agent has hung"), "the output lacks the reason")
+            let log = readText("\(member.dataDirectory).matriarch/postgres.log") ?? ""
+            try check(log.contains("database system is shut down"), "PostgreSQL was killed")
+            try check(!log.contains("immediate shutdown"), "the shutdown was not clean")
+            // Its number means another process out here.
+            unlink("\(member.dataDirectory).matriarch/guard.lock")
+        }
+    }
+
+    @Test(.timeLimit(.minutes(30)))
     func `behind an init, the output has PostgreSQL's log, and the liveness file shows a hang`() async throws {
         var plan = ClusterPlan(.embedded)
         plan.members = 1

@@ -1,4 +1,4 @@
-"""The image's health check must fail for a hung agent, and for nothing that a restart would make worse."""
+"""The image's health check must fail, and process 1 must end the container, for a hung agent and nothing else."""
 
 import contextlib
 import os
@@ -47,10 +47,15 @@ def check(project):
                 require(member.is_healthy(), f"the health check of {member.name} fails")
         require(copied.processes("pg_basebackup"), "the base backup has ended too early")
     project.compose("start", "zookeeper")
+    require(not any("has hung" in member.output() for member in members), "a working agent was killed")
 
-    # The first of the two is process 1.
-    _, agent = recovering.processes("matriarch run")
-    with stopped(agent):
+    # Process 1 would end the container before the check fails.
+    first, agent = recovering.processes("matriarch run")
+    with stopped(first), stopped(agent):
         wait("the health check fails for a hung agent", lambda: not recovering.is_healthy(), 90, every=1)
     wait("the health check passes again", recovering.is_healthy, 30)
-    return "the health check passes during a base backup, a recovery and an outage of the store, and fails for a hang"
+
+    restarts = recovering.facts()["RestartCount"]
+    os.kill(agent, signal.SIGSTOP)
+    wait("the container is restarted", lambda: recovering.facts()["RestartCount"] > restarts, 120, every=1)
+    return "a base backup, a recovery and an outage of the store are healthy, and a hang restarts the container"
