@@ -65,7 +65,8 @@ import Testing
             try cluster.start(member)
             var server = try watchServer(of: member)
             if course == "is interrupted" {
-                member.agent?.kill()
+                member.agent?.send(SIGKILL)
+                try member.agent?.waitForEnd(within: 30)
                 try cluster.start(member)
                 server = try watchServer(of: member)
             }

@@ -140,7 +140,10 @@ extension Agent {
     /// Has the installed PostgreSQL judge the configured parameters, and tells which are left out or adjusted.
     ///
     /// The jobs that write its files use the same judgement.
-    func examineParameters() async {
+    ///
+    /// - Parameter anew: whether another program may have been installed.
+    func examineParameters(anew: Bool = false) async {
+        if anew { judge?.forgetFaults() }
         let parameters = inForce.layout.configuredParameters
         guard let judge, var catalog else { return }
         catalog.judged = await judge.judge(parameters).judged

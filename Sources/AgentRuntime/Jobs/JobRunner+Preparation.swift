@@ -1,8 +1,10 @@
 import AgentConfiguration
 import ClusterModel
 import HighAvailability
+import LeaseGuard
 import Logging
 import PostgresControl
+import SystemServices
 
 /// What has to be known before a job writes PostgreSQL's files.
 extension JobRunner {
@@ -28,7 +30,14 @@ extension JobRunner {
         default: break
         }
         if let judge, catalog != nil {
-            let (judged, failure) = await judge.judge(layout.configuredParameters)
+            var isStart = false
+            switch job {
+            case .start, .restart: isStart = true
+            default: break
+            }
+            if isStart { judge.forgetFaults() }
+            var (judged, failure) = await judge.judge(layout.configuredParameters)
+            if !isStart { judged.postpone(await parametersUnknownToRunningServer()) }
             if let failure { logger.warning("PostgreSQL's parameters are checked only in part: \(failure)") }
             runner.catalog?.judged = judged
         }
@@ -36,6 +45,20 @@ extension JobRunner {
             runner.inForce.layout.replication = login
         }
         return runner
+    }
+
+    /// After the installation of a newer minor release. One unknown name in its files makes a server ignore every reload.
+    private func parametersUnknownToRunningServer() async -> Set<String> {
+        guard let process = link.client?.latestStatus.postmaster else { return [] }
+        let isOutdated = await blocking(within: .seconds(1)) { [layout] in
+            var comparison = ProgramComparison()
+            return layout.programPath("postgres").map { comparison.differs(process: process, from: $0) } ?? false
+        }
+        guard isOutdated == true else { return [] }
+        let names = layout.configuredParameters.map(\.name)
+        return
+            (try? await PostgresOperations(layout: layout, logger: logger).unknownParameters(
+                among: names, within: .seconds(1))) ?? []
     }
 
     /// The configured replication login or an older one; nil if the server does not answer, or refuses all.

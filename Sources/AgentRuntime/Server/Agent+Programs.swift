@@ -33,7 +33,9 @@ extension Agent {
                 return comparisons[program, default: ProgramComparison()].differs(process: process, from: path)
             }
             health.withLock { $0.programs = comparisons }
-            if outdated != known { yield(.programsCompared(outdated: outdated)) }
+            guard outdated != known else { return }
+            yield(.programsCompared(outdated: outdated))
+            Task { await examineParameters(anew: true) }
         }
     }
 }

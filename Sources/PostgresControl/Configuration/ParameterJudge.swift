@@ -10,6 +10,17 @@ package struct JudgedParameters: Hashable, Sendable {
     package init() {}
 
     func knows(_ setting: ServerSetting) -> Bool { accepted.contains(setting) || faults[setting] != nil }
+
+    /// Leaves out parameters that the installed program has, and the running one lacks.
+    package mutating func postpone(_ names: Set<String>) {
+        for setting in accepted where names.contains(setting.name) {
+            accepted.remove(setting)
+            faults[setting] = ParameterFault(
+                name: setting.name, value: setting.value,
+                reason: "the running server does not have this setting, so it takes effect when PostgreSQL is restarted"
+            )
+        }
+    }
 }
 
 /// Remembers what the installed PostgreSQL says about parameters, so that its files can be written at once in a failover.
@@ -29,6 +40,11 @@ package final class ParameterJudge: Sendable {
 
     package init(_ check: ParameterCheck) {
         self.check = check
+    }
+
+    /// A newer minor release may accept what was refused.
+    package func forgetFaults() {
+        state.withLock { $0.judged.faults = [:] }
     }
 
     /// Judges those that are new. If the server cannot be asked, they are missing in the result, and the reason is returned

@@ -19,6 +19,21 @@ extension PostgresOperations {
         }
     }
 
+    /// Those of the names that the running server does not know. Names with a dot belong to extensions, and are always accepted.
+    package func unknownParameters(among names: [String], within time: Duration) async throws(PostgresError) -> Set<
+        String
+    > {
+        let until = SystemClock.now() + time
+        let statement = """
+            SELECT name FROM unnest(string_to_array($1, ' ')) AS name WHERE strpos(name, '.') = 0 AND current_setting(name, true) IS NULL
+            """
+        let rows = try await onConnection(until: until) { connection throws(PostgresError) in
+            try await connection.query(statement, [names.joined(separator: " ")], within: until - SystemClock.now())
+                .rows
+        }
+        return Set(rows.joined().compactMap(\.self))
+    }
+
     /// What an operator has to know of the configured parameters that `ALTER SYSTEM` overrides with another value. Blocks.
     package func overridden(among parameters: [ServerParameter]) -> [String] {
         let altered = SiteConfiguration.altered(dataDirectory: layout.dataDirectory)

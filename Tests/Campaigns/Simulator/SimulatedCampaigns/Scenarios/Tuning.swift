@@ -83,7 +83,7 @@ extension Scenario {
         if zones > 0, !synchronous.isZoneStrict, copy.percent(50) {
             // In strict mode, an exclusive choice may leave no standby, and commits would wait for ever.
             let isStrict = synchronous.isStrict
-            synchronous.zones = copy.pick(ZoneChoice.allCases.filter { !isStrict || !$0.isExclusive })
+            synchronous.zones = copy.pick(ZoneChoice.allCases.filter { !isStrict || !$0.isExclusive }) ?? .spread
         }
     }
 }
