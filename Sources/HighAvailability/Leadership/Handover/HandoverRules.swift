@@ -82,15 +82,6 @@ enum HandoverRules {
     }
 
     /// The candidates were asked. Can one of them take over?
-    /// Whether a standby is about to become synchronous.
-    private static func isJoining(_ name: String, _ objection: Objection, _ world: World) -> Bool {
-        guard world.isSynchronous, let peer = world.peers[name], !peer.tags.isNoSync, !peer.tags.isNoFailover else {
-            return false
-        }
-        return objection == .notSynchronous
-            || objection == .notStandby && [.starting, .restarting].contains(peer.state)
-    }
-
     private static func choose(_ world: World, _ handover: Handover, _ since: Instant, _ known: [Fact]) -> Verdict {
         var facts = known
         guard world.term != nil else {
@@ -109,12 +100,9 @@ enum HandoverRules {
             facts.append(Fact("refused", .object(JSONObject(told.map { ($0.name, .string($0.text)) }))))
         }
         let mayCatchUp = reasons.contains(where: \.objection.mayPass)
-        // Once this leader has stopped, no member can admit a standby that has only just started.
-        let mayBeAdmitted = handover.isLeaving && reasons.contains { isJoining($0.name, $0.objection, world) }
-        let limit = mayCatchUp ? since + catchUpLimit : min(since + catchUpLimit, world.endOfWaitsBeforeStop)
-        if fit.isEmpty, mayCatchUp || mayBeAdmitted, world.now < limit {
+        if fit.isEmpty, mayCatchUp, world.now - since < catchUpLimit {
             let verdict = Verdict.wait(
-                "switchover.catchingUp", "waiting until a candidate has caught up", facts, until: limit)
+                "switchover.catchingUp", "waiting until a candidate has caught up", facts, until: since + catchUpLimit)
             return askingAgain(verdict, world, handover, since)
         }
         if fit.isEmpty {

@@ -47,10 +47,11 @@ enum StoppingRules {
         switch world.server.phase {
         case .up:
             if let term = world.term, world.isRunningPrimary, !world.isolation.isStopped {
-                return Verdict(
-                    "stop.handover", .action, "stopping: switching over to another member first",
-                    [Fact("fence", term.fence)],
-                    .beginHandover(candidate: nil, isLeaving: true, request: nil))
+                return awaitAdmission(world)
+                    ?? Verdict(
+                        "stop.handover", .action, "stopping: switching over to another member first",
+                        [Fact("fence", term.fence)],
+                        .beginHandover(candidate: nil, isLeaving: true, request: nil))
             }
             if let verdict = SynchronyRules.leaving(world) { return verdict }
             // During crash recovery a fast shutdown writes no checkpoint either, and it waits for a recovery that may hang.
@@ -78,6 +79,18 @@ enum StoppingRules {
                 return Verdict("stop.leave", .action, "PostgreSQL is down: exiting", [], .leave)
             }
         }
+    }
+
+    /// Once this leader has stopped, no member can admit a standby that has only just started to the key `sync`.
+    private static func awaitAdmission(_ world: World) -> Verdict? {
+        let limit = min(world.stopping.askedAt + HandoverRules.catchUpLimit, world.endOfWaitsBeforeStop)
+        guard world.isSynchronous, world.syncInForce.standbys.isEmpty, world.now < limit else { return nil }
+        let isJoining = world.peers.all.contains { peer in
+            [.starting, .restarting, .running].contains(peer.state) && !peer.tags.isNoSync && !peer.tags.isNoFailover
+                && !world.peers.isUnreachable(peer.name)
+        }
+        guard isJoining else { return nil }
+        return .wait("switchover.catchingUp", "waiting until a standby is synchronous before stopping", until: limit)
     }
 
     /// In a reboot, a server of the store on this host stops next, and the successor would have to wait for the store's election.
