@@ -344,6 +344,8 @@ elif [[ $selection == upgrade ]]; then
 fi
 # A stock Patroni, to be a member beside ours, and its patronictl.
 if [[ $selection == system || $selection == all ]]; then
+    # One test has a member with the release before. The short suite leaves it out.
+    if [[ $extent != short ]] && ensure_patroni "$stage" former; then export MATRIARCH_FORMER_PATRONI=$venv/bin/patroni; fi
     if ensure_patroni "$stage"; then
         export MATRIARCH_PATRONICTL=$venv/bin/patronictl
     elif ((!allow_skip)); then

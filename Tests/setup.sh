@@ -431,11 +431,16 @@ ensure_python_tools() {
     cp "$2" "$1/requirements.txt"
 }
 
+# The peer, which Tests/Campaigns/Peer/records.py names too, and the release before it.
+PATRONI_VERSION=5.0.0
+FORMER_PATRONI_VERSION=4.1.6
+
 # A stock Patroni with what it needs for each store, and check_patroni, from the Python package index, kept between runs in
-# a virtual environment that the account can use: ensure_patroni STAGE. Sets `venv`; its status tells whether it is there.
-# STAGE is a directory for it where the account cannot enter the repository.
+# a virtual environment that the account can use: ensure_patroni STAGE [former]. Sets `venv`; its status tells whether it is
+# there. STAGE is a directory for it where the account cannot enter the repository.
 ensure_patroni() {
-    local python='' candidate
+    local python='' candidate name=patroni version=$PATRONI_VERSION
+    if [[ ${2:-} == former ]]; then name=patroni-former version=$FORMER_PATRONI_VERSION; fi
     # A Python in somebody's home is of no use to the account.
     for candidate in /usr/bin/python3 "$(command -v python3)"; do
         if as_account "$candidate" -c 'import venv, ensurepip' >/dev/null 2>&1; then
@@ -447,20 +452,22 @@ ensure_patroni() {
         say 'The account that runs the cluster has no usable python3 with venv' >&2
         return 1
     }
-    venv=$ROOT/.build/patroni
-    usable_patroni && return
-    as_account test -x "$ROOT" || venv=$1/patroni
-    say 'Installing Patroni into a virtual environment' >&2
+    venv=$ROOT/.build/$name
+    usable_patroni "$version" && return
+    as_account test -x "$ROOT" || venv=$1/$name
+    say "Installing Patroni $version into a virtual environment" >&2
     rm -rf "$venv"
     mkdir -p "$(dirname "$venv")"
     quiet_heartbeat 'making a virtual environment' "$python" -m venv "$venv" >&2 &&
         quiet_heartbeat 'installing patroni' "$venv/bin/pip" --disable-pip-version-check install -q \
-            'patroni[zookeeper,etcd3,consul,psycopg2-binary]~=4.1.6' 'check_patroni==2.*' >&2 && usable_patroni || {
+            "patroni[zookeeper,etcd3,consul,psycopg2-binary]==$version" 'check_patroni==2.*' >&2 && usable_patroni "$version" || {
         rm -rf "$venv"
         return 1
     }
 }
 
+# usable_patroni VERSION
 usable_patroni() {
-    as_account "$venv/bin/python3" -c 'import patroni, kazoo, psycopg2, etcd, consul, check_patroni' >/dev/null 2>&1
+    [[ $(as_account "$venv/bin/python3" -c 'import patroni.version, kazoo, psycopg2, etcd, consul, check_patroni
+print(patroni.version.__version__)' 2>/dev/null) == "$1" ]]
 }

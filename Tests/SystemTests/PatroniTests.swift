@@ -10,16 +10,30 @@ import Testing
         SystemEnvironment.variable("MATRIARCH_PATRONICTL").map { String($0.dropLast("ctl".count)) }
     }
 
+    private static var formerRelease: String? { SystemEnvironment.variable("MATRIARCH_FORMER_PATRONI") }
+
     @Test(
         "A stock Patroni joins our cluster and leads it; another of ours joins it then, and takes the lead back",
         .timeLimit(.minutes(30)), .enabled(if: programs != nil),
         arguments: StoreKind.isOneEnough ? [.zooKeeper] : [StoreKind.etcd, .consul, .zooKeeper])
     func patroniAmongUs(store: StoreKind) async throws {
+        guard let patroni = Self.programs else { return }
+        try await Self.leadInTurn(with: patroni, on: store)
+    }
+
+    @Test(
+        "Patroni's previous major release joins our cluster, leads it, and gives the lead back",
+        .timeLimit(.minutes(30)), .enabled(if: formerRelease != nil))
+    func formerPatroniAmongUs() async throws {
+        guard let patroni = Self.formerRelease else { return }
+        try await Self.leadInTurn(with: patroni, on: .zooKeeper)
+    }
+
+    private static func leadInTurn(with patroni: String, on store: StoreKind) async throws {
         // Patroni's minimum applies to all members.
         var plan = ClusterPlan(store, ttl: 20)
         plan.retryTimeout = 3
         try await TestCluster.with(plan, starts: false) { cluster in
-            guard let patroni = Self.programs else { return }
             let (ours, stock, late) = (cluster.members[0], cluster.members[1], cluster.members[2])
             try cluster.start(ours)
             try waitUntil("\(ours.name) leads", within: 60) { try cluster.leader() === ours }

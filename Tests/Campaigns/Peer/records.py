@@ -7,7 +7,7 @@ import inspect
 import json
 import pathlib
 
-PATRONI_VERSION = "4.1.6"
+PATRONI_VERSION = "5.0.0"
 HERE = pathlib.Path(__file__).resolve().parent
 FILE = HERE / "patroni.jsonl"
 # They build the cluster, apply each fault and observe the outcome.
