@@ -64,7 +64,8 @@
 #   MATRIARCH_PACKAGE=FILE in the environment takes the agent and its guard from that .deb, even if MATRIARCH_BIN is set
 #
 # Environment: MATRIARCH_ROUNDS=N rounds of each fault (default 1); MATRIARCH_STORES=one for system tests as in `short`,
-# or the one store for them (zooKeeper); MATRIARCH_PG_BIN the directory with PostgreSQL's programs;
+# or the one store for them (zooKeeper); MATRIARCH_PG_BIN the directory with PostgreSQL's programs
+# (without it, root upgrades Debian's PostgreSQL to its newest minor release);
 # MATRIARCH_BIN a directory with another build of the agent and its guard to test;
 # MATRIARCH_LANES how many parts run side by side (three for each processor, or two with `long`; at most 12);
 # MATRIARCH_OVERLOAD_SECONDS how long the fault steady-overload lasts (600);
@@ -176,7 +177,9 @@ report=${report:-$ROOT/.build/fault-report}
 ensure_swift
 if [[ $selection != rules ]]; then ensure_installed "${NEEDS_TO_BUILD[@]}"; fi
 if [[ $selection != @(rules|pure|simulate) ]]; then
-    ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_TEST[@]}"
+    ensure_newest_postgres
+    ((lists)) || announce_postgres "$(postgres_bin)"
+    ensure_installed "${NEEDS_ZOOKEEPER[@]}" "${NEEDS_TO_TEST[@]}"
     ensure_account
 fi
 case "$selection ${campaign[*]-} " in

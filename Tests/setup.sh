@@ -317,7 +317,7 @@ ensure_installed() {
     fi
     # Nor the services that other packages would start, on ports that this system may use for others.
     local policy=/usr/sbin/policy-rc.d forbids=0
-    if [[ " ${missing[*]} " == *' '@(etcd-server|krb5-*|pgbouncer|haproxy|prometheus)' '* && ! -e $policy ]]; then
+    if [[ " ${missing[*]} " == *' '@(etcd-server|krb5-*|pgbouncer|haproxy|postgresql-15|prometheus)' '* && ! -e $policy ]]; then
         forbids=1
         printf '#!/bin/sh\nexit 101\n' >"$policy"
         chmod 755 "$policy"
@@ -347,6 +347,21 @@ ensure_installed() {
             fail_setup "${need%%|*} is installed, but not usable" "This is what is looked for: ${need#*|}"
     done
 }
+
+# Whether apt has a later version of an installed package.
+is_outdated() { apt-get -s install --only-upgrade "$1" 2>/dev/null | grep -q "^Inst $1 "; }
+
+# For the tests, which must notice what a minor release changes: root also upgrades Debian's PostgreSQL, unless
+# MATRIARCH_PG_BIN names other programs.
+ensure_newest_postgres() {
+    ensure_installed "${NEEDS_POSTGRES[@]}"
+    [[ $EUID == 0 && -z ${MATRIARCH_PG_BIN:-} && $(postgres_bin) == /usr/lib/postgresql/15/bin ]] || return 0
+    timeout 60 apt-get -q update >/dev/null 2>&1 || say 'apt-get update failed, so PostgreSQL may be outdated'
+    ensure_installed 'postgresql-15|! is_outdated postgresql-15'
+}
+
+# Prints the release of the programs in a directory, in the form that the evidence records.
+announce_postgres() { say "PostgreSQL $("$1/postgres" --version | cut -d' ' -f3) ($1)"; }
 
 ensure_swift() {
     if ! command -v swift >/dev/null; then

@@ -53,6 +53,7 @@ if [[ $script == */backups.py ]]; then
                 micromamba create -q -y -p "$tools/conda" -c conda-forge postgresql=18 minio-server &&
             chmod -R a+rX "$tools" && : >"$tools/complete"; } || fail_setup 'the tools could not be fetched (see above)'
     fi
+    announce_postgres "$tools/conda/bin"
     /usr/bin/python3 -B "$script" --bin "$stage" --pg-bin "$tools/conda/bin" --pgbackrest "$tools/usr/bin/pgbackrest" \
         --minio "$tools/conda/bin/minio" --account "$MATRIARCH_ACCOUNT" "$@"
     exit

@@ -8,7 +8,10 @@ export PYTHONPATH=$ROOT/Tests/Campaigns/Audit:$ROOT/Tests/Support/Profile:$ROOT/
 begin_campaign() {
     if [[ " $* " == *' --help '* || " $* " == *' -h '* ]]; then exec python3 -B "$1" --help; fi
     ((EUID == 0)) || fail_setup 'the campaign needs root' 'Each member runs in namespaces of its own.'
-    ensure_installed "${NEEDS_POSTGRES[@]}" "${NEEDS_TO_AUDIT[@]}"
+    ensure_newest_postgres
+    # That campaign has its own.
+    [[ $1 == */backups.py ]] || announce_postgres "$(postgres_bin)"
+    ensure_installed "${NEEDS_TO_AUDIT[@]}"
     ensure_account
 }
 

@@ -179,20 +179,34 @@ make_root() {
         fail_setup 'the root file system could not be made (see above)'
 }
 
-# Another minor release than the hosts have. Debian has two between a security update and the next point release.
-download_update() {
-    local present newer
-    present=$(dpkg-query --admindir="$work/root/var/lib/dpkg" -W -f '${Version}' postgresql-15)
-    newer=$(apt-cache madison postgresql-15 | awk '{print $3}' | sort -V | tail -1)
-    dpkg --compare-versions "$newer" gt "$present" ||
-        fail_setup "apt knows no newer postgresql-15 than the hosts' $present" 'Enable bookworm-security, and run apt-get update.'
-    if [[ $(cat "$work/update/version" 2>/dev/null) != "$newer" ]]; then
-        rm -rf "$work/update"
-        mkdir "$work/update"
-        (cd "$work/update" && apt-get -qq download {postgresql-15,postgresql-client-15,libpq5}="$newer") ||
-            fail_setup "PostgreSQL $newer could not be downloaded (see above)"
-        echo "$newer" >"$work/update/version"
+# download_postgres VERSION DIRECTORY
+download_postgres() {
+    rm -rf "$2"
+    mkdir "$2"
+    (cd "$2" && apt-get -qq download {postgresql-15,postgresql-client-15,libpq5}="$1") ||
+        fail_setup "PostgreSQL $1 could not be downloaded (see above)"
+}
+
+# Gives the hosts the newest minor release. With --patch-day they get an older one, and the newest as an update: Debian has
+# two between a security update and the next point release.
+install_postgres() {
+    local known wanted
+    timeout 60 apt-get -q update >/dev/null 2>&1 || say 'apt-get update failed, so PostgreSQL may be outdated'
+    mapfile -t known < <(apt-cache madison postgresql-15 | awk '{print $3}' | sort -u -V)
+    ((${#known[@]})) || fail_setup 'apt knows no postgresql-15' 'Run apt-get update.'
+    wanted=${known[-1]}
+    if has --patch-day; then
+        ((${#known[@]} > 1)) ||
+            fail_setup "apt knows no other postgresql-15 than $wanted" 'Enable bookworm-security, and run apt-get update.'
+        download_postgres "$wanted" "$work/update"
+        wanted=${known[0]}
     fi
+    if [[ $(dpkg-query --admindir="$work/root/var/lib/dpkg" -W -f '${Version}' postgresql-15) != "$wanted" ]]; then
+        download_postgres "$wanted" "$work/root/var/tmp/postgresql"
+        mapfile -t known < <(find "$work/root/var/tmp/postgresql" -name '*.deb' -printf '/var/tmp/postgresql/%f\n')
+        make_root build --allow-downgrades "${known[@]}"
+    fi
+    say "PostgreSQL ${wanted%%-*} (/usr/lib/postgresql/15/bin on the hosts)"
 }
 
 # drive PROGRAM: runs it on the hosts' network. The hosts must not inherit the lock.
@@ -212,7 +226,7 @@ if ! has --ansible && ! has --ansible-upgrade; then
         make_root build "${PACKAGES[@]}"
         echo "${PACKAGES[*]}" >"$place/packages.txt"
     fi
-    if has --patch-day; then download_update; fi
+    has --resume || install_postgres
     drive main.py
     ((status != 2)) || exit 2
 fi

@@ -92,6 +92,12 @@ class EvidenceTests(RepositoryTests):
             self.assertIn(text, page)
         self.assertEqual(page.count("\n| ---"), 1)
 
+    def test_each_step_names_its_releases_of_postgresql(self):
+        step = Step("suite", "Suite", "echo 'PostgreSQL 15.20 (/usr/bin)'; cat Tests/output Tests/output", HOSTS)
+        self.evidence = Evidence(self.root, [step], BUILD)
+        self.evidence.run(step)
+        self.assertIn("| Suite (PostgreSQL 15.20 and 17.6) |", self.page())
+
     def test_a_failure_stays_on_the_page(self):
         self.assertEqual(self.evidence.run_all([FLAKY]), ["flaky"])
         self.assertIn("| **failed** |", self.page())

@@ -107,6 +107,8 @@ def row(gate, step, machines):
     attempt, title = result.attempt, step.title
     if step.name.startswith("version-") and "release" in attempt.figures:
         title += f" ({attempt.figures['release']})"
+    elif releases := attempt.figures.get("releases"):
+        title += f" (PostgreSQL {' and '.join(releases)})"
     if (seeds := attempt.figures.get("new seeds")) and "--seed" not in attempt.command:
         title += f" ({'seeds' if ' to ' in seeds else 'seed'} {seeds})"
     commit = f"`{attempt.commit[:8]}`" + ("" if gate.is_present_product(attempt.commit) else "†")

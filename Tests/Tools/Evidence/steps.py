@@ -163,7 +163,7 @@ CATALOGUE = [
          "Tests/run.sh simulate schedules && Tests/run.sh simulate explore --faults 1 --slots 3", RULES),
     *(Step(f"version-{version}", f"PostgreSQL {version}", f"MATRIARCH_STORES=one Tests/run.sh versions {version}",
            LOCAL) for version in VERSIONS),
-    # Both versions come from one source: pg_upgrade fails if the old one has a more recent minor release's
+    # The new version must not be of an earlier date: pg_upgrade fails if the old one has a more recent minor release's
     # catalog options.
     Step("version-upgrade", "A major upgrade from PostgreSQL 16 to 17",
          "Tests/run.sh versions 17 --filter ParameterCheck && "
@@ -274,6 +274,7 @@ def figures(output):
     planted = find(r"^(\d+) of (\d+) planted faults found")[-1:]
     injected = find(r"^ *(PASSED|FAILED|MEASURED) ([^\s,]+),")
     modes = find(r"(\d+) of (\d+) faults ran in a synchronous mode")
+    releases = find(r"^PostgreSQL (\d[\w.]*) \(/")
     return {
         "distinct tests": len(distinct_tests(output)),
         "failed tests": sum(int(failed) for _, failed in closing),
@@ -290,5 +291,6 @@ def figures(output):
         "commits": total(
             r" \d+ lost of (\d+),", r"(\d+) commits, (?:\d+|none) lost", r"(\d+) commits (?:were )?acknowledged"),
         "audits": len(find(r"The audit has passed|the audit passes|^ok: the audit: |^ +\d+  ok +\d+ s  ")),
-        "release": "".join(find(r"^PostgreSQL (\d[\w.]*) \(/")[:1]),
+        "release": "".join(releases[:1]),
+        "releases": sorted(set(releases)),
     }
