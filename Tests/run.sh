@@ -11,6 +11,7 @@
 #   Tests/run.sh archive [--archiver NAME] [--events N] [--seed N] ...  (Tests/run.sh archive --help)
 #   Tests/run.sh crashes [--events N] [--seed N] ...                    (Tests/run.sh crashes --help)
 #   Tests/run.sh bounded|normal|reverts [--only NAME]...                (Tests/run.sh bounded --help, and so on)
+#   Tests/run.sh exchange [--only NAME]... [--cross-site VALUE]         (Tests/run.sh exchange --help)
 #   Tests/run.sh backups [--bin DIR]                                    (scheduled backups with pgBackRest and S3)
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
 #   Tests/run.sh peer [--only NAME]... [--record] [--list] ...          (Tests/run.sh peer --help)
@@ -103,7 +104,7 @@ versions) exec bash "$ROOT/Tests/Tools/Versions/versions.sh" "${@:2}" ;;
 extras) exec bash "$ROOT/Tests/Campaigns/Extras/extras.sh" "${@:2}" ;;
 sites) exec bash "$ROOT/Tests/Campaigns/Sites/sites.sh" "${@:2}" ;;
 peer) exec bash "$ROOT/Tests/Campaigns/Peer/peer.sh" "${@:2}" ;;
-audit | archive | crashes | backups | bounded | normal | reverts) exec bash "$ROOT/Tests/Campaigns/Audit/campaigns.sh" "$@" ;;
+audit | archive | crashes | backups | bounded | normal | reverts | exchange) exec bash "$ROOT/Tests/Campaigns/Audit/campaigns.sh" "$@" ;;
 evidence) exec python3 -B "$ROOT/Tests/Tools/Evidence/evidence.py" "${@:2}" ;;
 fuzz) exec bash "$ROOT/Tests/Campaigns/Fuzzing/fuzz.sh" "${@:2}" ;;
 planted) exec python3 -B "$ROOT/Tests/Campaigns/Mutations/mutate.py" "${@:2}" ;;

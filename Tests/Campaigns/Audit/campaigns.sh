@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# campaigns.sh audit|archive|crashes|backups|bounded|normal|reverts [OPTION...]
+# campaigns.sh audit|archive|crashes|backups|bounded|normal|reverts|exchange [OPTION...]
 # Builds Matriarch, unless --bin or MATRIARCH_BIN names a directory with its programs, and runs that campaign.
 set -uo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -11,7 +11,7 @@ case ${1:-} in
 archive) script=$HERE/archiving.py ;;
 bounded) script=$HERE/checkpoints.py ;;
 normal) script=$HERE/repairs.py ;;
-crashes | backups | reverts) script=$HERE/$1.py ;;
+crashes | backups | reverts | exchange) script=$HERE/$1.py ;;
 *) script=$HERE/campaign.py ;;
 esac
 programs=${MATRIARCH_BIN:-} options=()
@@ -32,7 +32,7 @@ set -- ${options[@]+"${options[@]}"}
 
 begin_campaign "$script" "$@"
 if [[ " $* " == *' --profile'[\ =]'production '* ]]; then ensure_installed "${NEEDS_PROFILE[@]}"; fi
-if [[ $script == */@(checkpoints|repairs|reverts).py ]]; then ensure_installed "${NEEDS_ETCD[@]}"; fi
+if [[ $script == */@(checkpoints|repairs|reverts|exchange).py ]]; then ensure_installed "${NEEDS_ETCD[@]}"; fi
 python=python3
 if [[ $script == */archiving.py ]]; then
     ensure_installed 'pgbackrest|command -v pgbackrest' 'barman|command -v barman' 'rsync|command -v rsync' \
@@ -40,6 +40,11 @@ if [[ $script == */archiving.py ]]; then
     python=/usr/bin/python3
 fi
 prepare_programs "$programs"
+if [[ $script == */exchange.py ]]; then
+    ensure_installed 'python3-venv|python3 -c "import venv, ensurepip"'
+    ensure_patroni "$stage" || fail_setup 'Patroni could not be installed (see above)' 'It needs the Python package index.'
+    set -- --patroni "$venv/bin/patroni" "$@"
+fi
 if [[ $script == */backups.py ]]; then
     ensure_installed 'python3-yaml|/usr/bin/python3 -c "import yaml"' 'openssl|command -v openssl'
     command -v micromamba >/dev/null || fail_setup 'micromamba is missing' 'It fetches PostgreSQL 18 and MinIO from conda-forge.'

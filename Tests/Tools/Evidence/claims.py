@@ -16,10 +16,11 @@ class Claim(NamedTuple):
 CLAIMS = [
     Claim("Matriarch is a drop-in replacement for Patroni",
           "On ZooKeeper, Patroni and Matriarch replace each other in one cluster, member by member, while clients "
-          "write. The commands are compared with the real `patronictl`. With asynchronous replication, Matriarch gets "
+          "write. On etcd, they also do so all at once, with permanent slots and two sites. "
+          "The commands are compared with the real `patronictl`. With asynchronous replication, Matriarch gets "
           "the same faults as Patroni did in a recorded run. It may do more harm only where "
           "[the manual](features.md#where-matriarch-interrupts-more) gives the reason.",
-          ("long", "peer")),
+          ("long", "exchange", "peer")),
     Claim("Stores, bootstrap methods, replica methods and callbacks are plugins",
           "A separate package adds plugins of each kind, and runs a cluster with them. The built-in stores and "
           "methods pass the conformance tests that are offered to such packages.",

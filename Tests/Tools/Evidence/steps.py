@@ -89,6 +89,7 @@ OWN_FILES = {
     "archive": ("Plugins/WALArchive/*", "Sources/AgentRuntime/Archive/*", "Sources/PostgresControl/WAL/*",
                 f"{AUDIT}/archiv*"),
     "bounded": ("Sources/HighAvailability/Replication/*", f"{AUDIT}/checkpoints.py", f"{AUDIT}/final_checks/*"),
+    "exchange": ("Sources/HighAvailability/Replication/*", "Sources/ClusterStore/*", f"{AUDIT}/exchange.py"),
     "normal": (f"{AUDIT}/repairs.py", f"{AUDIT}/final_checks/*"),
     **dict.fromkeys(("reverts", "reverts-async"), (
         "Sources/PostgresControl/Rewind/*", f"{AUDIT}/reverts.py", f"{AUDIT}/final_checks/*")),
@@ -177,6 +178,8 @@ CATALOGUE = [
            "--cluster patroni --zookeeper 3.9"),
     Step("peer", "Never worse than Patroni: the same faults with its defaults", "Tests/run.sh peer",
          FAULTS.without(FAULT_CAMPAIGN).including(*PEER_FILES), measures_time=True, needs_packages=True),
+    Step("exchange", "From Patroni to Matriarch and back, with slots, sites and quorum mode",
+         "Tests/run.sh exchange && Tests/run.sh exchange --cross-site remote_only", LOCAL_CAMPAIGN),
     Step("migration", "Moving a cluster to another store", "Tests/run.sh system --filter MigrationTests", LOCAL,
          measures_time=True),
     Step("restores", "Random restores in place", "Tests/run.sh audit", LOCAL_CAMPAIGN),
