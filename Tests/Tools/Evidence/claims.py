@@ -20,7 +20,7 @@ CLAIMS = [
           "The commands are compared with the real `patronictl`. With asynchronous replication, Matriarch gets "
           "the same faults as Patroni did in a recorded run. It may do more harm only where "
           "[the manual](features.md#where-matriarch-interrupts-more) gives the reason.",
-          ("long", "exchange", "peer")),
+          ("long", "exchange", "exchange-17", "peer")),
     Claim("Stores, bootstrap methods, replica methods and callbacks are plugins",
           "A separate package adds plugins of each kind, and runs a cluster with them. The built-in stores and "
           "methods pass the conformance tests that are offered to such packages.",

@@ -89,7 +89,8 @@ OWN_FILES = {
     "archive": ("Plugins/WALArchive/*", "Sources/AgentRuntime/Archive/*", "Sources/PostgresControl/WAL/*",
                 f"{AUDIT}/archiv*"),
     "bounded": ("Sources/HighAvailability/Replication/*", f"{AUDIT}/checkpoints.py", f"{AUDIT}/final_checks/*"),
-    "exchange": ("Sources/HighAvailability/Replication/*", "Sources/ClusterStore/*", f"{AUDIT}/exchange.py"),
+    **dict.fromkeys(("exchange", "exchange-17"), (
+        "Sources/HighAvailability/Replication/*", "Sources/ClusterStore/*", f"{AUDIT}/exchange.py")),
     "normal": (f"{AUDIT}/repairs.py", f"{AUDIT}/final_checks/*"),
     **dict.fromkeys(("reverts", "reverts-async"), (
         "Sources/PostgresControl/Rewind/*", f"{AUDIT}/reverts.py", f"{AUDIT}/final_checks/*")),
@@ -180,6 +181,9 @@ CATALOGUE = [
          FAULTS.without(FAULT_CAMPAIGN).including(*PEER_FILES), measures_time=True, needs_packages=True),
     Step("exchange", "From Patroni to Matriarch and back, with slots, sites and quorum mode",
          "Tests/run.sh exchange && Tests/run.sh exchange --cross-site remote_only", LOCAL_CAMPAIGN),
+    Step("exchange-17", "From Patroni to Matriarch and back, where PostgreSQL itself can copy slots",
+         "Tests/run.sh versions 17 --filter ParameterCheck && "
+         "MATRIARCH_PG_BIN=$PWD/.build/postgresql/17/bin Tests/run.sh exchange", LOCAL_CAMPAIGN),
     Step("migration", "Moving a cluster to another store", "Tests/run.sh system --filter MigrationTests", LOCAL,
          measures_time=True),
     Step("restores", "Random restores in place", "Tests/run.sh audit", LOCAL_CAMPAIGN),
