@@ -73,7 +73,11 @@ fetch_13() {
 }
 
 # These two come with all their libraries, including a newer glibc and its loader: fetch_17 TREE.
-fetch_17() { unpack_foreign "$1" usr/lib/postgresql/17/bin trixie postgresql-17 postgresql-client-17; }
+fetch_17() {
+    # LLVM is left out, as for 13.
+    unpack_foreign "$1" usr/lib/postgresql/17/bin trixie postgresql-17 postgresql-client-17 &&
+        rm "$1/usr/lib/postgresql/17/lib/llvmjit.so"
+}
 fetch_19() { unpack_foreign "$1" usr/lib/postgresql/19/bin 'unstable experimental' postgresql-19 postgresql-client-19; }
 
 # Unpacks another version from a wheel, whose own Python code is not used: fetch_wheel TREE VERSION PIP.
