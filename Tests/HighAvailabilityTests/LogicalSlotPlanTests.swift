@@ -27,6 +27,7 @@ struct LogicalSlotPlanTests {
         var published: [String: LSN] = [:]
         var changes: [LogicalSlotChange] = []
         var isBlocked = false
+        var failover: Set<String> = []
         var doomed: Set<String> = []
         var copied: Set<String> = []
     }
@@ -67,7 +68,16 @@ struct LogicalSlotPlanTests {
             testDescription: "a former primary's slot makes room for the copy", isKeptByServer: true,
             slots: [slot { $0.isFailover = true }], changes: [.drop("audit")]),
         Row(
-            testDescription: "but not before there is a new primary", isKeptByServer: true, isStreaming: false,
+            testDescription: "Patroni's copy is kept up while the leader's slot is no failover slot",
+            isKeptByServer: true,
+            slots: [slot()], published: ["audit": LSN(300)],
+            changes: [.advance("audit", database: "shop", to: LSN(300))]),
+        Row(
+            testDescription: "and makes room once it is one", isKeptByServer: true, slots: [slot()],
+            published: ["audit": LSN(300)], changes: [.drop("audit")], failover: ["audit"]),
+        Row(
+            testDescription: "no slot makes room before there is a new primary", isKeptByServer: true,
+            isStreaming: false,
             slots: [slot { $0.isFailover = true }]),
         Row(
             testDescription: "from version 17 on, PostgreSQL has to be told of an older slot", isPrimary: true,
@@ -98,7 +108,7 @@ struct LogicalSlotPlanTests {
     @Test(arguments: rows) func `permanent logical slots`(row: Row) {
         let plan = LogicalSlotPlan(
             isPrimary: row.isPrimary, isKeptByServer: row.isKeptByServer, isPaused: row.isPaused,
-            isStreaming: row.isStreaming, wanted: row.wanted, copied: row.copied,
+            isStreaming: row.isStreaming, wanted: row.wanted, copied: row.copied, failover: row.failover,
             unwanted: row.wanted.isEmpty && row.copied.isEmpty ? ["audit"] : [], doomed: row.doomed, slots: row.slots,
             published: row.published, replayed: LSN(500))
         #expect(plan.changes == row.changes)

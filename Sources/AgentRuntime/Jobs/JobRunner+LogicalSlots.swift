@@ -10,11 +10,9 @@ extension JobRunner {
     /// Copies the permanent logical slots of the leader, also over older copies: the newer one needs fewer old rows, so it
     /// is known to be complete much sooner. PostgreSQL reads them when it starts, which must not fail because of them.
     func copyLogicalSlots() async {
-        guard layout.copiesLogicalSlots, !inputs.isBehindNoStream, let leader = inputs.leader,
-            (catalog?.majorVersion ?? 15) < 17
-        else { return }
+        let wanted = inputs.slotsToCopy
+        guard layout.copiesLogicalSlots, !wanted.isEmpty, let leader = inputs.leader else { return }
         let layout = self.layout
-        let wanted = inForce.effective.dynamic.slots.filter { $0.kind == .logical }.map(\.name)
         do throws(PostgresError) {
             let server = RemoteServer(endpoint: try endpoint(leader), layout: layout)
             // Twice, because a slot may move in between.

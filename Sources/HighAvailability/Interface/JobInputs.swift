@@ -11,8 +11,8 @@ package struct JobInputs: Sendable {
     /// The value of `synchronized_standby_slots` to write; nil: the administrator's own.
     package let standbySlots: String?
     package let copiesLogicalSlots: Bool
-    /// Whether a copy of a logical slot could never become complete here.
-    package let isBehindNoStream: Bool
+    /// The permanent slots that a starting standby copies from the leader's files.
+    package let slotsToCopy: [String]
     /// Copies of logical slots that a promotion has to drop.
     package let doomedSlots: [String]
     /// Whether a standby without an upstream may read the remote cluster's archive.
@@ -59,7 +59,7 @@ package struct JobInputs: Sendable {
         systemIdentifier = world.view?.systemIdentifier
         standbySlots = world.standbySlots.text
         copiesLogicalSlots = world.logicalSlots.isSynchronizing
-        isBehindNoStream = world.isBehindNoStream
+        slotsToCopy = world.slotsCopiedByAgent
         doomedSlots = world.doomedByPromotion
         trustsRemoteArchive = world.trustsRemoteArchive
         bypassesArchive = world.bypass.isOn

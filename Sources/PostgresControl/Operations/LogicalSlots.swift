@@ -98,7 +98,7 @@ extension PostgresOperations {
 }
 
 extension RemoteServer {
-    /// The server's slots with these names.
+    /// The server's slots with these names, except for failover slots.
     package func slots(_ names: [String], within time: Duration) async throws(PostgresError) -> [ReplicationSlot] {
         let rows = try await rows(Self.slotRows, names, within: time)
         return rows.compactMap { row in
@@ -109,7 +109,7 @@ extension RemoteServer {
     private static let slotRows = """
         SELECT json_build_object('name', slot_name, 'type', slot_type, 'active', active, 'restart', restart_lsn, 'wal',
           wal_status, 'database', database, 'plugin', plugin, 'confirmed', confirmed_flush_lsn, 'catalog_xmin', catalog_xmin)::text
-        FROM pg_replication_slots WHERE slot_name = ANY ($1::text[])
+        FROM pg_replication_slots s WHERE slot_name = ANY ($1::text[]) AND \(isNoFailoverSlot)
         """
 
     /// The state of the logical slots with these names, as the server has it on disk.
@@ -124,10 +124,13 @@ extension RemoteServer {
         }
     }
 
+    /// PostgreSQL copies a failover slot itself. The column exists from version 17 on.
+    private static let isNoFailoverSlot = "to_jsonb(s)->>'failover' IS DISTINCT FROM 'true'"
+
     private static let slotFiles = """
         SELECT slot_name, restart_lsn::text, encode(pg_read_binary_file('pg_replslot/' || slot_name || '/state'), 'hex')
-        FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary AND slot_name = ANY ($1::text[])
-          AND confirmed_flush_lsn IS NOT NULL
+        FROM pg_replication_slots s WHERE slot_type = 'logical' AND NOT temporary AND slot_name = ANY ($1::text[])
+          AND confirmed_flush_lsn IS NOT NULL AND \(isNoFailoverSlot)
         """
 
     /// The snapshots with which the server's logical slots go on decoding. Without them, a copy of a slot would begin later,

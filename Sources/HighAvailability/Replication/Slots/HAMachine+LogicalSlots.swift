@@ -46,6 +46,7 @@ extension HAMachine {
         let plan = LogicalSlotPlan(
             isPrimary: !sample.isInRecovery, isKeptByServer: sample.synchronizesSlots, isPaused: world.isPaused,
             isStreaming: sample.receiver?.status == "streaming", wanted: wanted, copied: world.leadersSlots,
+            failover: Set(world.view?.status?.failoverSlots ?? []),
             unwanted: world.isStandbyCluster ? known : known.filter { !world.settings.slots.isPermanent($0) },
             leftBehind: leftBehind, doomed: world.logicalSlots.doomed, slots: sample.slots,
             published: world.publishedSlots,
@@ -136,7 +137,9 @@ extension HAMachine {
         if let leader = world.leaderTarget, let fence = leader.fence, world.streams(from: leader) {
             world.logicalSlots.follow(fence)
         }
-        guard !sample.synchronizesSlots, !world.unprovenSlots.isEmpty, world.logicalSlots.look == nil,
+        let needsProof = !Set(world.unprovenSlots).isDisjoint(with: world.slotsCopiedByAgent)
+        if !needsProof, sample.synchronizesSlots { world.logicalSlots.forgetCopyable() }
+        guard needsProof, world.logicalSlots.look == nil,
             let leader = world.leaderTarget, world.streams(from: leader)
         else { return nil }
         if world.now < world.logicalSlots.polling.nextAt { return world.logicalSlots.polling.nextAt }

@@ -10,13 +10,14 @@ struct LogicalSlotPlan: Hashable, Sendable {
     ///   - isKeptByServer: whether PostgreSQL itself keeps the copies on the standbys.
     ///   - isStreaming: whether this standby follows a primary.
     ///   - copied: the leader's slots of which a standby needs copies, whether or not they are permanent.
+    ///   - failover: the leader's slots that PostgreSQL copies. Until a slot is one, a copy that Patroni has made is kept up.
     ///   - unwanted: slots that the configuration no longer has.
     ///   - leftBehind: other slots on a standby, from when it was the primary.
     ///   - doomed: incomplete copies, from which no client may go on.
     ///   - published: the positions of the leader's slots.
     init(
         isPrimary: Bool, isKeptByServer: Bool, isPaused: Bool = false, isStreaming: Bool = true,
-        wanted: [PermanentSlot], copied: Set<String> = [],
+        wanted: [PermanentSlot], copied: Set<String> = [], failover: Set<String> = [],
         unwanted: Set<String> = [], leftBehind: Set<String> = [], doomed: Set<String> = [], slots: [ReplicationSlot],
         published: [String: LSN],
         replayed: LSN
@@ -26,7 +27,7 @@ struct LogicalSlotPlan: Hashable, Sendable {
             // become the next one, and go on with it.
             let isInTheWay =
                 isKeptByServer && !isPrimary && isStreaming
-                && (wanted.contains { $0.name == slot.name }
+                && (wanted.contains { $0.name == slot.name } && (slot.isFailover || failover.contains(slot.name))
                     || slot.isFailover && (copied.contains(slot.name) || slot.isForTableSynchronization))
             if isPrimary, doomed.contains(slot.name) {
                 changes.append(.dropAtOnce(slot.name))
@@ -43,7 +44,8 @@ struct LogicalSlotPlan: Hashable, Sendable {
                 lead(slot, found, isKeptByServer: isKeptByServer, isPublished: published[slot.name] != nil)
                 continue
             }
-            guard !isKeptByServer, let found, !found.isActive, !found.isPhysical else { continue }
+            guard let found, !found.isActive, !found.isPhysical else { continue }
+            if isKeptByServer, found.isFailover || failover.contains(slot.name) { continue }
             if !found.matches(slot) || !found.isUsable {
                 if !isPaused { changes.append(.drop(slot.name)) }
             } else if let reached = published[slot.name], let database = slot.database, let own = found.confirmedLSN,

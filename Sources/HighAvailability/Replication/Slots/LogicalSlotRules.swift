@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// A standby restarts to get copies of the leader's logical slots: before version 17, PostgreSQL reads them only then.
+/// A standby restarts to get copies of the leader's logical slots, unless those are failover slots: PostgreSQL reads them only then.
 enum LogicalSlotRules {
     /// The standbys take turns, so that most of them serve reads at any time.
     static let turn: Duration = .seconds(10)
@@ -22,7 +22,7 @@ enum LogicalSlotRules {
     /// When its turn begins; nil if it has nothing to copy.
     private static func turnBegins(_ world: World) -> Instant? {
         let slots = world.logicalSlots
-        guard !world.settings.tags.isNoFailover, !slots.copyable.isEmpty, !world.isBehindNoStream,
+        guard !world.settings.tags.isNoFailover, !slots.copyable.isEmpty,
             let since = slots.copyableSince,
             !world.isPaused, world.job == nil, world.isRunningStandby, world.term == nil
         else { return nil }

@@ -134,6 +134,11 @@ package struct LogicalSlots: Hashable, Sendable {
         polling = SlotPolling()
     }
 
+    mutating func forgetCopyable() {
+        copyable = []
+        copyableSince = nil
+    }
+
     mutating func doom(_ names: [String]) {
         doomed = Set(names)
     }

@@ -12,7 +12,7 @@ extension World {
             }
             if !sample.isInRecovery || logicalSlots.areOriginals { return !logicalSlots.doomed.contains(slot.name) }
             // A former primary's own slot is about to be dropped, to make room for the copy.
-            return sample.synchronizesSlots ? slot.isSynced && !hasDiverged(slot) : isProven(slot, sample)
+            return isKeptByAgent(slot, sample) ? isProven(slot, sample) : slot.isSynced && !hasDiverged(slot)
         }.map(\.name).sorted()
     }
 
@@ -30,7 +30,7 @@ extension World {
         guard let sample else { return [] }
         let unproven = unprovenSlots
         return sample.slots.filter {
-            !$0.isPhysical && unproven.contains($0.name) && (!sample.synchronizesSlots || hasDiverged($0))
+            !$0.isPhysical && unproven.contains($0.name) && (isKeptByAgent($0, sample) || hasDiverged($0))
         }.map(\.name).sorted()
     }
 
@@ -63,6 +63,17 @@ extension World {
         return Set(left.filter { !$0.isPhysical && !settings.slots.reserves($0) }.map(\.name))
     }
 
+    /// The permanent slots that this standby has to copy from the leader's files.
+    var slotsCopiedByAgent: [String] {
+        let failover = view?.status?.failoverSlots ?? []
+        return isBehindNoStream ? [] : settings.slots.permanentLogical.map(\.name).filter { !failover.contains($0) }
+    }
+
+    /// Whether the agent advances and proves this copy. PostgreSQL copies only failover slots, and Patroni creates none.
+    func isKeptByAgent(_ copy: ReplicationSlot, _ sample: PostgresSample) -> Bool {
+        !sample.synchronizesSlots || !copy.isFailover && settings.slots.permanent.contains(where: copy.matches)
+    }
+
     private func isProven(_ copy: ReplicationSlot, _ sample: PostgresSample) -> Bool {
         // A copy that was read at a start may be ahead of the WAL that has arrived since.
         logicalSlots.proofs[copy.name] == .done && copy.confirmedLSN ?? .zero <= sample.position
@@ -84,7 +95,7 @@ extension World {
 
     /// Whether this standby gets its WAL through a member tagged `nostream`. Then the leader never learns which old rows it needs,
     /// and no copy of a logical slot can become complete.
-    var isBehindNoStream: Bool {
+    private var isBehindNoStream: Bool {
         guard settings.tags.replicateFrom != nil else { return false }
         let sources = cascade
         var name = me
