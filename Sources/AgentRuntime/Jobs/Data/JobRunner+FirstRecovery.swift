@@ -34,8 +34,11 @@ extension JobRunner {
         let result = try await lending(layout.dataDirectory) { () -> Result<Bool, PostgresError> in
             do throws(PostgresError) {
                 var process = try await server.start(asStandby: true, logFile: logFile)
+                var crashes = 0
                 while try await !recover(process, log, pauses: true) {
-                    guard !process.isRunning, try await controlState() == .shutDownInRecovery else {
+                    // A crash during the pause says nothing about the backup, unless it repeats itself.
+                    if try await controlState() != .shutDownInRecovery { crashes += 1 }
+                    guard !process.isRunning, crashes < 3 else {
                         return .success(false)
                     }
                     // `pg_ctl restart` starts the next server itself.
