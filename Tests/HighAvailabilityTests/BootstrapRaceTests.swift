@@ -13,7 +13,7 @@ import Testing
         world.server.replaceData(.empty)
         world.store.show(ClusterView(revision: StoreRevision(number: 7), requestedAt: now))
         world.changeView { $0.initialize = .identifier("7000000000000000000", EntryVersion(created: 1, number: 0)) }
-        #expect(BootstrapRules.noData(world)?.rule == "clone.waitForLeader")
+        #expect(BootstrapRules.noData(world)?.rule == "clone.noData")
         world.settings.copiesWithoutLeader = true
         #expect(BootstrapRules.noData(world)?.intention == .startJob(.clone(nil, removesOld: false)))
         // A store that does not know the cluster is not a reason to restore it from a backup.

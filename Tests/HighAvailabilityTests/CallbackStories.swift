@@ -28,7 +28,7 @@ struct CallbackStories {
         let (cluster, leader, _) = try calmCluster()
         cluster[leader].callbacks = []
         cluster.killAgent(cluster[leader])
-        cluster.start(cluster[leader])
+        cluster.start(cluster[leader], resume: true)
         cluster.run(for: .seconds(15))
         #expect(cluster[leader].callbacks == ["on_start primary"])
         let fence = try #require(cluster[leader].machine?.world.term?.fence)

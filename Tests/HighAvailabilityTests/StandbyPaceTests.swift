@@ -93,6 +93,7 @@ struct StandbyPaceTests {
             me: "a", settings: SynchronousSettings(mode: .quorum, isStrict: false, count: 1),
             standbys: [.init("b", otherZone: "far"), .init("c")], written: .noStandby, acknowledgement: .alone,
             isProven: true, caughtUp: [], sync: SyncState(leader: "a"))
+        plan.hasZone = true
         plan.delayingClients = ["b"]
         #expect(plan.wanted.names == ["b"])
     }

@@ -142,7 +142,11 @@ extension ClusterReport {
         }
         let standbys = members.filter { !$0.isLeader }
         let mode = ClusterMode(configuration: configuration)
-        let lacksSynchrony = mode.isSynchronous && leader.role == .leader && !standbys.contains(where: \.isSynchronous)
+        let excluded = zoneRule(excludingStandbysOf: leader)
+        // In strict mode, `sync` keeps the last standbys although commits no longer accept them.
+        let waitsForZone = mode.isStrict && excluded != nil && leader.status?.details?.lackingStandbys ?? 0 > 0
+        let lacksSynchrony =
+            mode.isSynchronous && leader.role == .leader && (waitsForZone || !standbys.contains(where: \.isSynchronous))
         let isBlocked = lacksSynchrony && mode.isStrict
         // The members publish their positions at different times, so these cannot show a lag as small as
         // `maximum_lag_on_failover`.
@@ -151,15 +155,20 @@ extension ClusterReport {
         if standbys.isEmpty, !isBlocked {
             found.append(ClusterFinding(.noStandby, .warning, "No standby could take over", brief: "no standby"))
         } else if lacksSynchrony {
-            let isPending = standbys.contains {
-                $0.state == "streaming" && $0.key.canBeSynchronous && !$0.key.tags.isNoFailover
-            }
+            let isPending =
+                excluded == nil
+                && standbys.contains {
+                    $0.state == "streaming" && $0.key.canBeSynchronous && !$0.key.tags.isNoFailover
+                }
             found.append(
                 ClusterFinding(
                     isPending ? .synchronyPending : .noSynchronousStandby, isBlocked ? .critical : .warning,
                     "No standby is synchronous, so "
                         + (isBlocked ? "all commits wait (synchronous_mode_strict)" : "no failover is possible"),
-                    remedy: isPending ? nil : "start or repair a standby that does not have the tag nosync",
+                    remedy: excluded.map {
+                        "start or repair a standby in a zone that \($0) allows, or change that setting"
+                    }
+                        ?? (isPending ? nil : "start or repair a standby that does not have the tag nosync"),
                     brief: "no synchronous standby"))
         } else if let view = withoutLag, !standbys.map(\.key).contains(where: Eligibility(view: view).admits) {
             found.append(
@@ -167,6 +176,15 @@ extension ClusterReport {
                     .noCandidate, .warning, "No standby can be promoted", brief: "no standby can be promoted"))
         }
         return found
+    }
+
+    /// The setting that lets none of the other running members be synchronous under this leader; nil if there is none.
+    func zoneRule(excludingStandbysOf leader: Member) -> String? {
+        let zones = ZoneChoice(required: configuration)
+        let others = members.filter { $0.name != leader.name && $0.condition.works && !$0.key.tags.isNoSync }
+        guard !others.isEmpty, !others.contains(where: { zones.admits($0.key, under: leader.key) }) else { return nil }
+        return configuration?["synchronous_zone_strict"]?.flag == true
+            ? "synchronous_zone_strict" : "synchronous_cross_site: \(zones.rawValue)"
     }
 
     /// Without a synchronous mode, the list of standbys is the operator's, and no agent adapts it to the members.

@@ -50,6 +50,13 @@ extension ClusterReport {
                     || member.isLeader && trial.peer == nil
             }.map { "on \(member.name), \($0.text); \($0.remedy)" }
         }
+        let mode = ClusterMode(configuration: configuration)
+        for member in candidates.compactMap(member) where mode.isSynchronous && !mode.isStandbyCluster {
+            guard let rule = zoneRule(excludingStandbysOf: member) else { continue }
+            warnings.append(
+                "under \(member.name), no standby would be in a zone that \(rule) allows, so "
+                    + (mode.isStrict ? "all commits would wait" : "no failover would be possible"))
+        }
         if leader?.role == .leader, leader?.status?.databases.hasUnloggedTables == true {
             warnings.append("the unlogged tables will be empty, because no standby has their rows")
         }

@@ -179,7 +179,7 @@ struct ClusterAccess: Sendable {
         return await api.withStatuses(fresh, isDetailed: true)
     }
 
-    private func readConfiguration(from base: String?) async -> JSONObject? {
+    func readConfiguration(from base: String?) async -> JSONObject? {
         var found: JSONValue?
         if let base { found = await api.get("/config", from: base, within: .seconds(2)).answer?.document }
         guard base == nil || found.map(Mask.isIn) == true else { return found?.object }

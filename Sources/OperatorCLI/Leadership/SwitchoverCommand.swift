@@ -58,7 +58,10 @@ struct SwitchoverOptions: ParsableArguments {
 
     func run(_ access: ClusterAccess) async throws {
         let environment = CommandEnvironment.current
-        let report = try await access.fullReport(withDetails: true)
+        var report = try await access.fullReport(withDetails: true)
+        if report.members.contains(where: { $0.zone != nil }) {
+            report.configuration = await access.readConfiguration(from: report.source)
+        }
         if !force { environment.write(MemberListing.table(report)) }
         guard let current = report.leader?.name else { throw Self.noLeader }
         let leader = try force ? (self.leader ?? current) : (self.leader ?? Prompt.text("Leader", default: current))
@@ -73,7 +76,9 @@ struct SwitchoverOptions: ParsableArguments {
         if candidate == nil, site == nil, !force { candidate = try Prompt.candidate(among: others, default: "any") }
         if let candidate { try report.check(candidate: candidate) }
         let at = try ScheduleTime.choose(scheduled, force: force, for: "switchover", in: report)
-        LeadershipChange.warn(report.warnings(beforePromoting: candidate))
+        let inSite = try site.map { try report.members(inSite: $0).filter { !$0.isLeader }.map(\.name) }
+        LeadershipChange.warn(
+            inSite.map(report.warnings(beforePromoting:)) ?? report.warnings(beforePromoting: candidate))
         if !force {
             let who = candidate.map { "'\($0)'" } ?? site.map { "a member in site '\($0)'" } ?? "any other member"
             let when = at.map { " at \($0)" } ?? " now"
@@ -103,6 +108,10 @@ enum LeadershipChange {
     static func show(_ answer: APIAnswer, _ access: ClusterAccess, from before: ClusterReport?) async throws {
         let environment = CommandEnvironment.current
         guard answer.status == 200 || answer.status == 202 else {
+            // The findings name what the cluster waits for, such as a script.
+            if answer.message.contains("status unknown"), let now = try? await access.detailedReport() {
+                environment.write(MemberListing.text(now, .pretty))
+            }
             throw CommandFailure(answer.refusal)
         }
         environment.writeLine(answer.message)

@@ -317,8 +317,16 @@ package struct ReinitCommand: AsyncParsableCommand {
     /// The state in which the copy has ended; nil if the member no longer answers. Copying may take hours.
     private static func settle(_ base: String, _ access: ClusterAccess) async throws -> MemberState? {
         var failures = 0
+        var told: Set<String> = []
         while true {
             try await CommandEnvironment.current.sleep(.seconds(2))
+            let answer = await access.api.get("/decisions?limit=0", from: base, within: ClusterAccess.patience).answer
+            let activity = MemberActivity(decisions: answer?.json)
+            for line in [activity?.step, activity?.failure.map { "the last attempt has failed: \($0)" }].compactMap(
+                \.self)
+            where told.count < 100 && told.insert(line).inserted {
+                CommandEnvironment.current.writeLine("  \(line)")
+            }
             let state = await access.status(at: base)?.state
             switch state {
             case .running?: return state

@@ -8,6 +8,7 @@ import SystemServices
 /// The recovery of the data that a bootstrap method has restored.
 extension JobRunner {
     private static let resumeCall = "SELECT pg_wal_replay_resume()"
+    private static let longestRecovery = Duration.seconds(7 * 86_400)
 
     /// Whether the recovery settings ask for a pause. PostgreSQL's own default does not count, because nobody waits for it.
     func pausesAtTarget(_ recovery: RestoredRecovery) async -> Bool {
@@ -31,25 +32,9 @@ extension JobRunner {
         var server = postmaster(.bootstrap)
         server.layout.controlledParameters.append(ServerSetting("recovery_target_action", "pause"))
         logger.info("the recovery will pause at its target, until you run `\(Self.resumeCall)`")
-        let result = try await lending(layout.dataDirectory) { () -> Result<Bool, PostgresError> in
+        let result = try await lending(layout.dataDirectory) { [server] () -> Result<Bool, PostgresError> in
             do throws(PostgresError) {
-                var process = try await server.start(asStandby: true, logFile: logFile)
-                var crashes = 0
-                while try await !recover(process, log, pauses: true) {
-                    // A crash during the pause says nothing about the backup, unless it repeats itself.
-                    if try await controlState() != .shutDownInRecovery { crashes += 1 }
-                    guard !process.isRunning, crashes < 3 else {
-                        return .success(false)
-                    }
-                    // `pg_ctl restart` starts the next server itself.
-                    guard (try? await Task.sleep(for: .seconds(2))) != nil else { return .success(false) }
-                    if let other = server.running() {
-                        process = other
-                    } else {
-                        process = try await server.start(asStandby: true, logFile: logFile)
-                    }
-                }
-                return .success(true)
+                return .success(try await keepRecovering(server, log))
             } catch {
                 return .failure(error)
             }
@@ -58,9 +43,36 @@ extension JobRunner {
         return try result.get()
     }
 
+    /// Starts the server again whenever it has been stopped, or has failed on a setting that the operator has yet to correct.
+    private func keepRecovering(_ server: Postmaster, _ log: LogMark) async throws(PostgresError) -> Bool {
+        let until = SystemClock.now() + Self.longestRecovery
+        var crashes = 0
+        var told = ""
+        while crashes < 3, SystemClock.now() < until {
+            let mark = await markLog()
+            let began = SystemClock.now()
+            var process = server.running()
+            if process == nil { process = try await server.start(asStandby: true, logFile: logFile) }
+            guard let process else { return false }
+            if try await recover(process, log, pauses: true) { return true }
+            if process.isRunning { return false }
+            // A crash during the pause says nothing about the backup, unless it repeats itself.
+            if try await controlState() != .shutDownInRecovery { crashes += 1 }
+            if SystemClock.now() - began < .seconds(5) {
+                let text = "PostgreSQL has exited right after its start\(mark.errors(in: await lastLines(of: mark)))"
+                if text != told { logger.warning("\(text)") }
+                told = text
+                progress(["step": .string(text)])
+            }
+            // `pg_ctl restart` starts the next server itself.
+            guard (try? await Task.sleep(for: .seconds(2))) != nil else { return false }
+        }
+        return false
+    }
+
     /// Waits until restored data has recovered and takes writes. That may take hours, so an operator sees how far it is.
     func recover(_ process: RunningPostmaster, _ log: LogMark, pauses: Bool) async throws(PostgresError) -> Bool {
-        let until = SystemClock.now() + .seconds(7 * 86_400)
+        let until = SystemClock.now() + Self.longestRecovery
         var last: RecoveryProgress?
         var movedAt = SystemClock.now()
         var isTold = false

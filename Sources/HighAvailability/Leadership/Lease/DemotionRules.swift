@@ -142,6 +142,14 @@ enum DemotionRules {
                 [Fact("trouble", world.store.trouble)], .stopServer(.fast))
         }
         guard let leader = view.leader else {
+            // It can never lead, and the others would wait for it as long as it runs.
+            if let sample = world.sample, world.isRunningPrimary, world.isViewFresh, world.isTwin(on: sample.timeline) {
+                return Verdict(
+                    "fence.byHand", .warning,
+                    "stopping the primary that another program has promoted: another promotion used the number of its timeline",
+                    [],
+                    .stopServer(.fast))
+            }
             // Any member may take the leader key now. This one competes for it as a standby.
             guard isComingUp, view.systemIdentifier != nil else { return nil }
             return Verdict(

@@ -27,7 +27,7 @@ package enum ZoneChoice: String, Hashable, Sendable, CaseIterable {
     func admits(isElsewhere: Bool) -> Bool { !isExclusive || isElsewhere == wantsOtherZone }
 
     /// The same by the tags. A standby without a zone counts as being in the leader's, and a leader without one ignores zones.
-    func admits(_ standby: Member, under leader: Member) -> Bool {
+    package func admits(_ standby: Member, under leader: Member) -> Bool {
         leader.tags.zone.map { admits(isElsewhere: standby.tags.zone ?? $0 != $0) } ?? true
     }
 }

@@ -28,7 +28,10 @@ enum LeaderRules {
 
     /// Clients can write, so that the agent cannot log in is no reason to give way.
     private static func locked(_ world: World, _ term: Term) -> Verdict? {
-        guard world.isPrimaryUnseen else { return nil }
+        // The attempts during a slow start have failed for that reason alone.
+        guard world.isPrimaryUnseen, world.now - (world.server.servesSince ?? world.now) >= .seconds(2) else {
+            return nil
+        }
         return Verdict(
             "primary.unseen", .warning,
             "staying the leader, although the agent has not been able to connect to PostgreSQL since it started: check that pg_hba.conf lets the agent log in, and that a connection is free",
