@@ -28,6 +28,7 @@ struct LogicalSlotPlanTests {
         var changes: [LogicalSlotChange] = []
         var isBlocked = false
         var failover: Set<String> = []
+        var hasPatroni = false
         var doomed: Set<String> = []
         var copied: Set<String> = []
     }
@@ -83,6 +84,9 @@ struct LogicalSlotPlanTests {
             testDescription: "from version 17 on, PostgreSQL has to be told of an older slot", isPrimary: true,
             isKeptByServer: true, slots: [slot()], changes: [.protect("audit")]),
         Row(
+            testDescription: "unless a member runs Patroni", isPrimary: true, isKeptByServer: true, slots: [slot()],
+            hasPatroni: true),
+        Row(
             testDescription: "no client goes on from an incomplete copy", isPrimary: true,
             slots: [slot { $0.isActive = true }], changes: [.dropAtOnce("audit")], doomed: ["audit"]),
         Row(
@@ -108,7 +112,8 @@ struct LogicalSlotPlanTests {
     @Test(arguments: rows) func `permanent logical slots`(row: Row) {
         let plan = LogicalSlotPlan(
             isPrimary: row.isPrimary, isKeptByServer: row.isKeptByServer, isPaused: row.isPaused,
-            isStreaming: row.isStreaming, wanted: row.wanted, copied: row.copied, failover: row.failover,
+            isStreaming: row.isStreaming, hasPatroni: row.hasPatroni, wanted: row.wanted, copied: row.copied,
+            failover: row.failover,
             unwanted: row.wanted.isEmpty && row.copied.isEmpty ? ["audit"] : [], doomed: row.doomed, slots: row.slots,
             published: row.published, replayed: LSN(500))
         #expect(plan.changes == row.changes)

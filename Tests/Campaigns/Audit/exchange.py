@@ -159,8 +159,22 @@ class Exchange(EtcdCluster):
         for host in hosts:
             host.program = program
             host.start()
+        if program == "Patroni":
+            wait("the slots are no failover slots", lambda: self.release_slots(hosts[0]), 180, every=1)
         self.settle()
         self.await_commits()
+
+    def release_slots(self, patroni):
+        """The manual's step for PostgreSQL 17 and later, once a member runs Patroni. True if there is nothing more to do."""
+        leader = self.leader()
+        rows = (leader.get("/cluster") or {}).get("members", []) if leader else []
+        if not any(row["name"] == patroni.name and "x_matriarch" not in row for row in rows):
+            return False
+        names = leader.sql("select slot_name from pg_replication_slots s where to_jsonb(s)->>'failover' = 'true'").split()
+        for name in names:
+            leader.sql(f"select pg_terminate_backend(active_pid) from pg_replication_slots where slot_name = '{name}'")
+            leader.sql(f"ALTER_REPLICATION_SLOT {name} (FAILOVER false)", database="postgres replication=database")
+        return not names
 
     @staticmethod
     def await_end(host):

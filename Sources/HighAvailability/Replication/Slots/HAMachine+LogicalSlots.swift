@@ -45,7 +45,8 @@ extension HAMachine {
         let known = world.logicalSlots.names
         let plan = LogicalSlotPlan(
             isPrimary: !sample.isInRecovery, isKeptByServer: sample.synchronizesSlots, isPaused: world.isPaused,
-            isStreaming: sample.receiver?.status == "streaming", wanted: wanted, copied: world.leadersSlots,
+            isStreaming: sample.receiver?.status == "streaming",
+            hasPatroni: world.otherMembers.contains { !$0.isMatriarch }, wanted: wanted, copied: world.leadersSlots,
             failover: Set(world.view?.status?.failoverSlots ?? []),
             unwanted: world.isStandbyCluster ? known : known.filter { !world.settings.slots.isPermanent($0) },
             leftBehind: leftBehind, doomed: world.logicalSlots.doomed, slots: sample.slots,

@@ -9,6 +9,7 @@ struct LogicalSlotPlan: Hashable, Sendable {
     /// - Parameters:
     ///   - isKeptByServer: whether PostgreSQL itself keeps the copies on the standbys.
     ///   - isStreaming: whether this standby follows a primary.
+    ///   - hasPatroni: whether a member runs Patroni, which cannot copy a failover slot, and never stops trying.
     ///   - copied: the leader's slots of which a standby needs copies, whether or not they are permanent.
     ///   - failover: the leader's slots that PostgreSQL copies. Until a slot is one, a copy that Patroni has made is kept up.
     ///   - unwanted: slots that the configuration no longer has.
@@ -17,6 +18,7 @@ struct LogicalSlotPlan: Hashable, Sendable {
     ///   - published: the positions of the leader's slots.
     init(
         isPrimary: Bool, isKeptByServer: Bool, isPaused: Bool = false, isStreaming: Bool = true,
+        hasPatroni: Bool = false,
         wanted: [PermanentSlot], copied: Set<String> = [], failover: Set<String> = [],
         unwanted: Set<String> = [], leftBehind: Set<String> = [], doomed: Set<String> = [], slots: [ReplicationSlot],
         published: [String: LSN],
@@ -41,7 +43,9 @@ struct LogicalSlotPlan: Hashable, Sendable {
         for slot in wanted where !doomed.contains(slot.name) || !isPrimary {
             let found = slots.first { $0.name == slot.name }
             if isPrimary {
-                lead(slot, found, isKeptByServer: isKeptByServer, isPublished: published[slot.name] != nil)
+                lead(
+                    slot, found, isKeptByServer: isKeptByServer && !hasPatroni, isPublished: published[slot.name] != nil
+                )
                 continue
             }
             guard let found, !found.isActive, !found.isPhysical else { continue }
