@@ -439,7 +439,7 @@ MUTATIONS = [
      "isFirst: synchrony.acknowledgement.number == 0))",
      "isFirst: !@ && synchrony.acknowledgement.number == 0))",
      "commits are believed to wait although the checkpointer has not told the sessions",
-     Found("schedules --only 'as soon as /sync'", by="are lost in synchronous mode", at=1)),
+     Found("schedules --only 'as soon as /sync'", by="are lost in synchronous mode", at=3)),
     ("change-not-proven", SYNCHRONYSTATE,
      "        changedAt = now\n        proof = .needed\n",
      "        changedAt = now\n        if @ {\n            acknowledgement = Acknowledgement(names ?? .noStandby)\n            caughtUp = acknowledgement.names\n            proof = .done\n            return\n        }\n        proof = .needed\n",
