@@ -206,7 +206,7 @@ struct RequestHandler: Sendable {
         let segment = request.firstSegment
         let endpoint = "\(request.method) \(segment)"
         let begunAt = wallTime()
-        let isFailsafe = ["POST failsafe", "POST turn-away"].contains(endpoint)
+        let isFailsafe = ["POST failsafe", "POST turn-away", "POST wakeup"].contains(endpoint)
         switch endpoint {
         case "PATCH config", "PUT config", "POST switchover", "POST failover", "DELETE switchover", "POST restart",
             "DELETE restart", "POST reinitialize", "POST reload", "POST failsafe", "POST sigterm", "POST citus",
@@ -231,7 +231,7 @@ struct RequestHandler: Sendable {
         } catch {
             answer = error.answer
         }
-        if !isFailsafe, !["mpp", "citus", "wakeup"].contains(segment) {
+        if !isFailsafe, segment != "mpp", segment != "citus" {
             await audit(request, answer, begunAt: begunAt, isAdmitted: true)
         }
         return answer

@@ -21,7 +21,7 @@ import Testing
     private static let exceptions = [
         "it only shows something": [
             "matriarch list", "matriarch doctor", "matriarch explain", "matriarch history", "matriarch plan",
-            "matriarch what-if", "matriarch diverged",
+            "matriarch what-if", "matriarch diverged", "matriarch callbacks",
         ],
         "it needs a host's root": ["mount", "systemctl", "chown"],
         "it is the right way for the next time, and ends no finding": [

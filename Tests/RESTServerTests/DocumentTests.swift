@@ -142,7 +142,7 @@ import Testing
 
     @Test func aLeaderWhosePromotionHasBegun() throws {
         var view = Sample.view()
-        view.members[0].role = .promoted
+        view.members[1].role = .promoted
         let document = ClusterDocument.make(view: view)
         #expect(document["members"]?.array?.first?["role"] == "promoted")
         #expect(ClusterReport(.object(document))?.leader?.name == "pg1")

@@ -107,8 +107,12 @@
         @Test func `verification is on unless it is turned off, which is warned of`() throws {
             let (hosts, off) = (list("https://a"), text("false"))
             #expect(try settings(["hosts": hosts]).verification == .fullVerification)
-            #expect(try settings(["hosts": hosts, "verify_hostname": off]).verification == .noHostnameVerification)
-            #expect(try settings(["hosts": hosts, "verify": off, "verify_hostname": off]).verification == .none)
+            let unnamed = EtcdSettings.read(section(["hosts": hosts, "verify_hostname": off]), path: "etcd3").0
+            #expect(try #require(unnamed).verification == .noHostnameVerification)
+            let unverified = EtcdSettings.read(
+                section(["hosts": hosts, "verify": off, "verify_hostname": off]), path: "etcd3"
+            ).0
+            #expect(try #require(unverified).verification == .none)
             for (key, words) in [
                 ("verify", "is off"), ("verify_hostname", "is off"),
                 ("hostname_checks_common_name", "false is not carried out"),

@@ -86,10 +86,10 @@
         func `etcd's certificate is verified as far as the settings say`(
             key: String, value: String, authority: String, outcome: String
         ) async throws {
-            try await files.issue("next", key: "server", hosts: "DNS:next.example")
-            try files.install("next.crt", as: "server.crt")
             let (server, address) = try await start("etcd3")
             defer { server.stop() }
+            try await files.issue("next", key: "server", hosts: "DNS:next.example")
+            try files.install("next.crt", as: "server.crt")
             let store = try open(
                 "etcd3",
                 section([

@@ -69,7 +69,7 @@ extension RuleTable {
 
         clone.noData
         The cluster exists in the store, but no running member has a database to copy.
-        Start a member that has the data. If there is none, stop all agents, run `matriarch remove`, and bootstrap again, from a backup if you have one.
+        Start a member that has the data. If there is none, stop all agents, run `matriarch remove CLUSTER`, and bootstrap again, from a backup if you have one.
 
         clone.noRoom clone.keepOldData
         There is not enough disk space for a new base backup next to the old data directory.

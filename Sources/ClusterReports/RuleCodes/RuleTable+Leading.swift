@@ -253,7 +253,7 @@ extension RuleTable {
 
         race.prePromote
         `pre_promote` has failed on this member, which stays out of elections for `ttl`.
-        Repair the script. To try again at once, reload this agent, or run `matriarch failover --candidate` with this member.
+        Repair the script. To try again at once, reload this agent, or run `matriarch failover --candidate NAME` with this member.
 
         race.letGo
         This standby disconnects from the last primary, so that its vote counts in the election.
