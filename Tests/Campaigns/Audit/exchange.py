@@ -165,14 +165,16 @@ class Exchange(EtcdCluster):
         self.await_commits()
 
     def release_slots(self, patroni):
-        """The manual's step for PostgreSQL 17 and later, once a member runs Patroni. True if there is nothing more to do."""
+        """The manual's step for PostgreSQL 17 and later, once a member runs Patroni. True when it is done."""
         leader = self.leader()
         rows = (leader.get("/cluster") or {}).get("members", []) if leader else []
         if not any(row["name"] == patroni.name and "x_matriarch" not in row for row in rows):
             return False
-        names = leader.sql("select slot_name from pg_replication_slots s where to_jsonb(s)->>'failover' = 'true'").split()
+        names = leader.sql("select slot_name from pg_replication_slots s "
+                           "where to_jsonb(s)->>'failover' = 'true'").split()
         for name in names:
-            leader.sql(f"select pg_terminate_backend(active_pid) from pg_replication_slots where slot_name = '{name}'")
+            leader.sql(f"select pg_terminate_backend(active_pid) from pg_replication_slots "
+                       f"where slot_name = '{name}'")
             leader.sql(f"ALTER_REPLICATION_SLOT {name} (FAILOVER false)", database="postgres replication=database")
         return not names
 
