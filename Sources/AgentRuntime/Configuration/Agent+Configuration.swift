@@ -141,9 +141,9 @@ extension Agent {
     ///
     /// The jobs that write its files use the same judgement.
     ///
-    /// - Parameter anew: whether another program may have been installed.
-    func examineParameters(anew: Bool = false) async {
-        if anew { judge?.forgetFaults() }
+    /// - Parameter programChanged: whether another release may have been installed.
+    func examineParameters(programChanged: Bool = false) async {
+        if programChanged { judge?.forgetFaults() }
         let parameters = inForce.layout.configuredParameters
         guard let judge, var catalog else { return }
         catalog.judged = await judge.judge(parameters).judged

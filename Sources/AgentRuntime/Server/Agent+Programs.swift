@@ -35,7 +35,7 @@ extension Agent {
             health.withLock { $0.programs = comparisons }
             guard outdated != known else { return }
             yield(.programsCompared(outdated: outdated))
-            Task { await examineParameters(anew: true) }
+            Task { await examineParameters(programChanged: true) }
         }
     }
 }
