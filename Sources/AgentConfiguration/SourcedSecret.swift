@@ -94,7 +94,7 @@ extension ConfigurationNode {
         return switch source {
         case .file(let path) where !path.hasPrefix("/"): "the file must be specified with an absolute path"
         case .command(let line) where line.allSatisfy(\.isWhitespace): "the command is empty"
-        case .credential(let name) where name.isEmpty || name.contains("/"):
+        case .credential(let name, _) where name.isEmpty || name.contains("/"):
             "a credential is specified by its name in LoadCredential; for a path, write {file: PATH}"
         default: nil
         }

@@ -13,8 +13,6 @@ extension SecretSource {
 
     /// In bytes. The longest secrets are signed tokens of a few kilobytes.
     private static let sizeLimit = 16_384
-    /// Where systemd keeps the credentials of the supplied unit while it runs.
-    private static let credentialsOfUnit = "/run/credentials/matriarch.service"
 
     /// The file that holds the secret; nil for a command.
     ///
@@ -23,10 +21,10 @@ extension SecretSource {
         switch self {
         case .file(let path): return path
         case .command: return nil
-        case .credential(let name):
+        case .credential(let name, let unit):
             let own = getenv("CREDENTIALS_DIRECTORY").map { "\(String(cString: $0))/\(name)" }
             if let own, access(own, F_OK) == 0 { return own }
-            return "\(Self.credentialsOfUnit)/\(name)"
+            return "/run/credentials/\(unit)/\(name)"
         }
     }
 
@@ -75,8 +73,8 @@ extension SecretSource {
         let remedy =
             switch self {
             case _ where code == EACCES: "only root and the user that runs the agent should be able to read it"
-            case .credential:
-                "add it to the unit with LoadCredential. Outside the unit, it exists only while matriarch.service is "
+            case .credential(_, let unit):
+                "add it to the unit with LoadCredential. Outside the unit, it exists only while \(unit) is "
                     + "running, unless you set CREDENTIALS_DIRECTORY"
             default: "create it, or correct the path"
             }

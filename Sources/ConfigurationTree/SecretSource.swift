@@ -4,8 +4,8 @@ package enum SecretSource: Hashable, Sendable {
     case file(String)
     /// A command line for the shell. It may itself contain a secret, so no message quotes it.
     case command(String)
-    /// The name of one of systemd's credentials.
-    case credential(String)
+    /// The name of one of systemd's credentials, and the packaged unit that runs the file which names it.
+    case credential(String, unit: String)
 
     /// The keys that specify a source.
     package static let keys = ["file", "command", "credential"]
@@ -16,7 +16,7 @@ package enum SecretSource: Hashable, Sendable {
         switch pair.key {
         case "file": self = .file(text)
         case "command": self = .command(text)
-        case "credential": self = .credential(text)
+        case "credential": self = .credential(text, unit: PackagedUnit.name(running: node.mark.source))
         default: return nil
         }
     }
@@ -26,7 +26,7 @@ package enum SecretSource: Hashable, Sendable {
         switch self {
         case .file(let path): ("file", path)
         case .command(let line): ("command", line)
-        case .credential(let name): ("credential", name)
+        case .credential(let name, _): ("credential", name)
         }
     }
 }
@@ -36,7 +36,7 @@ extension SecretSource: CustomStringConvertible {
         switch self {
         case .file(let path): "the file \(path)"
         case .command: "the command"
-        case .credential(let name): "the credential \(name)"
+        case .credential(let name, _): "the credential \(name)"
         }
     }
 }

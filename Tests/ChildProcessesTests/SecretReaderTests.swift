@@ -49,7 +49,9 @@ import Testing
             #expect(try await read(.file(path)).failure?.contains("\(path) is not a regular file") == true)
         }
         #expect(try await read(.file("\(scratch.path)/none")).failure?.contains("No such file") == true)
-        #expect(try await read(.credential("no-such-credential")).failure?.contains("LoadCredential") == true)
+        #expect(
+            try await read(.credential("no-such-credential", unit: "matriarch.service")).failure?.contains(
+                "LoadCredential") == true)
     }
 
     @Test func `neither a failed command nor its output is shown`() async throws {
