@@ -255,6 +255,7 @@ package actor Agent {
         status.failedTrials = status.sample == nil ? [] : trials.failures
         status.admission = trials.admission
         status.reloads = trials.reloads
+        status.archivedUntil = status.archive.end == nil ? nil : surveys.archived?.writtenAt
         status.hasRulesByRole = inForce.effective.postgresql.hasRulesByRole
         status.reloadFailure = remarks.first(of: .reload)
         status.certificateEnds = certificateEnds.mapValues(\.end)

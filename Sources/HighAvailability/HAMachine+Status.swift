@@ -45,6 +45,7 @@ extension HAMachine {
         status.logicalReplication = world.logicalReplicationStatus
         status.health = world.health.status
         status.view = world.view
+        status.viewBeforeLoss = world.rollback.loss?.before
         status.storeLastSeen = world.store.lastSeen
         status.storeSilentSince = world.store.unwatchedSince
         status.storeRefusal = world.store.refusals.text(at: world.now)

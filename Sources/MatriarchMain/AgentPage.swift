@@ -48,7 +48,8 @@ actor AgentPage {
     @concurrent private static func make(_ question: PageQuestion, _ agent: Agent) async -> JSONObject {
         let fresh = await agent.freshView(within: .seconds(1))
         guard let view = fresh ?? agent.status.view else { return ["error": "the agent has not read the store yet"] }
-        let documents = PageDocuments(view: view, agent: agent.status, api: RESTClusterAPI(client: agent.peers))
+        let documents = PageDocuments(
+            view: agent.status.shown(view), agent: agent.status, api: RESTClusterAPI(client: agent.peers))
         switch question {
         case .now: return await documents.now(at: SystemClock.wallTime(), hasStore: fresh != nil)
         case .story: return await documents.story()

@@ -79,7 +79,7 @@ struct RequestHandler: Sendable {
                 guard mayBeOutdated else { return .errorPage(502) }
                 return .json(await shown(ClusterDocument.outdated(status), to: request, masking: Mask.report))
             }
-            var document = ClusterDocument.make(view: view, scope: status.scope)
+            var document = ClusterDocument.make(view: mayBeOutdated ? status.shown(view) : view, scope: status.scope)
             if status.isFailsafeActive { document["failsafe_mode_is_active"] = true }
             document = ClusterDocument.addingRefusal(of: status, to: document)
             return .json(await shown(document, to: request, masking: Mask.report))

@@ -1,4 +1,5 @@
 import ClusterModel
+import Glibc
 import HighAvailability
 import Logging
 import PostgresControl
@@ -20,6 +21,8 @@ struct WALSurveys {
     /// The file that was next for PostgreSQL's archiver.
     var oldest: String?
     var wasFailing = false
+    /// The last archived segment, and when PostgreSQL last wrote to it.
+    var archived: (name: String, writtenAt: WallTime)?
 }
 
 extension Agent {
@@ -55,10 +58,24 @@ extension Agent {
         }
         surveys.oldest = oldest
         surveys.wasFailing = survey.failing != nil
+        await dateArchive(survey)
         guard surveys.changes == changes else { return }
         survey.hasUnlabelledBackup = surveys.hasSeenBackup
         surveys.hasSeenBackup = false
         yield(.walSurveyed(survey))
+    }
+
+    /// A segment's time of modification stays until PostgreSQL recycles it, so no WAL has to be read.
+    private func dateArchive(_ survey: WALSurvey) async {
+        guard let end = status.archive.end, end > .zero,
+            let name = survey.names(in: RangeSet(LSN(end.bytes - 1)..<end), limit: 1).first,
+            name != surveys.archived?.name, survey.files[name] != nil
+        else { return }
+        let seconds = await blocking { [path = "\(inForce.layout.dataDirectory)/pg_wal/\(name)"] in
+            var facts = stat()
+            return stat(path, &facts) == 0 ? Int64(facts.st_mtim.tv_sec) : nil
+        }
+        if let seconds { surveys.archived = (name, WallTime(seconds: seconds)) }
     }
 
     /// With `archive_mode = off`, PostgreSQL removes the history file of a base backup right after writing it.

@@ -17,6 +17,8 @@ package struct AgentSetup: Sendable {
     package var environment: [String: String]
     /// Whether the program or its systemd unit is named `patroni`.
     package var hasPatronisName = false
+    /// The systemd unit whose main process the agent is.
+    package var unit: String?
     /// The configured `pgpass` is not writable: use the state directory.
     var usesOwnPassfile = false
 
@@ -69,6 +71,7 @@ package struct AgentSetup: Sendable {
             nonce: UInt64.random(in: 1 ... .max), instance: String(UInt64.random(in: 1 ... .max), radix: 16))
         identity.place = ListeningPlace(
             addresses: postgres.listenAddresses.joined(separator: ","), port: postgres.port)
+        identity.unit = unit
         return identity
     }
 

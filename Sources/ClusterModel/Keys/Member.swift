@@ -146,6 +146,8 @@ public struct Member: Hashable, Sendable {
     public var backup: BackupRun?
     /// Matriarch only: for monitoring that reads only the store. No member decides by it.
     public var stall: Stall?
+    /// Matriarch only: the systemd unit of the agent, for messages.
+    package var unit: String?
     /// The session that owns the key.
     public var session: SessionID?
 
@@ -210,6 +212,7 @@ public struct Member: Hashable, Sendable {
         own["archive_backups"] = makesArchiveBackups.map(JSONValue.bool)
         own["backup"] = backup?.json
         own["stall"] = stall.map { .string($0.rawValue) }
+        own["unit"] = unit.map(JSONValue.string)
         return own
     }
 
@@ -331,6 +334,7 @@ public struct Member: Hashable, Sendable {
         member.makesArchiveBackups = own?["archive_backups"]?.bool
         member.backup = own?["backup"].flatMap(BackupRun.init(json:))
         member.stall = own?["stall"]?.string.flatMap(Stall.init)
+        member.unit = own?["unit"]?.string
         member.keepsTimeline = own?["keeps_timeline"]?.bool ?? false
         member.remoteTimeline = Timeline(stored: own?["remote_timeline"])
         member.keptFromLeadingBy = own?["kept_from_leading_by"]?.array?.compactMap(\.string) ?? []

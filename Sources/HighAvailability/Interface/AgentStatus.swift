@@ -17,6 +17,8 @@ public struct AgentStatus: Sendable {
     public var health = HealthStatus()
     /// The last view of the store.
     public var view: ClusterView?
+    /// The last view before the store lost the cluster's keys, until they are back.
+    var viewBeforeLoss: ClusterView?
     public var storeLastSeen: WallTime?
     /// Since when the store could not notify the agent of changes; nil if it can. Then the view is up to date.
     public var storeSilentSince: Instant?
@@ -88,6 +90,8 @@ public struct AgentStatus: Sendable {
     public var budget = WALBudget()
     public var disks = DiskWatch()
     public var archive = ArchiveWatch()
+    /// The archive has this leader's commits up to that time.
+    package var archivedUntil: WallTime?
     /// The configured backup jobs, and the latest run of each that has had one.
     public var backupJobs: [BackupJob] = []
     public var backupRuns: [BackupRun] = []
@@ -116,6 +120,11 @@ public struct AgentStatus: Sendable {
 }
 
 extension AgentStatus {
+    /// What to show an operator: a store without the cluster's keys says nothing about the leader in failsafe mode.
+    package func shown(_ view: ClusterView) -> ClusterView {
+        isFailsafeActive && view.leader == nil ? viewBeforeLoss ?? view : view
+    }
+
     /// When the newest complete backup began, in `wal_archive` or by a job.
     public var lastBackupAt: WallTime? {
         (backupRuns.filter { !$0.isRehearsal }.map(\.succeededAt) + [archive.report.lastBackupAt]).compactMap(\.self)

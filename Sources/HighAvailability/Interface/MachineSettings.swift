@@ -15,6 +15,8 @@ public struct MemberIdentity: Hashable, Sendable {
     /// The same for `GET /patroni`, where an agent recognizes itself by it. Anybody may read it; the nonce is for
     /// members only.
     public var instance: String
+    /// The systemd unit whose main process the agent is.
+    package var unit: String?
 
     public init(
         name: String, scope: String, connURL: String, apiURL: String, proxyURL: String? = nil, nonce: UInt64 = 0,

@@ -131,7 +131,9 @@ package struct ClusterReport: Sendable {
     package private(set) var view: ClusterView?
     /// The REST API that has answered; nil if the store has.
     package var source: String?
-    private var storedIdentifier: String?
+    /// What the user calls the cluster, if that may not be its scope.
+    package var givenName: String?
+    package var storedIdentifier: String?
 
     package static let identifierKey = "database_system_identifier"
 
@@ -191,6 +193,8 @@ package struct ClusterReport: Sendable {
     }
 
     package var leader: Member? { members.first(where: \.isLeader) }
+
+    package func isNamed(_ word: String) -> Bool { word == scope || word == givenName }
 
     package func member(_ name: String) -> Member? { members.first { $0.name == name } }
 }

@@ -17,6 +17,10 @@ package struct MemberDetails: Sendable {
     package let backupRuns: [BackupRun]
     /// How far the leader has archived the WAL.
     package let archiveEnd: LSN?
+    /// The archive has the leader's commits up to that time.
+    package let archivedUntil: WallTime?
+    /// When the newest complete backup began.
+    package let lastBackup: WallTime?
     /// For how long the store has not responded; nil if it does.
     package let storeSilence: Duration?
     /// The same for each member that does not respond.
@@ -46,6 +50,11 @@ package struct MemberDetails: Sendable {
         isBackupRunning = json["archive"]?["backup_running"]?.bool == true
         backupRuns = BackupRun.all(in: json["archive"]?["jobs"])
         archiveEnd = json["archive"]?["end"]?.string.flatMap { LSN(text: $0) }
+        func time(_ key: String) -> WallTime? {
+            json["archive"]?[key]?.integer.map { WallTime(seconds: min(max($0 / 1000, 0), 1 << 37)) }
+        }
+        archivedUntil = time("until_ms")
+        lastBackup = time("last_backup_ms")
         parameters = ServerParameter.all(in: json["parameters"])
         failedTrials = FailedTrial.all(in: json["failed_trials"])
         admission = json["admission"]?.string
@@ -95,6 +104,7 @@ package struct MemberDetails: Sendable {
                 "last_backup_ms": status.lastBackupAt.map { .integer($0.microseconds / 1000) } ?? .null,
                 "jobs": .array(status.backupRuns.map(\.json)),
                 "end": status.archive.end.map { .string($0.description) } ?? .null,
+                "until_ms": status.archivedUntil.map { .integer($0.microseconds / 1000) } ?? .null,
             ],
         ]
     }

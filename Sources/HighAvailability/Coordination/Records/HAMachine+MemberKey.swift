@@ -89,6 +89,7 @@ extension World {
         member.connURL = isMakingCluster ? nil : connURL
         member.apiURL = identity.apiURL
         member.proxyURL = identity.proxyURL
+        member.unit = identity.unit
         member.version = advertisedVersion
         member.tags = publishedTags
         member.knowsSite = settings.tags.zone != nil

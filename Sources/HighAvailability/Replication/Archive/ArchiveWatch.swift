@@ -10,7 +10,7 @@ public struct ArchiveWatch: Hashable, Sendable {
     /// The files that the archive refuses, and of which this member keeps copies.
     public private(set) var unconfirmed: [String] = []
     /// Where the last segment ends that this leader knows to be archived.
-    private(set) var end: LSN?
+    package private(set) var end: LSN?
     /// A timeline that the archive had before the cluster had reached it.
     private(set) var stray: Timeline?
     /// The problems that were recorded.

@@ -123,13 +123,17 @@ extension World {
         if isReplaced { return PartnerRules.replacedText }
         guard let site = other.site else { return "it is unreachable" + (other.trouble.map { " (\($0))" } ?? "") }
         if partner.role == .independent || site.role == .independent {
+            let (copy, option) = site.role == .independent ? ("it", " --cluster THAT_SITE") : ("this site", "")
             return
-                "\(site.role == .independent ? "it" : "this site") is an independent copy: `matriarch demote-cluster` "
-                + "on the copy makes it the standby site again, and removes its writes"
+                "\(copy) is an independent copy: `matriarch demote-cluster\(option)` makes it the standby site again, "
+                + "and removes its writes"
         }
-        if site.role == .replaced { return "run `matriarch demote-cluster` there to make it the standby site" }
+        if site.role == .replaced {
+            return "run `matriarch demote-cluster --cluster THAT_SITE` to make it the standby site"
+        }
         switch (isStandbyCluster, site.isStandby) {
-        case (true, true): return "neither site accepts writes: run `matriarch promote-cluster` on one of them"
+        case (true, true):
+            return "neither site accepts writes: promote one of them, this one with `matriarch promote-cluster`"
         case (false, false): return "both sites are primary sites (split brain): demote one of them"
         case (true, false), (false, true): break
         }

@@ -174,7 +174,7 @@ enum SiteChangeRules {
             return .pass(warning: "replacing \(other.name), which accepts writes")
         }
         return .refuse(
-            "\(other.name) is reachable and accepts writes. Use `matriarch swap-sites` there to lose nothing. "
+            "\(other.name) is reachable and accepts writes. Use `matriarch swap-sites --cluster THAT_SITE` to lose nothing. "
                 + "To stop that site and lose what it has not sent, add --replace-partner. For a copy that leaves "
                 + "it running, add --independent")
     }
