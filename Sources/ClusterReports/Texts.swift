@@ -25,9 +25,10 @@ extension StringProtocol {
 
 extension Duration {
     /// `12 s`, `5 min` or `3 h`.
-    var ageText: String {
+    package var ageText: String {
         let seconds = max(1, (milliseconds + 500) / 1000)
-        return seconds < 120 ? "\(seconds) s" : seconds < 7200 ? "\(seconds / 60) min" : "\(seconds / 3600) h"
+        if seconds < 7200 { return seconds < 120 ? "\(seconds) s" : "\(seconds / 60) min" }
+        return seconds < 72 * 3600 ? "\(seconds / 3600) h" : "\(seconds / 86_400) d"
     }
 
     /// `3 s` or `1.5 s`: rounded to tenths of a second.

@@ -1,5 +1,6 @@
 import AgentConfiguration
 import ClusterModel
+import ClusterReports
 import Glibc
 public import Logging
 import PluginInterfaces
@@ -59,12 +60,15 @@ public final class LogSink: Sendable {
     }
 
     private let state: Mutex<State>
+    private let mention: ClusterMention
     // Sound: a POSIX semaphore may be used from any thread, and is never freed while the process lives.
     private nonisolated(unsafe) let wakeUp = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
     // Sound: posted once by the writer thread, waited for once by `close`.
     private nonisolated(unsafe) let done = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
 
-    init(_ settings: LogSettings) {
+    /// - Parameter cluster: the name with which the commands in messages select this agent's cluster.
+    init(_ settings: LogSettings, cluster: String? = nil) {
+        mention = ClusterMention(name: cluster)
         state = Mutex(State(settings: settings))
         sem_init(wakeUp, 0, 0)
         sem_init(done, 0, 0)
@@ -154,7 +158,7 @@ public final class LogSink: Sendable {
                 path = wanted
                 descriptor = wanted.map { openFile($0, settings) } ?? 2
             }
-            var text = records.map { Self.line($0, settings, to: descriptor) }.joined()
+            var text = records.map { Self.line(named($0), settings, to: descriptor) }.joined()
             if lost > 0 {
                 text += Self.line(
                     LogFormat.Record(
@@ -169,6 +173,12 @@ public final class LogSink: Sendable {
                 return
             }
         }
+    }
+
+    private func named(_ record: LogFormat.Record) -> LogFormat.Record {
+        var record = record
+        if record.message.contains("matriarch ") { record.message = mention.added(to: record.message) }
+        return record
     }
 
     private func put(_ text: String, _ descriptor: Int32) {
@@ -211,8 +221,8 @@ public final class LogSink: Sendable {
 
 /// Creates the agent's logger and installs the handler for all code that logs with swift-log.
 enum AgentLog {
-    static func start(_ settings: LogSettings) -> (logger: Logger, sink: LogSink) {
-        let sink = LogSink(settings)
+    static func start(_ settings: LogSettings, cluster: String) -> (logger: Logger, sink: LogSink) {
+        let sink = LogSink(settings, cluster: cluster)
         LoggingSystem.bootstrap { label in AgentLogHandler(label: label, sink: sink) }
         return (Logger(label: "matriarch"), sink)
     }

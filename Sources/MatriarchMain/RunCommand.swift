@@ -62,7 +62,8 @@ struct RunCommand: AsyncParsableCommand {
         // The guard inherits the environment as it is now.
         ChildEnvironment.removeSettings(
             loaded.consumedEnvironment.union(["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]))
-        let (logger, sink) = AgentLog.start(settings.log)
+        let (logger, sink) = AgentLog.start(
+            settings.log, cluster: file.flatMap { PackagedUnit.cluster(of: $0) } ?? settings.scope)
         FaultReport.install(line: sink.lastLine)
         // Only a new cluster uses `bootstrap.dcs`: the agent reports problems in it when it uses it.
         for complaint in complaints where !complaint.isOfNewCluster { logger.warning("\(complaint)") }
@@ -71,9 +72,13 @@ struct RunCommand: AsyncParsableCommand {
         let relay = copies ? ServerLogRelay(of: settings.stateDirectory + "/postgres.log") : nil
         var setup = AgentSetup(
             settings: settings, registry: registry, configurationPath: file, environment: environment)
-        setup.hasPatronisName =
-            ProgramCall.isNamedPatroni(CommandLine.arguments)
-            || RunningAgent.unit(of: getpid())?.hasPrefix("patroni") == true
+        let unit = RunningAgent.unit(of: getpid())
+        setup.hasPatronisName = ProgramCall.isNamedPatroni(CommandLine.arguments) || unit?.hasPrefix("patroni") == true
+        // An agent that was started by hand, or in a container, may be inside any unit.
+        if environment["SYSTEMD_EXEC_PID"] == String(getpid()) || getppid() == 1 && environment["INVOCATION_ID"] != nil
+        {
+            setup.unit = unit.map { String($0.dropLast(".service".count)) }
+        }
         let code = await AgentProcess(
             setup: setup, logger: logger, log: sink, serviceManager: serviceManager, inheritedSocket: socket
         ).run()

@@ -3,6 +3,7 @@ package import ClusterModel
 package import ClusterReports
 package import ConfigurationTree
 import PluginInterfaces
+import SystemServices
 
 /// Everything outside the program that a command uses, so that tests can replace it.
 package struct CommandEnvironment: Sendable {
@@ -39,6 +40,9 @@ package struct CommandEnvironment: Sendable {
 
     /// Clears the screen; does nothing if standard output is not a terminal.
     var clearScreen: @Sendable () -> Void = {}
+    /// The names in a directory.
+    var readDirectory: @Sendable (String) throws -> [String] = { throw CommandFailure("cannot read \($0)") }
+    var subject = CommandSubject()
     /// The plugins that the program was built with.
     var plugins = PluginRegistry()
     /// Whether a configuration has the section of a store.
@@ -74,7 +78,13 @@ package struct CommandEnvironment: Sendable {
     /// The environment that commands use. Tests set their own.
     @TaskLocal package static var current: CommandEnvironment = .live
 
-    func writeLine(_ line: String = "") { write(line + "\n") }
+    /// Writes a message. Data goes through `write`, which adds no cluster's name to the commands in it.
+    func writeLine(_ line: String = "") { write(subject.named(line) + "\n") }
+
+    /// Runs code that reads files or secrets on a thread of its own, because other clusters may be asked meanwhile.
+    func aside<Value: Sendable>(_ work: @escaping @Sendable () throws -> Value) async throws -> Value {
+        try await blocking { try Self.$current.withValue(self, operation: work) }
+    }
 
     /// The value of an environment variable; nil if it is empty.
     func nonEmptyVariable(_ name: String) -> String? { variable(name).flatMap { $0.isEmpty ? nil : $0 } }

@@ -40,6 +40,15 @@ package enum CommandLineTool {
     /// Runs a program. Exit status: 0 success (help included), 1 failed or refused, 2 wrong arguments. A command can
     /// exit with another status by throwing `ExitCode`.
     package static func run(_ root: any ParsableCommand.Type, arguments: [String]) async -> Int32 {
+        var environment = CommandEnvironment.current
+        environment.subject = CommandSubject()
+        environment.complain = { [complain = environment.complain] in
+            complain(CommandEnvironment.current.subject.named($0))
+        }
+        return await CommandEnvironment.$current.withValue(environment) { await execute(root, arguments: arguments) }
+    }
+
+    private static func execute(_ root: any ParsableCommand.Type, arguments: [String]) async -> Int32 {
         let environment = CommandEnvironment.current
         var root = root
         var arguments = arguments
@@ -80,7 +89,7 @@ package enum CommandLineTool {
     /// patronictl's options before the command, as the commands name them.
     private static let leading = [
         "-c": "--config-file", "--config": "--config-file", "--config-file": "--config-file", "--url": "--url",
-        "-d": "--dcs-url", "--dcs": "--dcs-url", "--dcs-url": "--dcs-url",
+        "-d": "--dcs-url", "--dcs": "--dcs-url", "--dcs-url": "--dcs-url", "--cluster": "--cluster",
     ]
 
     /// patronictl accepts `-c FILE`, `-d URL` and `-k` before the command too. This moves them behind it, with their long

@@ -4,6 +4,7 @@ import ClusterReports
 import ConfigurationTree
 import Glibc
 package import PluginInterfaces
+import SystemServices
 
 extension CommandEnvironment {
     /// The real terminal, files and clocks, without plugins; see `live(plugins:)`.
@@ -42,6 +43,12 @@ extension CommandEnvironment {
             makeAPI: { configuration in try RESTClusterAPI(configuration) },
             validate: { path, host in ConfigurationReading.validate(path, host: host, plugins: plugins) },
             clearScreen: { if isatty(1) == 1 { writeAll("\u{1B}[H\u{1B}[2J", to: 1) } },
+            readDirectory: { path in
+                guard let names = SystemFiles.names(in: path) else {
+                    throw CommandFailure("cannot read \(path): \(String(cString: strerror(errno)))")
+                }
+                return names
+            },
             plugins: plugins,
             namesStore: { tree in
                 ConfigurationLoader.namesStore(tree, knownStores: plugins.stores.map(\.section))

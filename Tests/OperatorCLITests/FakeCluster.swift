@@ -197,7 +197,10 @@ final class FakeCluster: ClusterAPI, Sendable {
                 guard let text = self.files[path] else { throw CommandFailure("cannot read \(path)") }
                 return text
             },
-            fileExists: { self.files[$0] != nil || self.nodes[$0] != nil || self.complaintsOfFiles[$0] != nil },
+            fileExists: { path in
+                self.files[path] != nil || self.complaintsOfFiles[path] != nil
+                    || self.nodes.keys.contains { $0 == path || $0.hasPrefix(path + "/") }
+            },
             edit: { _ in self.files["editor"] }, makeAPI: { _ in self },
             validate: { path, _ in self.complaintsOfFiles[path ?? Self.environment] ?? [] },
             readStoreSection: { path in
@@ -205,6 +208,9 @@ final class FakeCluster: ClusterAPI, Sendable {
                 return ("etcd3", ["hosts": ["10.0.0.9:2379"], "password": "hidden"])
             })
         environment.plugins = .withUsualStores
+        environment.readDirectory = { path in
+            self.nodes.keys.filter { $0.hasPrefix(path + "/") }.map { String($0.dropFirst(path.count + 1)) }
+        }
         environment.examine = { path, _ in
             guard let facts = self.facts else { throw CommandFailure("nothing is known of \(path ?? "it")") }
             return facts

@@ -35,17 +35,22 @@ import Testing
         let fake = fake(
             Self.cluster("a") + Self.cluster("b", ["config": #"{"pause":true}"#]) + Self.cluster("c", ["denied": "x"])
                 + Self.cluster("d", ["leader": "", "members/pg1": ""]) + [("other/program", "x")])
-        #expect(await fake.run("list", "--all", Self.store) == 2)
+        #expect(await fake.run("list", "--all", "--store-only", Self.store) == 2)
         #expect(
             fake.output == """
-                + Namespace: /service/demo/ --+----+---------+-----+---------------+
-                | Cluster | Status   | Leader | TL | Members | Lag | Problems      |
-                +---------+----------+--------+----+---------+-----+---------------+
-                | d       | critical |        |    |       1 |   2 | no leader     |
-                | c       | unknown  |        |    |         |     | access denied |
-                | b       | warning  | pg1    |  2 |       2 |   2 | paused        |
-                | a       | ok       | pg1    |  2 |       2 |   2 |               |
-                +---------+----------+--------+----+---------+-----+---------------+
+                + Namespace: /service/demo/ --+----+---------+-----+-------+------------+------------+--------------+----------+--------+-----------+
+                | Cluster | Status   | Leader | TL | Members | Lag | Agent | PostgreSQL | Failover   | Store outage | Archived | Backup | Rehearsal |
+                +---------+----------+--------+----+---------+-----+-------+------------+------------+--------------+----------+--------+-----------+
+                | d       | critical |        |    |       1 |   2 |       |            |            |              |          |        |           |
+                | c       | unknown  |        |    |         |     |       |            |            |              |          |        |           |
+                | b       | warning  | pg1    |  2 |       2 |   2 |       |            | impossible | survives     |          |        |           |
+                | a       | ok       | pg1    |  2 |       2 |   2 |       |            | may lose   | stops        |          |        |           |
+                +---------+----------+--------+----+---------+-----+-------+------------+------------+--------------+----------+--------+-----------+
+                 d: The cluster has no leader
+                   -> unless an election is under way, `matriarch explain --cluster d --dcs-url zookeeper://10.0.0.9/service` shows why no member takes over
+                 c: access denied
+                 b: Maintenance mode: on
+                   -> there is no failover until you run `matriarch resume --cluster b --dcs-url zookeeper://10.0.0.9/service`
                  4 clusters: 1 critical, 1 unknown, 1 warning, 1 ok
 
                 """)
@@ -90,27 +95,30 @@ import Testing
     @Test(arguments: rows)
     func `each problem is reported`(changes: [String: String], status: Int32, problems: [String]) async throws {
         let fake = fake(Self.cluster("a", changes))
-        #expect(await fake.run("list", "--all", Self.store, "--format=json") == status)
+        #expect(await fake.run("list", "--all", "--store-only", Self.store, "--format=json") == status)
         #expect(try JSONValue.parse(fake.output).array?.first?["Problems"]?.array?.compactMap(\.string) == problems)
     }
 
     @Test func `the limit of the lag can be changed`() async {
-        #expect(await fake(Self.cluster("a")).run("list", "--all", Self.store, "--max-lag=1") == 1)
+        #expect(await fake(Self.cluster("a")).run("list", "--all", "--store-only", Self.store, "--max-lag=1") == 1)
     }
 
     @Test func `a huge or invalid value does not spoil the table`() async {
         let fake = fake(Self.cluster("a", ["leader": "\u{1B}" + String(repeating: "x", count: 100_000)]))
-        #expect(await fake.run("list", "--all", Self.store) == 2)
-        #expect(fake.output.count < 3000 && !fake.output.contains("\u{1B}"))
+        #expect(await fake.run("list", "--all", "--store-only", Self.store) == 2)
+        #expect(fake.output.count < 4000 && !fake.output.contains("\u{1B}"))
     }
 
     @Test func `an empty namespace is not healthy`() async {
         let fake = fake([])
-        #expect(await fake.run("list", "--all", Self.store) == 3)
+        #expect(await fake.run("list", "--all", "--store-only", Self.store) == 3)
         #expect(fake.complaints.contains("no clusters found"))
     }
 
-    @Test(arguments: [["--all", url], ["--all", store, "demo"], ["--max-lag=1", url]])
+    @Test(arguments: [
+        ["--all", url], ["--all", store, "demo"], ["--max-lag=1", url], ["--store-only", url],
+        ["--all", "--cluster=a"],
+    ])
     func `wrong arguments are refused`(arguments: [String]) async {
         #expect(await fake(Self.cluster("a")).run(["list"] + arguments) == 2)
     }

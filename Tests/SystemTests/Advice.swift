@@ -73,9 +73,11 @@ struct Advice {
     /// A command ends at its closing quote, or else with the line.
     private static func command(_ beginning: String, in finding: Finding) -> String? {
         let all = finding.remedy + "\n" + finding.text
-        guard let start = all.firstRange(of: beginning)?.lowerBound else { return nil }
-        let end: Character = all[..<start].last == "`" ? "`" : "\n"
-        return String(all[start...].prefix { $0 != end })
+        let commands = all.ranges(of: beginning.prefix { $0 != " " }).map { start in
+            let end: Character = all[..<start.lowerBound].last == "`" ? "`" : "\n"
+            return String(all[start.lowerBound...].prefix { $0 != end })
+        }
+        return commands.first { $0.replacing(/\ --cluster [^ ]+/, with: "").hasPrefix(beginning) }
     }
 
     /// Gives a command to a shell, or to psql.

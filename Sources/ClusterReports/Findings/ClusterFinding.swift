@@ -56,7 +56,7 @@ package struct ClusterFinding: Hashable, Sendable {
     /// Scripts count the lines of `list` that contain `running` or `streaming`, so texts and remedies avoid both words.
     package var text: String
     package var remedy: String?
-    /// The same in a few words. `list --all` reports only findings that have this.
+    /// The same in a few words.
     package var brief: String?
 
     init(

@@ -63,7 +63,8 @@ extension ClusterReport {
         let repair = "start the store's servers until a majority of them is up, or repair the network to them"
         if isFailsafeActive {
             let cause = refusals.isEmpty ? "is unreachable" : "refuses requests"
-            let text = "Failsafe mode: active (the store \(cause); the table may be out of date)"
+            let text =
+                "Failsafe mode: active (the store \(cause); the table may be out of date). No failover is possible"
             return found + [ClusterFinding(.failsafe, .warning, text, remedy: refusals.isEmpty ? repair : nil)]
         }
         guard lacksStore, refusals.isEmpty else {
@@ -170,7 +171,9 @@ extension ClusterReport {
                     }
                         ?? (isPending ? nil : "start or repair a standby that does not have the tag nosync"),
                     brief: "no synchronous standby"))
-        } else if let view = withoutLag, !standbys.map(\.key).contains(where: Eligibility(view: view).admits) {
+        } else if !standbys.map(\.key).contains(
+            where: withoutLag.map { Eligibility(view: $0).admits } ?? { !$0.tags.isNoFailover })
+        {
             found.append(
                 ClusterFinding(
                     .noCandidate, .warning, "No standby can be promoted", brief: "no standby can be promoted"))

@@ -113,7 +113,8 @@ extension ClusterReport {
         text += member.failure.map { " (\($0))" } ?? ""
         var remedy =
             member.failure?.contains("refused") == true
-            ? "its host is up, so start its agent: systemctl start matriarch"
+            ? "its host is up, so start its agent"
+                + (member.key.unit.map { ": systemctl start \($0.printable.shellWord)" } ?? "")
             : "check its host, its agent and the network"
         if silence == nil { remedy += "; if only this command cannot reach it, check the firewall" }
         guard member.isLeader, !lacksStore else {

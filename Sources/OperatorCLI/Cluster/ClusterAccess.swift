@@ -8,8 +8,6 @@ struct ClusterAccess: Sendable {
     var configuration: ControlConfiguration
     var api: any ClusterAPI
     var store: StoreAnswers?
-    /// The name that the user gave, if any; it is an error if the cluster has another.
-    var name: String?
 
     /// How long a member may take to answer.
     static let patience = Duration.seconds(5)
@@ -20,10 +18,17 @@ struct ClusterAccess: Sendable {
     static func with<Result>(
         _ options: some ClusterSelection, cluster: String? = nil, _ body: (ClusterAccess) async throws -> Result
     ) async throws -> Result {
-        let configuration = try options.resolve(cluster: cluster)
-        let api = try CommandEnvironment.current.makeAPI(configuration)
+        try await with(options.resolve(cluster: cluster), body)
+    }
+
+    static func with<Result>(_ configuration: ControlConfiguration, _ body: (ClusterAccess) async throws -> Result)
+        async throws -> Result
+    {
+        let environment = CommandEnvironment.current
+        environment.subject.select(configuration.selection)
+        let api = try await environment.aside { try environment.makeAPI(configuration) }
         let access = ClusterAccess(
-            configuration: configuration, api: api, store: configuration.store.map(StoreAnswers.init), name: cluster)
+            configuration: configuration, api: api, store: configuration.store.map(StoreAnswers.init))
         do {
             let result = try await body(access)
             await access.close()
@@ -45,11 +50,28 @@ struct ClusterAccess: Sendable {
 
     /// Whether the word is another cluster than the options', not a member.
     private static func names(_ options: some ClusterSelection, cluster word: String) async throws -> Bool {
-        let scope = try options.resolve().scope
-        guard word != scope, try options.resolve(cluster: word).scope == word else { return false }
-        if scope == nil { return true }
-        if try await with(options, { try await $0.report().member(word) != nil }) { return false }
-        return (try? await with(options, cluster: word) { try await $0.report() }) != nil
+        if options.clusterName != nil { return false }
+        let isListed = options.config == nil && options.storeURL == nil && NamedClusters().has(word)
+        guard let usual = try? options.resolve() else {
+            return (try? options.resolve(cluster: word)) != nil || isListed
+        }
+        // A member of the usual cluster may have the name of another cluster.
+        func report(_ cluster: String?) async throws -> ClusterReport {
+            try await CommandSubject.separately { try await with(options, cluster: cluster) { try await $0.report() } }
+        }
+        if isListed, word == usual.scope { return true }
+        if isListed {
+            guard let known = try? await report(nil) else {
+                throw CommandFailure(
+                    "'\(word)' is a cluster, but may also be a member of the usual cluster, which does not respond: "
+                        + "specify the cluster with --cluster", status: 2)
+            }
+            return known.member(word) == nil
+        }
+        guard word != usual.scope, try options.resolve(cluster: word).scope == word else { return false }
+        if usual.scope == nil { return true }
+        if try await report(nil).member(word) != nil { return false }
+        return (try? await report(word)) != nil
     }
 
     private func close() async {
@@ -132,19 +154,20 @@ struct ClusterAccess: Sendable {
                 "the member that answered belongs to cluster '\(scope)', but the configuration is for '\(wanted)'"
             )
         }
-        if let name, let scope = report.scope, scope != name {
+        if let name = configuration.expectedScope, let scope = report.scope, scope != name {
             throw CommandFailure("this is the cluster '\(scope)', not '\(name)'")
         }
+        CommandEnvironment.current.subject.learn(scope: report.scope)
+        var report = report
+        report.givenName = configuration.selection.name
         return report
     }
 
     private func stored(insteadOf heard: Result<ClusterReport, CommandFailure>) async throws -> ClusterReport {
         guard case .failure(let failure) = heard, let store else { return try heard.get() }
-        switch await store.answer("GET", "/cluster", nil) {
-        case .answer(let answer):
-            guard let report = answer.json.flatMap(ClusterReport.init) else { throw failure }
-            return report
-        case .unreachable(let why):
+        do {
+            return try await store.report()
+        } catch let why {
             throw CommandFailure(
                 configuration.bases.isEmpty
                     ? "the store: \(why)" : "\(failure); the store cannot be used either: \(why)")
@@ -166,7 +189,8 @@ struct ClusterAccess: Sendable {
     /// All that the findings need. While the store is unreachable, it has what the members know.
     func detailedReport() async throws -> ClusterReport {
         let known = try await report(mayBeOutdated: true)
-        async let dynamic = known.isOutdated || known.isFailsafeActive ? nil : readConfiguration(from: known.source)
+        let needsNone = known.isOutdated || known.isFailsafeActive || known.view != nil
+        async let dynamic = needsNone ? known.configuration : readConfiguration(from: known.source)
         var report = await api.withStatuses(known, isDetailed: true)
         report.configuration = await dynamic
         let others = report.members.filter { $0.status?.knowsLeader == true && $0.status?.details?.storeSilence == nil }

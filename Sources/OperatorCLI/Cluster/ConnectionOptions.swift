@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import ClusterReports
+import ConfigurationTree
 
 /// Options that select a cluster and say how to reach its members.
 package struct ConnectionOptions: ParsableArguments, ClusterSelection {
@@ -13,6 +14,8 @@ package struct ConnectionOptions: ParsableArguments, ClusterSelection {
                 ~/.config/patroni/patronictl.yaml.
                 """, valueName: "file"))
     var config: String?
+
+    @Option(name: .customLong("cluster"), help: NamedClusters.optionHelp) var clusterName: String?
 
     @Option(
         name: .customLong("url"),
@@ -63,6 +66,8 @@ struct LongConnectionOptions: ParsableArguments, ClusterSelection {
         help: ArgumentHelp("The YAML file of any agent of the cluster.", valueName: "file"))
     var config: String?
 
+    @Option(name: .customLong("cluster"), help: NamedClusters.optionHelp) var clusterName: String?
+
     @Option(name: .customLong("url"), help: ArgumentHelp("The REST API of any member.", valueName: "url"))
     var urls: [String] = []
 
@@ -82,6 +87,7 @@ struct LongConnectionOptions: ParsableArguments, ClusterSelection {
 /// What the user said about the cluster and how to reach it.
 protocol ClusterSelection {
     var config: String? { get }
+    var clusterName: String? { get }
     var urls: [String] { get }
     var storeURL: String? { get }
     var insecure: Bool { get }
@@ -92,6 +98,7 @@ protocol ClusterSelection {
 
 extension ClusterSelection {
     var reason: String? { nil }
+    var clusterName: String? { nil }
 
     func refuseGroup() throws {
         if group != nil { throw ValidationError("--group: Citus is not supported; leave the option out") }
@@ -99,21 +106,27 @@ extension ClusterSelection {
 
     /// Combines the file, the environment variables and the options; options win.
     ///
-    /// `cluster` may be another cluster than the file's, in the same store.
-    func resolve(cluster: String? = nil) throws -> ControlConfiguration {
+    /// A name selects its file in the directory of clusters, or else a cluster in the usual file's store.
+    func resolve(cluster argument: String? = nil) throws -> ControlConfiguration {
         let environment = CommandEnvironment.current
-        let file = try file()
+        let cluster = try agreed(argument, clusterName, "cluster")
+        let file = try file(of: cluster)
         let node = try environment.readConfiguration(file)
         var configuration = ControlConfiguration(node: node)
         if file != nil || environment.namesStore(node) { configuration.store = StorePlace(file: file) }
-        let texts = urls.isEmpty ? [environment.nonEmptyVariable("MATRIARCH_URL") ?? ""] : urls
+        // The variables may be there for another cluster than that of this file.
+        let isListed = cluster != nil && file.flatMap(NamedClusters().cluster) == cluster
+        func variable(_ name: String) -> String? { isListed ? nil : environment.nonEmptyVariable(name) }
+        let texts = urls.isEmpty ? [variable("MATRIARCH_URL") ?? ""] : urls
         let list = texts.flatMap { $0.split(separator: ",") }.map(\.trimmed).filter { !$0.isEmpty }
+        var options = file.map { ["-c", $0] } ?? []
         if file == nil, !list.isEmpty {
             // The variables are those of this host's agent, but the member may be another cluster's.
             configuration.scope = nil
             configuration.store = nil
         }
-        if let url = storeURL ?? (list.isEmpty ? environment.nonEmptyVariable("DCS_URL") : nil) {
+        if let url = storeURL ?? (list.isEmpty ? variable("DCS_URL") : nil) {
+            options += ["--dcs-url", url.replacing(/[^\/]*@/, with: "").prefix { !"?#".contains($0) }.description]
             let store = try GivenStore(url, plugins: environment.plugins)
             // The address in the file may be that of a member of another cluster.
             configuration.store = StorePlace(file: configuration.store?.file, url: store)
@@ -126,23 +139,42 @@ extension ClusterSelection {
                 }
                 return base
             }
-        } else if let cluster, cluster != configuration.scope, configuration.store != nil {
+            options += ["--url", configuration.bases.joined(separator: ",")]
+        } else if let cluster, !isListed || configuration.scope == nil, cluster != configuration.scope,
+            configuration.store != nil
+        {
             configuration.scope = cluster
             configuration.bases = []
         }
+        configuration.expectedScope = isListed ? nil : cluster
+        configuration.selection = CommandSubject.Selection(
+            name: cluster ?? file.flatMap(NamedClusters().cluster) ?? configuration.scope, file: file,
+            options: options + (insecure ? ["-k"] : []),
+            isTyped: config != nil || !urls.isEmpty || storeURL != nil || insecure)
         if insecure { configuration.isInsecure = true }
         configuration.reason = reason
         guard !configuration.bases.isEmpty || configuration.store != nil else {
             throw CommandFailure(
-                "no cluster given: specify an agent's configuration file with -c FILE, or a member with "
+                "no cluster given: specify an agent's configuration file with -c FILE, a name with --cluster NAME, or a member with "
                     + "--url http://host:port", status: 2)
         }
         configuration.store?.scope = configuration.scope
         return configuration
     }
 
+    private func file(of cluster: String?) throws -> String? {
+        guard let cluster, config == nil, storeURL == nil else { return try usualFile() }
+        let environment = CommandEnvironment.current
+        let named = try NamedClusters().file(of: cluster) {
+            let hasAddress =
+                !urls.isEmpty || ["MATRIARCH_URL", "DCS_URL"].contains { environment.nonEmptyVariable($0) != nil }
+            return try hasAddress || usualFile() != nil || !environment.readConfiguration(nil).pairs.isEmpty
+        }
+        return try named ?? usualFile()
+    }
+
     /// The file that the user named, or the usual one if it exists.
-    private func file() throws -> String? {
+    private func usualFile() throws -> String? {
         let environment = CommandEnvironment.current
         if let given = try environment.configurationFile(config) { return given }
         let usual = environment.nonEmptyVariable("HOME").map { "\($0)/.config/patroni/patronictl.yaml" }
@@ -150,5 +182,5 @@ extension ClusterSelection {
     }
 
     /// Whether a cluster was given (`version` also works without one).
-    var isGiven: Bool { config != nil || !urls.isEmpty || storeURL != nil }
+    var isGiven: Bool { config != nil || !urls.isEmpty || storeURL != nil || clusterName != nil }
 }

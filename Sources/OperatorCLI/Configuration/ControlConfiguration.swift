@@ -25,6 +25,9 @@ package struct ControlConfiguration: Hashable, Sendable {
     var reason: String?
     /// The store that answers if no member does.
     var store: StorePlace?
+    /// The name that the user gave, if it is an error for the cluster to have another.
+    var expectedScope: String?
+    var selection = CommandSubject.Selection()
 
     package init() {}
 

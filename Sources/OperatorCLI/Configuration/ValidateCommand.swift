@@ -17,9 +17,7 @@ package struct ValidateCommand: AsyncParsableCommand {
             Example: matriarch validate /etc/matriarch/pg1.yml
             """)
 
-    @OptionGroup var options: AgentFileOptions
-
-    @Argument(help: ArgumentHelp("The same as -c.", valueName: "file")) var file: String?
+    @OptionGroup var file: AgentFileArgument
 
     @Flag(help: "Also check this host: free ports, PostgreSQL's programs, the data directory.")
     var host = false
@@ -34,7 +32,7 @@ package struct ValidateCommand: AsyncParsableCommand {
 
     package func run() async throws {
         let environment = CommandEnvironment.current
-        let path = try options.place(file)
+        let path = try file.place()
         let name = path ?? AgentFileOptions.variables
         let complaints = try environment.validate(path, host)
         if format.isTable {

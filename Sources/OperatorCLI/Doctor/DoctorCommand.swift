@@ -24,9 +24,7 @@ package struct DoctorCommand: AsyncParsableCommand {
             Example: sudo -u postgres matriarch doctor /etc/matriarch/pg1.yml
             """)
 
-    @OptionGroup var options: AgentFileOptions
-
-    @Argument(help: ArgumentHelp("The same as -c.", valueName: "file")) var file: String?
+    @OptionGroup var file: AgentFileArgument
 
     @Option(name: .shortAndLong, help: "Output format: table, json, yaml or tsv.") var format = OutputFormat.table
 
@@ -43,11 +41,16 @@ package struct DoctorCommand: AsyncParsableCommand {
 
     package func run() async throws {
         let environment = CommandEnvironment.current
-        let path = try options.place(file)
+        let path = try file.place()
         let name = path ?? AgentFileOptions.variables
         var facts = try await environment.examine(path, .seconds(timeout))
         facts.trials = await environment.makeTrials(facts)
-        let found = DoctorRules.judge(facts)
+        let found = DoctorRules.judge(facts).map { [mention = environment.subject.mention] finding in
+            var named = finding
+            named.text = mention.added(to: finding.text)
+            named.remedy = finding.remedy.map(mention.added)
+            return named
+        }
         let shown = found.filter { !isQuiet || $0.grade != .fine }
         switch format {
         case .table, .pretty:

@@ -19,8 +19,8 @@ extension DoctorRules {
                     remedy: "check that its REST API is reachable, and that both sites trust each other's certificates")
             ]
         }
-        let (primary, standby) =
-            ClusterMode(configuration: facts.own).isStandbyCluster ? (theirs, facts.own) : (facts.own, theirs)
+        let isStandby = ClusterMode(configuration: facts.own).isStandbyCluster
+        let (primary, standby) = isStandby ? (theirs, facts.own) : (facts.own, theirs)
         guard let remote = RemoteCluster(configuration: standby), !remote.servers.isEmpty,
             !ClusterMode(configuration: primary).isStandbyCluster
         else { return found }
@@ -29,7 +29,8 @@ extension DoctorRules {
                 DoctorFinding(
                     .partner, .warning,
                     "the standby site's slot \(slot) is not a permanent slot of the primary site, so it is missing after a failover there",
-                    remedy: "at the primary site: matriarch edit-config -s slots.\(slot).type=physical"))
+                    remedy: "matriarch edit-config -s slots.\(slot).type=physical"
+                        + (isStandby ? " --cluster PRIMARY_SITE" : "")))
         } else if remote.slot == nil, standby["standby_cluster"]?["restore_command"] == nil {
             found.append(
                 DoctorFinding(
@@ -49,7 +50,7 @@ extension DoctorRules {
                 DoctorFinding(
                     .partner, .warning,
                     "\(name) is \(low) at the standby site and \(high) at the primary site, so it falls at the first restart after a promotion",
-                    remedy: "at the standby site: matriarch edit-config -p \(name)=\(high)"))
+                    remedy: "matriarch edit-config -p \(name)=\(high)" + (isStandby ? "" : " --cluster STANDBY_SITE")))
         }
         return found
     }

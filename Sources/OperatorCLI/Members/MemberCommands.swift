@@ -254,7 +254,7 @@ package struct ReinitCommand: AsyncParsableCommand {
     private func run(_ access: ClusterAccess) async throws {
         let report = try await access.fullReport()
         let names =
-            members.first == report.scope && report.member(members.first ?? "") == nil
+            members.first.map(report.isNamed) == true && report.member(members.first ?? "") == nil
             ? Array(members.dropFirst()) : members
         guard !names.isEmpty else { throw CommandFailure("specify the replicas to reinitialize", status: 2) }
         let chosen = try report.selected(names)

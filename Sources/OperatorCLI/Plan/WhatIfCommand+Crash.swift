@@ -15,7 +15,7 @@ extension WhatIfCommand {
             throw CommandFailure(
                 "the cluster is paused, so no agent would restart or replace a postmaster that has crashed")
         }
-        guard let path = try environment.configurationFile(self.cluster.connection.config),
+        guard let path = try self.cluster.connection.resolve(cluster: self.cluster.name).selection.file,
             case let facts = try await environment.examine(path, ClusterAccess.patience),
             cluster.scope == nil || facts.settings?.scope == cluster.scope, let recovery = facts.host?.crashRecovery
         else {

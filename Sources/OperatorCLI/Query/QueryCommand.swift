@@ -141,7 +141,7 @@ package struct QueryCommand: AsyncParsableCommand {
             // The passwords of one cluster are not sent to another, which may have the same name elsewhere.
             guard error.kind == .notAuthorized, !password, environment.nonEmptyVariable("PGPASSWORD") == nil,
                 connection.urls.isEmpty, connection.storeURL == nil,
-                let file = try? environment.configurationFile(connection.config),
+                let file = try? connection.resolve(cluster: cluster).selection.file,
                 let settings = try? environment.readSettings(file), settings.scope == scope
             else { throw error }
             let layout = HostLook.layout(settings)

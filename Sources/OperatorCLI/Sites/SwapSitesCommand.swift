@@ -50,6 +50,7 @@ package struct SwapSitesCommand: AsyncParsableCommand {
     package func run() async throws {
         try await ClusterAccess.with(connection) { access in
             let old = try await Site(access)
+            CommandEnvironment.current.subject.withdraw()
             if let partnerConfig {
                 let selection = PartnerSelection(
                     config: partnerConfig, urls: partnerURL.map { [$0] } ?? [], insecure: connection.insecure,
@@ -58,6 +59,7 @@ package struct SwapSitesCommand: AsyncParsableCommand {
             }
             var other = access.configuration
             other.scope = nil
+            other.expectedScope = nil
             other.store = nil
             other.bases = partnerURL.map { ServiceURL.apiBase(of: $0).map { [$0] } ?? [] } ?? old.partner.urls
             if other.bases.isEmpty {

@@ -50,7 +50,7 @@ extension ClusterReport {
     /// The members that the user named. As with patronictl, the cluster's name may come first.
     func selected(_ names: [String]) throws -> [Member] {
         var names = names
-        if let first = names.first, first == scope, member(first) == nil || names.count > 1 { names.removeFirst() }
+        if let first = names.first, isNamed(first), member(first) == nil || names.count > 1 { names.removeFirst() }
         if names.isEmpty { return members }
         return try names.map { name in
             guard let member = member(name) else { throw unknown(name) }

@@ -21,14 +21,17 @@ package struct ListCommand: AsyncParsableCommand {
             the table say what needs attention, the worst first, and what you can do. If the store is unreachable, the \
             command shows what the members know.
 
-            With --all, it shows a row for each cluster of the namespace, the worst first, and reads only the store. \
-            The exit status is then 0 if all clusters are ok, 1 for a warning, 2 if a cluster is critical, and 3 if a \
-            cluster or the store cannot be read.
+            With --all, it shows a row for each cluster, the worst first, and their findings below. The clusters are \
+            those of the directory of clusters: $MATRIARCH_CLUSTERS, ~/.config/matriarch/clusters or \
+            /etc/matriarch/clusters. With -c or --dcs-url, or without such a directory, they are those of the store's \
+            namespace. The exit status is then 0 if all clusters are ok, 1 for a warning, 2 if a cluster is critical, \
+            and 3 if a cluster or the store cannot be read.
 
             Examples:
               matriarch list -c /etc/matriarch.yml
               matriarch list --url http://10.0.0.1:8008 -w 1
               matriarch list -c /etc/matriarch.yml --format json
+              matriarch list --all
               matriarch list --all --dcs-url zookeeper://10.0.0.9:2181/service
             """)
 
@@ -50,8 +53,11 @@ package struct ListCommand: AsyncParsableCommand {
     @Flag(name: [.customShort("t"), .customLong("timestamp")], help: "Print the time above the table.")
     var timestamp = false
 
-    @Flag(help: "Show a row for each cluster of the namespace.")
+    @Flag(help: "Show a row for each cluster.")
     var all = false
+
+    @Flag(help: "With --all: read only the store, and ask no member.")
+    var storeOnly = false
 
     @Option(
         name: .customLong("max-lag"),
@@ -65,17 +71,18 @@ package struct ListCommand: AsyncParsableCommand {
     package init() {}
 
     package func validate() throws {
-        if all, !clusters.isEmpty || extended || site != nil {
+        if all, !clusters.isEmpty || connection.clusterName != nil || extended || site != nil {
             throw ValidationError("--all cannot be combined with --extended, --site or the name of a cluster")
         }
-        if !all, maximumLag != nil { throw ValidationError("--max-lag requires --all") }
+        if !all, maximumLag != nil || storeOnly { throw ValidationError("--max-lag and --store-only require --all") }
     }
 
     package func run() async throws {
         if all {
-            let listing = NamespaceListing(
-                connection: connection, format: format, maximumLag: maximumLag ?? ClusterReport.defaultMaximumLag)
-            return try await listing.show(watch, heading: heading)
+            let survey = FleetSurvey(
+                connection: connection, maximumLag: maximumLag ?? ClusterReport.defaultMaximumLag,
+                asksMembers: !storeOnly)
+            return try await FleetListing(survey: survey, format: format).show(watch) { heading() }
         }
         try await watch.show {
             heading() + (try await MemberListing.text(connection, clusters, format, extended: extended, site: site))

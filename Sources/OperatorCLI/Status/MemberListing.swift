@@ -13,11 +13,13 @@ enum MemberListing {
     ) async throws -> String {
         var text = ""
         for name in clusters.isEmpty ? [nil] : clusters.map(Optional.some) {
-            text += try await ClusterAccess.with(connection, cluster: name) { access in
-                let report = try await access.detailedReport()
-                // A misspelled site is an error, not an empty table.
-                if let site { _ = try report.members(inSite: site) }
-                return Self.text(report, format, extended: extended, site: site, order: order)
+            text += try await CommandSubject.separately {
+                try await ClusterAccess.with(connection, cluster: name) { access in
+                    let report = try await access.detailedReport()
+                    // A misspelled site is an error, not an empty table.
+                    if let site { _ = try report.members(inSite: site) }
+                    return Self.text(report, format, extended: extended, site: site, order: order)
+                }
             }
         }
         return text
@@ -31,9 +33,15 @@ enum MemberListing {
         return listing.text(format, width: CommandEnvironment.current.width()) + (format.isTable ? lines(report) : "")
     }
 
+    private static func findings(_ report: ClusterReport) -> [ClusterFinding] {
+        let findings = report.findings()
+        let mention = findings.isEmpty ? nil : CommandEnvironment.current.subject.mention
+        return findings.map { mention.map($0.naming) ?? $0 }
+    }
+
     /// The findings, below the table.
     private static func lines(_ report: ClusterReport) -> String {
-        report.findings().filter { !$0.isStatistic && $0.code != .unpublished }.map { finding in
+        findings(report).filter { !$0.isStatistic && $0.code != .unpublished }.map { finding in
             (" " + finding.text + (finding.remedy.map { "\n  -> \($0)" } ?? "")).replacing("\n", with: "\n ") + "\n"
         }.joined()
     }
@@ -77,7 +85,7 @@ enum MemberListing {
                 .optional($0.health.ownCheck.map { $0.isPassing ? "passing" : "failing" })
             }
         }
-        if isNested, case let findings = report.findings().filter({ $0.severity > .ok }), !findings.isEmpty {
+        if isNested, case let findings = findings(report).filter({ $0.severity > .ok }), !findings.isEmpty {
             add("Findings") { member in
                 // Those about the cluster and about missing members are in every row.
                 let own = findings.filter { $0.member.flatMap(report.member)?.name ?? member.name == member.name }
@@ -131,7 +139,8 @@ enum MemberListing {
         if extended { add("API") { .optional($0.base) } }
         // Last, so that scripts find the other columns where they were before members had sites.
         if members.contains(where: { $0.zone != nil }) { add("Site") { .optional($0.zone) } }
-        let identifier = report.systemIdentifier ?? (report.leader == nil ? "no leader" : "unknown")
+        let identifier =
+            report.systemIdentifier ?? (report.leader == nil && !report.isFailsafeActive ? "no leader" : "unknown")
         return Listing(
             heading: "Cluster: \(report.scope ?? "?") (\(identifier))", columns: columns.map(\.0),
             rows: members.filter { site == nil || $0.zone == site }.map { member in columns.map { $0.1(member) } })

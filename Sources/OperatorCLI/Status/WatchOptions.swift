@@ -8,6 +8,8 @@ struct WatchOptions: ParsableArguments {
     @Flag(name: .customShort("W"), help: "Refresh every 2 seconds.")
     var watchDefault = false
 
+    var repeats: Bool { watch != nil || watchDefault }
+
     func validate() throws {
         if let watch, watch <= 0 || watch > 86_400 {
             throw ValidationError("--watch must be greater than 0 and at most 86400")

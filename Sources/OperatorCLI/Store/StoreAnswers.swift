@@ -10,9 +10,7 @@ import PluginInterfaces
 /// Opens the store when it is first needed.
 actor StoreAnswers {
     private var place: StorePlace
-    private var opened: OpenedStore?
-    /// In seconds, for each request.
-    private static let patience = 10
+    private var opening: Task<OpenedStore, any Error>?
     /// How often a change is repeated if the configuration changed in the meantime.
     private static let attempts = 5
     static let notAdmitted = "The members do not admit this host"
@@ -23,8 +21,7 @@ actor StoreAnswers {
     }
 
     func close() async {
-        await opened?.store.close()
-        opened = nil
+        await (try? opening.take()?.value)?.store.close()
     }
 
     /// The answer, or why the store cannot give one.
@@ -36,13 +33,9 @@ actor StoreAnswers {
         async -> APIOutcome
     {
         do {
-            let store = try open()
+            let store = try await open()
             let view = try await read(store)
             switch (method, path) {
-            case ("GET", "/cluster"):
-                var document = ClusterDocument.make(view: view, scope: store.scope)
-                document[ClusterReport.identifierKey] = view.systemIdentifier.map(JSONValue.string)
-                return .answer(APIAnswer(status: 200, body: JSONValue.object(document).serialized()))
             case ("GET", "/config"):
                 guard let configuration = view.configuration else { return .unreachable("it has no configuration") }
                 return .answer(APIAnswer(status: 200, body: JSONValue.object(configuration).serialized()))
@@ -66,18 +59,26 @@ actor StoreAnswers {
         }
     }
 
+    /// The report, with the keys that it was made from.
+    func report() async throws -> ClusterReport {
+        let store = try await open()
+        var report = ClusterReport(try await read(store), scope: store.scope)
+        report.storedIdentifier = report.view?.systemIdentifier
+        return report
+    }
+
     /// Nil if the store cannot be read.
     func view() async -> ClusterView? { try? await read(open()) }
 
-    private func open() throws -> OpenedStore {
-        if let opened { return opened }
-        let store = try CommandEnvironment.current.openStore(place)
-        opened = store
-        return store
+    private func open() async throws -> OpenedStore {
+        let environment = CommandEnvironment.current
+        let task = opening ?? Task { [place] in try await environment.aside { try environment.openStore(place) } }
+        opening = task
+        return try await task.value
     }
 
     private func read(_ store: OpenedStore) async throws -> ClusterView {
-        let snapshot = try await StoreOptions.read(store, within: Self.patience)
+        let snapshot = try await StoreOptions.read(store, within: place.patience)
         guard !snapshot.entries.isEmpty else {
             throw CommandFailure("it has no cluster '\(store.scope)' (no keys at \(store.root))")
         }
@@ -139,7 +140,7 @@ actor StoreAnswers {
     /// False if the store refused because something changed in the meantime.
     private func commit(_ store: OpenedStore, _ change: ClusterChange) async throws -> Bool {
         let cluster = ClusterStore(store: store.store)
-        switch await cluster.commit(change, as: "", session: nil, within: .seconds(Self.patience)) {
+        switch await cluster.commit(change, as: "", session: nil, within: .seconds(place.patience)) {
         case .committed: return true
         case .refused: return false
         case .notSent(let why): throw CommandFailure("nothing was changed: \(why)")

@@ -316,7 +316,7 @@ final class MigrationProgress: Sendable {
         guard isJSON else { return }
         var document: JSONObject = ["outcome": .string(outcome), "steps": .array(steps.withLock { $0 })]
         if let failure { document["failure"] = .string(failure) }
-        CommandEnvironment.current.writeLine(JSONValue.object(document).serializedPretty())
+        CommandEnvironment.current.write(JSONValue.object(document).serializedPretty() + "\n")
     }
 
     private static func seconds(_ milliseconds: Int64) -> String {

@@ -15,6 +15,8 @@ struct StorePlace: Hashable, Sendable {
     var mustExist = false
     /// Whether the root is the whole namespace instead of one cluster.
     var isNamespace = false
+    /// How long the store may take to answer in a member's place, in seconds.
+    var patience = 10
 }
 
 /// A store as patronictl's `--dcs-url` names it: `etcd3://10.0.0.9:2379/service`.

@@ -26,9 +26,7 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
     /// How long the new agent has to resume the member's role.
     private static let startLimit: Duration = .seconds(30)
 
-    @OptionGroup var options: AgentFileOptions
-
-    @Argument(help: ArgumentHelp("The same as -c.", valueName: "file")) var file: String?
+    @OptionGroup var file: AgentFileArgument
 
     @Option(help: ArgumentHelp("Seconds to wait for a moment at which the agent can be replaced.", valueName: "s"))
     var timeout = 60
@@ -44,7 +42,7 @@ struct UpgradeAgentCommand: AsyncParsableCommand {
 
     func run() async throws {
         let terminal = CommandEnvironment.current
-        let path = try options.place(file)
+        let path = try file.place()
         let settings = try terminal.readSettings(path)
         let state = settings.stateDirectory
         guard let agent = await blocking({ RunningAgent(stateDirectory: state) }) else {

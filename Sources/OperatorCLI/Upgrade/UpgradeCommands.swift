@@ -33,7 +33,7 @@ package struct UpgradeCommand: AsyncParsableCommand {
 
 /// The options of the commands that run pg_upgrade.
 struct PgUpgradeOptions: ParsableArguments {
-    @Argument(help: ArgumentHelp("This member's YAML file.", valueName: "file")) var file: String
+    @OptionGroup var member: AgentFileArgument
 
     @Option(help: ArgumentHelp("The directory with the new version's programs.", valueName: "directory"))
     var to: String
@@ -60,10 +60,10 @@ struct PgUpgradeOptions: ParsableArguments {
             if Files.exists(host.data.path + "." + UpgradeHost.label(old.version)) {
                 throw CommandFailure(
                     "\(host.data.path) has data of PostgreSQL \(version) already. If `upgrade run` was interrupted, run "
-                        + "`matriarch upgrade undo \(file)` first")
+                        + "`matriarch upgrade undo \(host.file)` first")
             }
             throw CommandFailure(
-                "\(host.data.path) has data of PostgreSQL \(version), but bin_dir in \(file) is PostgreSQL \(old.version): "
+                "\(host.data.path) has data of PostgreSQL \(version), but bin_dir in \(host.file) is PostgreSQL \(old.version): "
                     + "change bin_dir only after the upgrade")
         }
         guard new.version > old.version, DeploymentCheck.supportedVersions.contains(new.version) else {
@@ -99,7 +99,7 @@ struct UpgradeRunCommand: AsyncParsableCommand {
 
     func run() async throws {
         let terminal = CommandEnvironment.current
-        let host = try UpgradeHost(options.file)
+        let host = try UpgradeHost(options.member.path())
         try host.stop()
         // An interrupted upgrade with --link may have left it renamed.
         try UpgradeHost.restoreControlFile(of: host.data.path)
@@ -163,7 +163,7 @@ struct UpgradeRunCommand: AsyncParsableCommand {
             try Files.move(host.data.path, to: aside)
             isSwapped = true
             try Files.move(upgrade.newData, to: host.data.path)
-            try await StoreOptions.with(options.file) { opened in
+            try await StoreOptions.with(host.file) { opened in
                 try await opened.commit(
                     record.upgrade(snapshot, id: ClusterStore.nextTransaction()), within: timeout
                 ) { $0[ClusterKey.upgrade]?.value == record.storedValue }
@@ -212,15 +212,15 @@ struct UpgradeReplicaCommand: AsyncParsableCommand {
             Example: sudo -u postgres matriarch upgrade replica /etc/matriarch/pg2.yml
             """)
 
-    @Argument(help: ArgumentHelp("This member's YAML file.", valueName: "file")) var file: String
+    @OptionGroup var member: AgentFileArgument
 
     @Option(help: ArgumentHelp("Timeout for the store, in seconds.", valueName: "s")) var timeout = 10
 
     func run() async throws {
         let terminal = CommandEnvironment.current
-        let host = try UpgradeHost(file)
+        let host = try UpgradeHost(member.path())
         try host.stop()
-        let snapshot = try await StoreOptions.with(file) { try await StoreOptions.read($0, within: timeout) }
+        let snapshot = try await StoreOptions.with(host.file) { try await StoreOptions.read($0, within: timeout) }
         guard let record = UpgradeRecord(in: snapshot),
             ClusterCodec.view(of: snapshot).systemIdentifier == record.identifier
         else {
@@ -230,7 +230,7 @@ struct UpgradeReplicaCommand: AsyncParsableCommand {
         let programs = try host.programs()
         guard programs.version == record.to else {
             throw CommandFailure(
-                "bin_dir in \(file) is PostgreSQL \(programs.version), but the cluster is PostgreSQL \(record.to): change it"
+                "bin_dir in \(host.file) is PostgreSQL \(programs.version), but the cluster is PostgreSQL \(record.to): change it"
             )
         }
         guard let identifier = try await host.control()?.data.systemIdentifier, identifier != record.identifier else {

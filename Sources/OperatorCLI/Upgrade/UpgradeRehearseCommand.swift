@@ -25,7 +25,7 @@ struct UpgradeRehearseCommand: AsyncParsableCommand {
 
     private func rehearse() async throws {
         let terminal = CommandEnvironment.current
-        let host = try UpgradeHost(options.file)
+        let host = try UpgradeHost(options.member.path())
         let (old, new) = try options.programs(host)
         guard Postmaster.running(dataDirectory: host.data.path) != nil else {
             throw CommandFailure("PostgreSQL is not running on \(host.data.path): a rehearsal copies a running server")

@@ -23,7 +23,7 @@ struct UpgradeUndoCommand: AsyncParsableCommand {
             Example: sudo -u postgres matriarch upgrade undo /etc/matriarch/pg1.yml
             """)
 
-    @Argument(help: ArgumentHelp("This member's YAML file.", valueName: "file")) var file: String
+    @OptionGroup var member: AgentFileArgument
 
     @Flag(
         name: .customLong("discard-writes"),
@@ -39,11 +39,11 @@ struct UpgradeUndoCommand: AsyncParsableCommand {
 
     func run() async throws {
         let terminal = CommandEnvironment.current
-        let host = try UpgradeHost(file)
+        let host = try UpgradeHost(member.path())
         try host.stop()
         // An interrupted upgrade with --link may have left it renamed.
         try UpgradeHost.restoreControlFile(of: host.data.path)
-        var snapshot = try await StoreOptions.with(file) { try await StoreOptions.read($0, within: timeout) }
+        var snapshot = try await StoreOptions.with(host.file) { try await StoreOptions.read($0, within: timeout) }
         var view = ClusterCodec.view(of: snapshot)
         guard let registered = view.systemIdentifier else {
             throw CommandFailure("the store does not know the cluster '\(host.settings.scope)'")
@@ -83,7 +83,7 @@ struct UpgradeUndoCommand: AsyncParsableCommand {
             if !force { try Prompt.confirm("Take the cluster back to PostgreSQL \(record.from)?") }
             ignoreSignals()
             let transaction = record.undo(snapshot, id: ClusterStore.nextTransaction())
-            try await StoreOptions.with(file) { opened in
+            try await StoreOptions.with(host.file) { opened in
                 try await opened.commit(transaction, within: timeout) {
                     ClusterCodec.view(of: $0).systemIdentifier == record.oldIdentifier
                 }
@@ -96,7 +96,7 @@ struct UpgradeUndoCommand: AsyncParsableCommand {
                 ? "\(host.data.path) is free: the agent will copy another member's old data"
                 : "\(host.data.path) has the data of PostgreSQL \(version) again")
         terminal.writeLine(
-            "Next: set bin_dir in \(file) to PostgreSQL \(version), and start the agent where you ran this first")
+            "Next: set bin_dir in \(host.file) to PostgreSQL \(version), and start the agent where you ran this first")
     }
 
     /// Why going back may lose writes; nil if it does not.

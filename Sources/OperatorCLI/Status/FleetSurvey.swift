@@ -1,0 +1,151 @@
+import ClusterModel
+import ClusterReports
+import ClusterStore
+import Glibc
+import HighAvailability
+import PluginInterfaces
+import SystemServices
+
+/// Finds the clusters for `matriarch list --all`, and looks at each of them as `matriarch list` does.
+struct FleetSurvey: Sendable {
+    /// A cluster that has been found, and how to look at it.
+    struct Target: Sendable {
+        var name: String
+        var look: @Sendable () async throws -> ClusterReport
+    }
+
+    /// The keys that a summary needs besides those of the members. The history can be large, and is not among them.
+    private static let keys = [
+        ClusterKey.initialize, ClusterKey.configuration, ClusterKey.leader, ClusterKey.status, ClusterKey.legacyStatus,
+        ClusterKey.sync, ClusterKey.failsafe, ClusterKey.migration, ClusterKey.promotions, ClusterKey.rollingRestart,
+    ]
+    /// For the keys of a whole namespace.
+    private static let namespacePatience = Duration.seconds(30)
+    /// For one cluster: longer than its requests may take together, so it only ends a wait for a file or a secret.
+    private static let clusterPatience = Duration.seconds(25)
+    /// For the store of one cluster, in seconds.
+    private static let storePatience = 5
+    /// How many clusters are asked at once. ZooKeeper's servers accept 60 connections from a host.
+    private static let lanes = 24
+    /// A cluster that takes longer no longer counts among those.
+    private static let turn = Duration.milliseconds(500)
+
+    var connection: ConnectionOptions
+    /// In MB.
+    var maximumLag: UInt32
+    var asksMembers: Bool
+
+    /// The clusters of the directory, or else those of the store's namespace, with a heading.
+    func targets() async throws -> (heading: String, targets: [Target]) {
+        let directory = NamedClusters()
+        guard !connection.isGiven, case let files = try directory.files(), directory.isChosen || !files.isEmpty else {
+            return try await namespace()
+        }
+        if files.isEmpty {
+            throw CommandFailure("no clusters found in \(directory.path): add a file NAME.yml for each")
+        }
+        return (
+            "Clusters: \(directory.path)",
+            files.keys.sorted().map { name in Target(name: name) { try await look(at: name) } }
+        )
+    }
+
+    /// The summaries in the order in which they become known. There is one for each target.
+    func summaries(of targets: [Target]) -> AsyncStream<ClusterSummary> {
+        // Each cluster that hangs keeps its connections meanwhile.
+        var files = rlimit()
+        getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &files)
+        files.rlim_cur = max(files.rlim_cur, min(files.rlim_max, 65_536))
+        setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &files)
+        let (stream, results) = AsyncStream.makeStream(of: ClusterSummary.self)
+        Task {
+            var looks: [Task<Void, Never>] = []
+            await withTaskGroup(of: Void.self) { lanes in
+                for target in targets {
+                    if looks.count >= Self.lanes { await lanes.next() }
+                    let look = Task { _ = results.yield(await summary(of: target)) }
+                    looks.append(look)
+                    lanes.addTask { _ = await withDeadline(Self.turn) { await look.value } }
+                }
+            }
+            for look in looks { await look.value }
+            results.finish()
+        }
+        return stream
+    }
+
+    private func summary(of target: Target) async -> ClusterSummary {
+        let summary = await withDeadline(Self.clusterPatience) {
+            do {
+                return try await CommandSubject.separately {
+                    let report = try await target.look()
+                    return ClusterSummary(
+                        name: target.name, report, maximumLag: maximumLag,
+                        mention: CommandEnvironment.current.subject.mention)
+                }
+            } catch {
+                return ClusterSummary(name: target.name, unreadable: "\(error)")
+            }
+        }
+        return summary
+            ?? ClusterSummary(name: target.name, unreadable: "no answer in \(Self.clusterPatience.secondsText)")
+    }
+
+    private func look(at name: String) async throws -> ClusterReport {
+        var configuration = try await CommandEnvironment.current.aside { try connection.resolve(cluster: name) }
+        configuration.store?.patience = Self.storePatience
+        if !asksMembers, configuration.store != nil { configuration.bases = [] }
+        return try await ClusterAccess.with(configuration) { access in
+            asksMembers ? try await access.detailedReport() : try await access.report(mayBeOutdated: true)
+        }
+    }
+
+    private func namespace() async throws -> (heading: String, targets: [Target]) {
+        guard let usual = try? connection.resolve(), var place = usual.store else {
+            if connection.config != nil || connection.storeURL != nil { _ = try connection.resolve() }
+            throw CommandFailure(
+                "--all needs a file for each cluster in \(NamedClusters().path), or a store: specify a configuration "
+                    + "file with -c FILE, or the store with --dcs-url", status: 2)
+        }
+        place.isNamespace = true
+        place.mustExist = true
+        let (opened, stored) = try await StoreOptions.with(place) { opened in
+            do throws(StoreError) {
+                return (opened, try await opened.store.readClusters(Self.keys, within: Self.namespacePatience))
+            } catch {
+                throw CommandFailure("cannot list the clusters in \(opened.root): \(error)")
+            }
+        }
+        guard let stored else {
+            throw CommandFailure(
+                "the plugin of the store '\(opened.section)' cannot list clusters: add a file for each to "
+                    + "\(NamedClusters().path)")
+        }
+        if stored.isEmpty {
+            throw CommandFailure(
+                "no clusters found in \(opened.root): check the namespace, and the permission to read it")
+        }
+        var targets = stored.map { cluster in Target(name: cluster.name) { try await look(at: cluster, usual) } }
+        // The file names this cluster, so it is missed if the store has lost it.
+        if let scope = usual.scope, !usual.bases.isEmpty, !stored.contains(where: { $0.name == scope }) {
+            targets.append(
+                Target(name: scope) { try await ClusterAccess.with(usual) { try await $0.detailedReport() } })
+        }
+        return ("Namespace: \(opened.root)", targets)
+    }
+
+    private func look(at cluster: StoredCluster, _ usual: ControlConfiguration) async throws -> ClusterReport {
+        var configuration = usual
+        configuration.selection.name = cluster.name
+        CommandEnvironment.current.subject.select(configuration.selection)
+        let snapshot = StoreSnapshot(
+            revision: StoreRevision(number: 0),
+            entries: try cluster.entries.mapError { CommandFailure($0.message) }.get(),
+            isCut: false, requestedAt: .distantPast)
+        let report = ClusterReport(ClusterCodec.view(of: snapshot), scope: cluster.name)
+        guard asksMembers, report.migration != .moved else { return report }
+        // Whoever owns another cluster's keys chooses the addresses, and must not collect this one's password.
+        if cluster.name != usual.scope { (configuration.password, configuration.unreadPassword) = (nil, nil) }
+        return try await ClusterAccess.with(configuration) { await $0.api.withStatuses(report, isDetailed: true) }
+    }
+}
