@@ -10,7 +10,7 @@
 # The system tests of the short selection. Each takes about a quarter of a minute of processor time for each cluster.
 SHORT_SYSTEM='Cluster|ColdStart|Diverged|Harness|InPlaceRestore|PatroniName|Stop|Switchover|Synchronous|VanishedData|Watchdog'
 # The other parts that only the long selection runs.
-LONG='faults|plugins-build|version-17|demo-zookeeper|.*\.(Range|Takeover)Tests|.*\.ClusterTests/(bootstrap|freezeEnsembleLeader|switchover)'
+LONG='faults|haproxy-reload|plugins-build|version-17|demo-zookeeper|.*\.(Range|Takeover)Tests|.*\.ClusterTests/(bootstrap|freezeEnsembleLeader|switchover)'
 LONG+='|StoreTests\..*(ZooKeeper(EncryptionConformance|RollingTests|LifetimeRealTimeTests)|EtcdEnsembleConformance|Consul(Cluster|Reload)Tests)'
 # The parts that take longest begin first.
 FIRST='few-faults|version-17|killEverything|StoreTests\.(Consul(Cluster|Failure)|Etcd(Proof|Security))Tests|SystemTests\.(Archive|BackupTool'
@@ -52,6 +52,7 @@ run_part() {
     judge) python3 -B "$ROOT/Tests/Support/Python/judge_test.py" ;;
     peer) PYTHONPATH=$ROOT/Tests/Campaigns/Audit:$ROOT/Tests/Support/Python python3 -B "$ROOT/Tests/Campaigns/Peer/peer_test.py" ;;
     ansible-filters) python3 -B "$ROOT/Tests/Campaigns/Reference/ansible_filters_test.py" ;;
+    haproxy-reload) python3 -B "$ROOT/Tests/Campaigns/Clients/haproxy_reload_test.py" ;;
     demo) bash "$ROOT/examples/quickstart.sh" --check ;;
     demo-zookeeper) bash "$ROOT/examples/quickstart.sh" --check --store zookeeper --port-base 7600 --dir "$stage/work/demo" ;;
     # What PostgreSQL 15 does not have.
@@ -135,7 +136,7 @@ run_in_lanes() {
     mapfile -t names < <(list_suites)
     # A filter names tests, which the commands are not.
     if [[ -z $narrowed ]]; then
-        names+=(audit final-checks judge peer evidence ansible-filters demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
+        names+=(audit final-checks judge peer evidence ansible-filters haproxy-reload demo demo-zookeeper version-17 tenant-3.9 few-faults faults plugins-build lint manual format planted-fit seeds)
     fi
     for name in "${names[@]}"; do
         kind=short

@@ -30,6 +30,10 @@ struct ClientExamples {
 
     /// HAProxy's. The account cannot become another one.
     func balancer() throws -> String {
-        try install("haproxy.cfg") { $0.replacing("    user haproxy\n    group haproxy\n", with: "") }
+        let script = try install("haproxy-reload.lua")
+        return try install("haproxy.cfg") {
+            $0.replacing("    user haproxy\n    group haproxy\n", with: "")
+                .replacing("/etc/haproxy/haproxy-reload.lua", with: script)
+        }
     }
 }

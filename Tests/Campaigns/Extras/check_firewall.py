@@ -53,7 +53,8 @@ def holders():
 
 def start_proxies():
     for host, peer in (PROXIES, reversed(PROXIES)):
-        host.write("/etc/haproxy/haproxy.cfg", manual.example("clients/haproxy.cfg"))
+        for name in ("haproxy.cfg", "haproxy-reload.lua"):
+            host.write(f"/etc/haproxy/{name}", manual.example(f"clients/{name}"))
         host.write("/etc/keepalived/keepalived.conf", KEEPALIVED.format(peer=peer.address, address=VIRTUAL_ADDRESS))
         host.run("systemctl restart haproxy keepalived")
 

@@ -43,7 +43,8 @@ def install_package(host):
 
 def application():
     host = APPLICATION
-    host.write("/etc/haproxy/haproxy.cfg", manual.example("clients/haproxy.cfg"))
+    for name in ("haproxy.cfg", "haproxy-reload.lua"):
+        host.write(f"/etc/haproxy/{name}", manual.example(f"clients/{name}"))
     host.write("/etc/pgbouncer/pgbouncer.ini", manual.example("clients/pgbouncer.ini"))
     host.write("/etc/pgbouncer/userlist.txt", f'"postgres" "{manual.PASSWORD}"\n', "postgres", "600")
     # The file offers this setting to applications that send no bulk data, which is true of the writer.

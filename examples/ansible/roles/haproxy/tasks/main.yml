@@ -19,6 +19,14 @@
     mode: "0644"
   notify: Reload HAProxy
 
+- name: Install the script that closes older sessions to a replaced primary
+  ansible.builtin.copy:
+    src: haproxy-reload.lua
+    dest: /etc/haproxy/
+    mode: "0644"
+  diff: false
+  notify: Reload HAProxy
+
 - name: Write HAProxy's configuration
   ansible.builtin.template:
     src: haproxy.cfg.j2

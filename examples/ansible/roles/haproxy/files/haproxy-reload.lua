@@ -1,0 +1,1 @@
+../../../../clients/haproxy-reload.lua
