@@ -4,6 +4,7 @@ import collections
 import contextlib
 import itertools
 import os
+import re
 import shlex
 import shutil
 import statistics
@@ -24,6 +25,7 @@ PSYCOPG = ("psycopg==3.2.9", "psycopg-pool==3.2.6")
 THREADS = 3
 NOTES = SHARE / "pools"
 ROUNDS = int(os.environ.get("MATRIARCH_ROUNDS", timings.ROUNDS))
+ONLY_FAULTS = re.compile(os.environ.get("MATRIARCH_FAULTS", ""))
 JARS = ":".join(f"/usr/share/java/{name}.jar" for name in ("HikariCP", "postgresql", "slf4j-api", "slf4j-nop"))
 ADDRESS, POOLER, BOTH = "virtual address", "virtual address, pgbouncer", "both proxies"
 
@@ -149,12 +151,17 @@ def primary_host():
 
 @contextlib.contextmanager
 def primary_host_after_reload():
+    """With the kernel's default, so that no timeout ends the sessions of the former process."""
     for host in PROXIES:
-        host.run("systemctl reload haproxy")
+        host.run("sysctl net.ipv4.tcp_retries2=15 && systemctl reload haproxy")
         wait("the former process of HAProxy is stopping", lambda host=host: "# old workers" in host.output(
             "python3 -c " + shlex.quote(SHOW_PROCESSES)) or host is not proxies.active())
-    with primary_host():
-        yield
+    try:
+        with primary_host():
+            yield
+    finally:
+        for host in PROXIES:
+            host.run("sysctl -p /etc/sysctl.d/50-matriarch.conf")
 
 
 SHOW_PROCESSES = """import socket
@@ -191,6 +198,8 @@ def measure():
     rows, late = [], []
     with installed():
         for name, (fault, bounds) in FAULTS.items():
+            if not ONLY_FAULTS.search(name):
+                continue
             gaps = collections.defaultdict(list)
             for _ in range(ROUNDS):
                 for key, gap in try_once(fault, bounds).items():
@@ -201,5 +210,6 @@ def measure():
                     f"{statistics.median(some):.1f} ({min(some):.1f} to {max(some):.1f})" for some in cells) + " |")
                 print(rows[-1])
                 late += [rows[-1]] if max(map(max, cells)) > bound else []
+    require(rows, "MATRIARCH_FAULTS matches no fault")
     require(not late, "these exceed the manual's bounds:\n" + "\n".join(late))
     return f"all threads of all pools commit again within the manual's bounds, in {len(rows)} rows"
