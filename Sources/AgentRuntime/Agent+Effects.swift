@@ -403,7 +403,9 @@ extension Agent {
             followers[address] = nil
         }
         for address in addresses where followers[address] == nil {
-            let words = peers.follow(name: address.name, apiURL: address.apiURL)
+            let words = peers.follow(name: address.name, apiURL: address.apiURL) { [weak self, logger] word in
+                self?.watchPrimary(word, from: address.name, logger: logger)
+            }
             let yield = self.yield
             followers[address] = Task {
                 for await word in words {

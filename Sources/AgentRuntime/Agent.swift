@@ -46,6 +46,7 @@ package actor Agent {
     nonisolated let link: GuardLink
     package nonisolated let peers: PeerClient
     package nonisolated let journal: DecisionJournal
+    nonisolated let primaryWatch = Mutex(PrimaryWatch())
     /// The store that the cluster uses.
     var current: StoreConnection
     /// The store to which the cluster may move.
@@ -249,6 +250,7 @@ package actor Agent {
         compareInheritedFiles(after: event)
         let yield = self.yield
         machineThread.setTimer(reaction.wakeAt) { yield(.wake) }
+        watchPrimary(.status(status.peer), from: status.name, logger: logger)
         logStanding()
         status.configurationRemarks = remarks.all
         status.parameters = inventory.parameters

@@ -19,7 +19,7 @@ struct AgentAPI: AgentControl {
 
     func answer(_ question: PageQuestion) async -> JSONObject { await page.answer(question) }
 
-    func journal() async -> [JSONValue] { await agent.journal.read() }
+    func journal(last count: Int) async -> [JSONValue] { await agent.journal.read(last: count) }
 
     func keep(_ decision: Decision) { agent.journal.add(decision) }
 

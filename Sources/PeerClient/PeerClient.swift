@@ -131,7 +131,12 @@ package final class PeerClient: Sendable {
     /// The stream lasts until the reader stops or the client shuts down, and keeps only the newest event. Missing
     /// heartbeats are always detected and reported as `.ended`. Ask for the heartbeats themselves only if you need
     /// them: each wakes a thread.
-    package func follow(name: String, apiURL: String, heartbeats: Bool = false) -> AsyncStream<PeerWord> {
+    ///
+    /// - Parameter observe: gets every event and heartbeat on the client's own thread, and must not block.
+    package func follow(
+        name: String, apiURL: String, heartbeats: Bool = false,
+        observe: @escaping @Sendable (PeerWord) -> Void = { _ in }
+    ) -> AsyncStream<PeerWord> {
         let (words, continuation) = AsyncStream.makeStream(of: PeerWord.self, bufferingPolicy: .bufferingNewest(16))
         let follower = PeerFollower(
             name: name, apiURL: apiURL,
@@ -146,6 +151,7 @@ package final class PeerClient: Sendable {
         let task = Task(executorPreference: Self.loopExecutor) {
             await follower.run { word in
                 if heartbeats || word != .heartbeat { continuation.yield(word) }
+                observe(word)
             }
             continuation.finish()
         }

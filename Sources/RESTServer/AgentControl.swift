@@ -45,8 +45,8 @@ package protocol AgentControl: Sendable {
     /// Answers the page. If that is not possible, the key `error` says why.
     func answer(_ question: PageQuestion) async -> JSONObject
 
-    /// The decisions that this member has kept on disk, oldest first, in the form of `GET /decisions`.
-    func journal() async -> [JSONValue]
+    /// The newest decisions that this member has kept on disk, oldest first, in the form of `GET /decisions`.
+    func journal(last count: Int) async -> [JSONValue]
 
     /// Keeps the record of a request with them.
     func keep(_ decision: Decision)
@@ -65,7 +65,7 @@ extension AgentControl {
 
     package func answer(_ question: PageQuestion) async -> JSONObject { ["error": "this agent has no web page"] }
 
-    package func journal() async -> [JSONValue] { [] }
+    package func journal(last count: Int) async -> [JSONValue] { [] }
 
     package func keep(_ decision: Decision) {}
 

@@ -46,11 +46,7 @@ struct HTTPTransport: Sendable {
             },
             wantsFresh: request.head.headerFields[.cacheControl]?.lowercased().contains("no-cache") == true,
             certificateName: {
-                // The library shows the names only in this text.
-                let text = (try? await channel.nioSSL_peerCertificate().get())?.description.dropLast()
-                let names = text?.split(separator: ";").dropFirst() ?? []
-                let common = names.first { $0.hasPrefix("common_name=") }?.replacing("common_name=", with: "CN=")
-                return (common ?? names.last).map(String.init)
+                (try? await channel.nioSSL_peerCertificate().get())?.recordedName
             }, operatorName: header("x-matriarch-operator"), reason: header("x-matriarch-reason"),
             serverAddress: channel.localAddress?.ipAddress)
         var answer = await withTaskExecutorPreference(RequestHandler.isReport(asked) ? reports : nil) {
@@ -119,5 +115,21 @@ struct HTTPTransport: Sendable {
         case .minimal: "Patroni/\(advertisedVersion)"
         case .productOnly: "Patroni"
         }
+    }
+}
+
+extension NIOSSLCertificate {
+    private static let labels: [SSLCertificateNameType: String] = [
+        .commonName: "CN=", .organization: "O=", .organizationalUnit: "OU=", .city: "L=", .state: "ST=", .country: "C=",
+        .userId: "UID=", .emailAddress: "emailAddress=",
+    ]
+
+    /// The subject, with its most specific part first: `CN=ann,O=Example`. Without one, the alternative names.
+    var recordedName: String? {
+        // The library shows these only in this text.
+        if subjectName.isEmpty { return description.dropLast().split(separator: ";").last.map(String.init) }
+        return subjectName.reversed().map { part in
+            (Self.labels[part.type] ?? "") + part.value.replacing("\\", with: "\\\\").replacing(",", with: "\\,")
+        }.joined(separator: ",")
     }
 }

@@ -1,4 +1,5 @@
 import ClusterModel
+import HighAvailability
 
 /// One answer, independent of the HTTP library.
 struct RESTAnswer: Sendable {
@@ -15,6 +16,8 @@ struct RESTAnswer: Sendable {
     var headers: [(name: String, value: String)] = []
     /// Whether to close the connection after the answer, without reading the rest of the request.
     var endsConnection = false
+    /// What the request has changed in the dynamic configuration, for the record.
+    var changes: SettingChanges?
 
     /// An answer without a body.
     static func bare(_ status: Int) -> RESTAnswer { RESTAnswer(status: status, contentType: nil, body: .none) }
@@ -79,6 +82,7 @@ struct RESTRequest: Sendable {
     var reason: String?
     /// The address to which the client has connected.
     var serverAddress: String?
+    let parsedBody = ParsedBody()
 
     /// A connection to one of this host's own addresses comes from that address.
     var isFromThisHost: Bool {

@@ -14,6 +14,7 @@ struct RequestHandler: Sendable {
     struct Patience: Sendable {
         var sample: Duration = .seconds(2)
         var view: Duration = .seconds(5)
+        var journal: Duration = .seconds(4)
         var restart: Duration = .seconds(3600)
         var configuration: Duration = .seconds(30)
         var grant: Duration = .seconds(5)
@@ -33,7 +34,8 @@ struct RequestHandler: Sendable {
     var patience = Patience()
     var servesPage: @Sendable () -> Bool = { true }
     var certificateEnd: @Sendable () -> WallTime? = { nil }
-    private let journals = SharedWork<[JSONValue]>()
+    let journals = (whole: SharedWork<[JSONValue]>(), recent: SharedWork<[JSONValue]>())
+    let refusals = RefusalAllowance()
     private let samples = SharedWork<PostgresSample?>()
     private let views = SharedWork<ClusterView?>()
     private let members = MemberHosts { await ClientAddresses.addresses(of: $0, within: .seconds(2)) }
@@ -112,14 +114,11 @@ struct RequestHandler: Sendable {
             document["scope"] = .string(status.scope)
             return .json(.object(document))
         case "ui": return await page(request)
-        case "decisions" where request.query["kept"] == "true":
-            let kept = await withDeadline(patience.view) { [control, journals] in
-                await journals.result { await control.journal() }
-            }
+        case "decisions":
+            let kept = await keptDecisions(request.query["kept"])
             var document = decisions(request.query)
-            document["kept"] = .array(kept ?? [])
+            document["kept"] = kept
             return .json(.object(document))
-        case "decisions": return .json(.object(decisions(request.query)))
         case "peer" where request.path == "/peer/stream":
             return RESTAnswer(status: 200, contentType: "application/x-ndjson", body: .peerStream)
         default:
@@ -210,7 +209,7 @@ struct RequestHandler: Sendable {
         switch endpoint {
         case "PATCH config", "PUT config", "POST switchover", "POST failover", "DELETE switchover", "POST restart",
             "DELETE restart", "POST reinitialize", "POST reload", "POST failsafe", "POST sigterm", "POST citus",
-            "POST upgrade-agent", "DELETE reinitialize", "POST wakeup",
+            "POST upgrade-agent", "DELETE reinitialize", "POST wakeup", "POST expired-backups",
             "PUT store", "POST store", "DELETE store", "POST turn-away", "DELETE slot-warning",
             "POST remove-member", "POST restore", "DELETE restore", "POST rolling-restart", "DELETE rolling-restart":
             if var refusal = await access().refusal(of: request, isFailsafe: isFailsafe, isMember: isMember) {
@@ -301,6 +300,9 @@ struct RequestHandler: Sendable {
         case "PUT store", "POST store", "DELETE store":
             guard request.path == "/store/migration" else { return .errorPage(404) }
             return await migrate(request, try await body(of: request))
+        case "POST expired-backups":
+            let isValid = ExpiredBackups(try await body(of: request)) != nil
+            return isValid ? .text("recorded") : .text("specify the names of the backups in 'backups'", status: 400)
         case "POST reload": return await reload()
         case "POST upgrade-agent":
             let answer = await withDeadline(patience.reload) { [control] in await control.upgradeAgent() }
@@ -328,7 +330,11 @@ struct RequestHandler: Sendable {
                 "\(wanted.name) status unknown after \(Int(within.seconds)) seconds; operation may still be in progress",
                 status: 503)
         }
-        if let document = answer.document { return .json(document, status: answer.code.rawValue) }
+        if let document = answer.document {
+            var result = RESTAnswer.json(document, status: answer.code.rawValue)
+            result.changes = answer.changes
+            return result
+        }
         if answer.text.isEmpty, !answer.isSuccess { return .errorPage(answer.code.rawValue) }
         return .text(answer.text, status: answer.code.rawValue)
     }
@@ -380,6 +386,7 @@ struct RequestHandler: Sendable {
         }
         guard let object else { throw RESTFailure(.errorPage(400, "The body is not a JSON object")) }
         guard !object.isEmpty || isOptional else { throw RESTFailure(.errorPage(400, "The body is empty")) }
+        request.parsedBody.object.withLock { $0 = object }
         return object
     }
 

@@ -117,4 +117,56 @@ import Testing
             newLeader: "b")
         #expect(TimelineHistory(rows: [row]).explained(by: decisions).map(\.cause) == [cause])
     }
+
+    private typealias Line = (second: Int, member: String, rule: String, text: String, facts: JSONValue)
+
+    /// The history of a, b and c, which led in turn. Only c is left, and its clock is ahead by `skew` seconds.
+    private func witnessed(_ more: [Line], skew: Int = 0) -> [TimelineHistory.ExplainedRow] {
+        let zero = WallTime(seconds: 1_800_000_000)
+        let lines: [Line] = [
+            (-99, "c", "leader.changed", "", ["leader": "a", "fence": "1"]),
+            (-1, "c", "takeover.end", "", ["leader": "a"]), (0, "c", "leader.none", "", ["before": "a"]),
+            (1, "c", "leader.changed", "", ["leader": "b", "fence": "2"]),
+            (2, "c", "primary.seen", "", ["leader": "b", "timeline": 2, "gap_ms": 4000]),
+            (20, "c", "leader.none", "", ["before": "b"]), (21, "c", "lease.acquired", "", ["fence": "3"]),
+        ]
+        let decisions = (lines + more).compactMap { line in
+            let at = (zero + .seconds(line.second + skew)).iso8601()
+            return MemberDecision(
+                member: line.member,
+                ["at": .string(at), "rule": .string(line.rule), "text": .string(line.text), "facts": line.facts])
+        }
+        let rows = [(1, 2, "b"), (2, 22 + skew, "c")].map { timeline, second, leader in
+            TimelineHistory.Row(
+                timeline: Timeline(UInt32(timeline)), switchLSN: .zero, reason: "",
+                timestamp: (zero + .seconds(second)).iso8601(), newLeader: leader)
+        }
+        return TimelineHistory(rows: rows).explained(by: decisions)
+    }
+
+    @Test(arguments: [0, 40, -400])
+    func `a witness tells the cause and the length of a failover, whatever its clock says`(skew: Int) {
+        let rows = witnessed([], skew: skew)
+        #expect(rows[0].cause == "failover: a stopped responding")
+        #expect(rows.map(\.gap) == [.seconds(4), nil])
+    }
+
+    @Test(arguments: [
+        (19, "switchover.prepare", "", "switchover; the log of b shows why"),
+        (18, "leader.suspected", "the WAL receiver has exited", "b gave up the leader key; its log shows why"),
+        (10, "leader.suspected", "the WAL receiver has exited", "failover: b stopped responding"),
+        (18, "leader.suspected", "b does not respond", "failover: b stopped responding"),
+    ])
+    func `an orderly stop soon after a failover is no failover`(second: Int, rule: String, text: String, cause: String)
+    {
+        #expect(witnessed([(second, "c", rule, text, [:])])[1].cause == cause)
+    }
+
+    @Test func `the new primary's own measurement counts, and else the longest`() {
+        func gap(_ member: String, _ milliseconds: Int64) -> Duration? {
+            let facts: JSONValue = ["leader": "b", "timeline": 2, "gap_ms": .integer(milliseconds)]
+            return witnessed([(2, member, "primary.seen", "", facts)])[0].gap
+        }
+        #expect(gap("b", 3000) == .seconds(3) && gap("d", 1) == .seconds(4))
+    }
 }

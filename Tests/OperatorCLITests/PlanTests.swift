@@ -312,7 +312,7 @@ import Testing
         fake.answer("GET http://10.0.0.3:8008/decisions?kept=true", "[]")
         #expect(await fake.run("explain", "--at", "2026-01-31T10:00:00Z", url) == 0)
         #expect(fake.output == "2026-01-31 10:00:30.000Z  pg1  at 2026-01-31T10:00:30Z [r]\n")
-        #expect(fake.complaints.contains("pg2 has kept nothing before 2026-01-31T11:00:00Z: see its log"))
+        #expect(fake.complaints.contains("the record of pg2 is complete from 2026-01-31T11:00:00Z"))
         #expect(fake.complaints.contains("pg3 has kept no decisions"))
         #expect(!fake.complaints.contains("pg1"))
     }

@@ -50,7 +50,10 @@ import Testing
             try host.requireOrders(nil, writers)
             try writers.stop()
             let history = try host.run(["history", "--format", "tsv"], shows: "in-place restore")
-            try check(!history.contains("\t\t"), "a row lacks its time or its leader: \(history)")
+            let cells = history.split(separator: "\n").flatMap {
+                $0.split(separator: "\t", omittingEmptySubsequences: false).prefix(5)
+            }
+            try check(!cells.contains(""), "a row lacks its time or its leader: \(history)")
             let failure = try host.run(["backup", "rehearse", "--sql", "select nonsense"], status: 1)
             try check(failure.ranges(of: "does not exist").count == 1, failure)
             try cluster.auditWithArchive(backups: archive)

@@ -80,7 +80,9 @@ import Testing
                     .map { $0.split(separator: "|")[0] }
             }
             try Self.compare(cluster, "history") {
-                try $0.rows("history", "demo", "-f", "json").map { $0.merging(["Cause": .null]) }
+                try $0.rows("history", "demo", "-f", "json").map {
+                    $0.merging(["Cause": .null, "Seconds Without Primary": .null])
+                }
             }
             let causes = try ours.run("history", "demo")
             try check(causes.contains("switchover requested by"), causes)

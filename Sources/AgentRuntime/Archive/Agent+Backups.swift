@@ -42,6 +42,7 @@ extension Agent {
             command.environment = setup.environment.filter {
                 $0.key.hasPrefix("PATRONI_") || $0.key.hasPrefix("MATRIARCH_")
             }
+            command.environment["MATRIARCH_SCHEDULED"] = "true"
         }
         let logger = self.logger
         let errors = TellingLine()

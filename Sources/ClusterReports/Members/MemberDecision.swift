@@ -1,5 +1,5 @@
 package import ClusterModel
-package import HighAvailability
+import HighAvailability
 
 /// One decision of one member, from `GET /decisions`.
 package struct MemberDecision: Sendable, Comparable {
@@ -24,13 +24,11 @@ package struct MemberDecision: Sendable, Comparable {
         time = WallTime.parse(at)?.time ?? WallTime(microseconds: 0)
     }
 
-    /// Those in an answer, with the ones that the member has kept on disk; nil if it is no list of decisions.
-    package static func all(of member: String, in answer: APIAnswer) -> [MemberDecision]? {
-        guard let json = answer.document, let rows = json.array ?? json["decisions"]?.array else { return nil }
-        var seen: Set<String> = []
-        return ((json["kept"]?.array ?? []) + rows).compactMap { MemberDecision(member: member, $0) }
-            .filter { seen.insert("\($0.at) \($0.sequence) \($0.rule)").inserted }
-    }
+    /// The same for the copies in memory and on disk. The sequence alone is not enough: a restarted agent counts from 1 again.
+    package var identity: String { "\(member) \(at) \(sequence) \(rule)" }
+
+    /// Whether it tells who has changed what.
+    package var isChange: Bool { RuleCode.changes.contains(RuleCode(rule)) }
 
     package static func < (left: MemberDecision, right: MemberDecision) -> Bool {
         (left.time, left.member, left.sequence) < (right.time, right.member, right.sequence)
@@ -49,15 +47,5 @@ package struct MemberDecision: Sendable, Comparable {
 
     package var factsText: String {
         facts.members.map { "\($0.key)=\($0.value.plainText)" }.joined(separator: " ")
-    }
-}
-
-extension ClusterAPI {
-    /// Each member's decisions, with those on its disk; nil for a member that does not return them.
-    package func keptDecisions(of members: [ClusterReport.Member]) async -> [(String, [MemberDecision]?)] {
-        let outcomes = await get("/decisions?kept=true", fromEach: members.map(\.base), within: .seconds(2))
-        return zip(members, outcomes).map { member, outcome in
-            (member.name, outcome?.answer.flatMap { MemberDecision.all(of: member.name, in: $0) })
-        }
     }
 }

@@ -6,7 +6,8 @@ struct ClusterStory {
     private static let kinds: [String: StoryEvent.Kind] = [
         "configuration.changed": .configuration, "pause.begin": .configuration, "pause.end": .configuration,
         "restart.begin": .restart, "postgres.exited": .restart, "reinitialize.stop": .restart, "stop.asked": .restart,
-        "backup.made": .backup, "backup.failed": .backup, "migration.done": .other, "failsafe.active": .other,
+        "backup.made": .backup, "backup.failed": .backup, "backup.expired": .backup, "migration.done": .other,
+        "failsafe.active": .other,
         "postgres.recovering": .restart, "postgres.shuttingDown": .restart, "stall.stays": .other,
     ]
 
@@ -17,11 +18,17 @@ struct ClusterStory {
         let decisions = all.filter { $0.time.microseconds > 0 }.sorted()
         var vacancies: [String: Int] = [:]
         var shared: [String: WallTime] = [:]
+        var told = Set(decisions.filter { $0.rule == "lease.acquired" }.compactMap { $0.facts["fence"]?.string })
         for (index, decision) in decisions.enumerated() {
             switch decision.rule {
             case "leader.none": vacancies[decision.member] = index
             case "leader.changed" where decision.facts["leader"]?.string != decision.member:
-                vacancies[decision.member] = nil
+                // Without decisions of the new leader, the first witness tells the change.
+                let vacancy = vacancies.removeValue(forKey: decision.member) ?? index
+                guard let old = decisions[vacancy].facts["before"]?.string, old != decision.facts["leader"]?.string,
+                    let fence = decision.facts["fence"]?.string, told.insert(fence).inserted
+                else { continue }
+                events.append(LeaderChange(decisions, vacancy: vacancy, acquisition: index).event)
             case "restore.committed":
                 var event = Self.event(decision, .other)
                 event.leader = decision.member
@@ -106,21 +113,53 @@ struct ClusterStory {
 }
 
 extension TimelineHistory {
+    /// A row with what the members' decisions add to it.
+    package struct ExplainedRow {
+        package var row: Row
+        package var cause: String?
+        /// The cluster had no primary for at most this long.
+        package var gap: Duration?
+    }
+
     /// Each row with the cause of the change, as far as the members' decisions show it. These also supply the time and the
     /// leader of a row that an in-place restore has brought back.
-    package func explained(by decisions: [MemberDecision]) -> [(row: Row, cause: String?)] {
+    package func explained(by decisions: [MemberDecision]) -> [ExplainedRow] {
         let story = ClusterStory(decisions, history: TimelineHistory())
+        let sightings = decisions.filter { $0.rule == "primary.seen" }
         return rows.indices.map { index in
-            var row = rows[index]
-            if let name = row.newLeader, let at = row.timestamp.flatMap(WallTime.parse)?.time {
-                return (row, story.cause(ofPromotionBy: name, at: at, decisions))
+            var result = ExplainedRow(row: rows[index])
+            let next = rows.dropFirst(index + 1).first?.timeline
+            if let name = result.row.newLeader, let at = result.row.timestamp.flatMap(WallTime.parse)?.time {
+                result.cause = story.cause(ofPromotionBy: name, at: at, decisions)
+            } else if let next, let event = story.events.last(where: { $0.timeline == next }) {
+                result.row.timestamp = event.at.iso8601()
+                result.row.newLeader = event.leader
+                result.cause = event.cause
             }
-            guard let next = rows.dropFirst(index + 1).first?.timeline,
-                let event = story.events.last(where: { $0.timeline == next })
-            else { return (row, nil) }
-            row.timestamp = event.at.iso8601()
-            row.newLeader = event.leader
-            return (row, event.cause)
+            guard let name = result.row.newLeader else { return result }
+            let seen = result.row.sightings(among: sightings, of: next)
+            // A witness's clock may differ from that of the leader, which has written the row.
+            result.cause =
+                result.cause ?? seen.lazy.compactMap { story.cause(ofPromotionBy: name, at: $0.time, decisions) }.first
+            // A witness that was delayed may have measured too little.
+            let own = seen.filter { $0.member == name }
+            result.gap = (own.isEmpty ? seen : own).compactMap { $0.facts["gap_ms"]?.integer }.max().map {
+                .milliseconds($0)
+            }
+            return result
         }
+    }
+}
+
+extension TimelineHistory.Row {
+    /// The decisions in which members saw the primary that this row records. The last row does not name its new timeline.
+    fileprivate func sightings(among all: [MemberDecision], of next: Timeline?) -> [MemberDecision] {
+        guard let at = timestamp.flatMap(WallTime.parse)?.time else { return [] }
+        // The numbers begin again after a major upgrade.
+        let near = all.filter {
+            $0.facts["leader"]?.string == newLeader && max($0.time - at, at - $0.time) < .seconds(3600)
+        }
+        let wanted = next ?? near.compactMap { Timeline(stored: $0.facts["timeline"]) }.filter { $0 > timeline }.max()
+        return near.filter { wanted != nil && Timeline(stored: $0.facts["timeline"]) == wanted }
     }
 }

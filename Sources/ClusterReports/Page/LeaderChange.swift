@@ -19,24 +19,43 @@ struct LeaderChange {
     /// During the new term.
     private let after: ArraySlice<MemberDecision>
     private let old: String?
-    private var new: String { acquired.member }
+    private let new: String
+    private let lease: Duration
 
     /// `vacancy` and `acquisition` are the indexes of the decisions in which the new leader saw that the leader key
-    /// was free, and acquired it.
+    /// was free, and acquired it. In place of the new leader, a witness may have seen both.
     init(_ decisions: [MemberDecision], vacancy: Int, acquisition: Int) {
         self.vacancy = decisions[vacancy]
         acquired = decisions[acquisition]
-        old = decisions[vacancy].facts["before"]?.string
-        let first = decisions[..<vacancy].lastIndex { $0.rule == "lease.acquired" } ?? 0
-        term = decisions[first...acquisition]
-        after = decisions[(acquisition + 1)...].prefix { $0.rule != "lease.acquired" }
-        let lease = Duration.milliseconds(min(max(acquired.facts["granted_ms"]?.integer ?? 30_000, 0), 86_400_000))
+        let old = decisions[vacancy].facts["before"]?.string
+        let new = decisions[acquisition].facts["leader"]?.string ?? decisions[acquisition].member
+        self.old = old
+        self.new = new
+        term = decisions[Self.start(ofTermOf: old, in: decisions[..<vacancy])...acquisition]
+        after = decisions[(acquisition + 1)...].prefix { decision in
+            let isAnother = decision.rule == "leader.changed" && decision.facts["leader"]?.string != new
+            return decision.rule != "lease.acquired" && !isAnother
+        }
+        let granted = decisions[...acquisition].last { $0.rule == "lease.acquired" }?.facts["granted_ms"]?.integer
+        let lease = Duration.milliseconds(min(max(granted ?? 30_000, 0), 86_400_000))
+        self.lease = lease
         let free = self.vacancy.time
         let taken = acquired.time
-        let old = old
         // The old leader's clock may be ahead.
         let late = after.filter { $0.member == old && $0.time - taken < .seconds(2) && $0.rule != "lease.lost" }
         before = term.filter { free - $0.time < lease * 2 + .seconds(10) } + late
+    }
+
+    /// Where the last term begins, according to its leader or else to the first witness.
+    private static func start(ofTermOf leader: String?, in decisions: ArraySlice<MemberDecision>) -> Int {
+        let acquired = decisions.lastIndex { $0.rule == "lease.acquired" }
+        if let acquired, decisions[acquired].member == leader { return acquired }
+        let later = decisions[(acquired ?? 0)...]
+        let seen = later.last { $0.rule == "leader.changed" && $0.facts["leader"]?.string == leader }
+        let first = seen.flatMap { seen in
+            later.firstIndex { $0.rule == seen.rule && $0.facts["fence"] == seen.facts["fence"] }
+        }
+        return first ?? later.startIndex
     }
 
     private func last(_ member: String?, _ rules: Set<String>) -> MemberDecision? {
@@ -64,12 +83,21 @@ struct LeaderChange {
             event.title = "Switchover from \(old) to \(new)"
             (event.cause, event.sentences) = planned(old, begin, stopped)
             moments = [("checkpoint and stop", begin), ("handover", stopped)]
+        } else if let old, let prepared = announcement(by: old) {
+            event.kind = .switchover
+            event.title = "Switchover from \(old) to \(new)"
+            event.cause = request == nil ? "switchover; the log of \(old) shows why" : "switchover \(requested)"
+            event.sentences = [.init("\(old) announced a switchover. Its own decisions are not available.", prepared)]
+        } else if let old, let stopped = last(old, ["stop.noSuccessor"]) {
+            event.title = "\(new) became the leader after \(old)"
+            event.cause = "the agent of \(old) was stopped"
+            event.sentences = [.init("The agent of \(old) was asked to stop, and no member could take over.", stopped)]
         } else if let old, isOrderly(old) {
             event.title = "\(new) became the leader after \(old)"
-            event.cause = "\(old) released the leader key; its log shows why"
+            event.cause = "\(old) gave up the leader key; its log shows why"
             event.sentences = [
                 .init(
-                    "The leader key became free before the lease could expire. No decisions of \(old) are available; its log shows why.",
+                    "No member saw \(old) fail before the leader key became free. Its decisions are not available; its log shows why.",
                     vacancy)
             ]
         } else if let old {
@@ -88,7 +116,7 @@ struct LeaderChange {
                 moments = [("waiting for \(old)", missed)]
             }
         }
-        let promoted = next(new, ["promote.done"])
+        let promoted = next(new, ["promote.done"]) ?? next(acquired.member, ["primary.seen"])
         event.timeline = Timeline(stored: promoted?.facts["timeline"])
         moments += [("election", vacancy), ("promotion", acquired), ("", promoted)]
         let known = moments.compactMap { name, decision in decision.map { (name, $0.time) } }
@@ -105,10 +133,23 @@ struct LeaderChange {
         return event
     }
 
-    /// The new leader's first sign of the trouble. Earlier ones were false alarms.
+    /// The first sign of the trouble that the new leader, or the witness, has seen. Earlier ones were false alarms.
     private var missed: MemberDecision? {
-        let signs = before.filter { $0.member == new && ["leader.suspected", "leader.silent"].contains($0.rule) }
+        let signs = before.filter {
+            $0.member == vacancy.member && ["leader.suspected", "leader.silent"].contains($0.rule)
+        }
         return signs.last.flatMap { last in signs.first { last.time - $0.time < .seconds(5) } }
+    }
+
+    /// Whether the old leader's record has this term. Its changes do not count, because they are kept longer.
+    private func hasDecisions(_ old: String) -> Bool {
+        term.contains { $0.member == old && !$0.isChange && $0.rule != "record.thinned" }
+    }
+
+    /// What the new leader knows of a switchover, if the old one has no decisions and has not failed in the middle of it.
+    private func announcement(by old: String) -> MemberDecision? {
+        guard old != new, !hasDecisions(old), last(nil, ["takeover.end"]) == nil else { return nil }
+        return last(new, ["race.handedOver"]) ?? (isOrderly(old) ? last(nil, ["switchover.prepare"]) : nil)
     }
 
     /// The stall because of which the old leader stepped down. It may have begun long before.
@@ -120,8 +161,11 @@ struct LeaderChange {
 
     /// Whether the old leader has no decisions, and its key disappeared too early for the lease to have expired.
     private func isOrderly(_ old: String) -> Bool {
-        old != new && !term.contains { $0.member == old } && last(nil, ["takeover.end"]) == nil
-            && missed.map { vacancy.time - $0.time < .seconds(1) } ?? true
+        guard old != new, !hasDecisions(old), last(nil, ["takeover.end"]) == nil else { return false }
+        guard let missed else { return true }
+        // The WAL receiver also exits when the primary is shut down, and the leader key is released a little later.
+        return vacancy.time - missed.time
+            < (missed.text.contains("WAL receiver") ? min(lease / 2, .seconds(5)) : .seconds(1))
     }
 
     /// The step of a rolling restart that has asked for this switchover, unless an operator has asked for one since.
@@ -156,7 +200,8 @@ struct LeaderChange {
     /// `requested by alice from 10.0.0.5: kernel update`
     private var requested: String {
         guard let facts = request?.facts else { return "requested by an operator" }
-        let who = ["operator", "certificate", "user"].lazy.compactMap { facts[$0]?.string }.first ?? "an operator"
+        let names = ["operator", "certificate"].compactMap { facts[$0]?.string }
+        let who = names.count > 1 ? "\(names[0]) (\(names[1]))" : names.first ?? facts["user"]?.string ?? "an operator"
         return "requested by \(who)" + (facts["client"]?.string.map { " from \($0)" } ?? "")
             + (facts["reason"]?.string.map { ": \($0)" } ?? "")
     }

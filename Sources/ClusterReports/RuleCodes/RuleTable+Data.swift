@@ -15,6 +15,9 @@ extension RuleTable {
         backup.begun backup.made
         This member has started or completed a scheduled backup or rehearsal.
 
+        backup.expired
+        A command or a scheduled backup has removed old base backups. The line says who ran it.
+
         backup.failed
         A scheduled backup or rehearsal has failed. It is tried again later.
         Fix the cause that the message reports. The agent's log on that member has the command's whole output.

@@ -36,10 +36,20 @@ extension RuleTable {
         The agent has received an operator's request, or has refused it.
 
         operator.request
-        A request that changes the cluster has ended. The line has its sender, the reason that was given, and the result.
+        A request that changes the cluster has ended. The line has its sender, the reason that was given, what it asked for, and the result.
 
         configuration.changed
-        The dynamic configuration has changed. `matriarch show-config` prints it.
+        The dynamic configuration has changed. The line has the old and the new values, with secrets masked.
+
+        record.thinned
+        To stay within its size, the member's record has only changes and elections from before this time.
+
+        record.gap
+        The member could not write some decisions to `state_dir`, because the disk was full or did not respond.
+        Look for them in the member's log.
+
+        primary.seen
+        A member has seen a new primary, and has measured the time since the last sign of the former one. `matriarch history` shows it.
 
         pause.begin pause.end pause.leading
         The cluster is paused (maintenance mode), or has been resumed.

@@ -57,14 +57,6 @@ public struct Decision: Hashable, Sendable {
         self.facts = facts
     }
 
-    /// The record of an operator's request that has ended with this HTTP status.
-    package init(request facts: [Fact], status: Int, at: WallTime) {
-        self.init(
-            at: at, rule: "operator.request", weight: .action,
-            text: status < 300 ? "request succeeded" : "request failed",
-            facts: facts + [Fact("status", number: status)])
-    }
-
     public subscript(fact: String) -> JSONValue? { facts.last { $0.name == fact }?.value }
 
     /// The form of `GET /decisions`.

@@ -123,6 +123,8 @@ public struct OperatorAnswer: Hashable, Sendable {
     public var text: String
     /// A document instead of the text, for `/config`.
     public var document: JSONValue?
+    /// What the request has changed in the dynamic configuration.
+    package var changes: SettingChanges?
 
     public init(_ code: Code, _ text: String, document: JSONValue? = nil) {
         self.code = code

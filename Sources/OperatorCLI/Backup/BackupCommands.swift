@@ -129,7 +129,7 @@ struct BackupCreateCommand: AsyncParsableCommand {
         terminal.writeLine(
             "the backup \(backup.name) of \(member.name) is complete: \(FreeSpace.size(backup.bytes)) in \(time) s"
                 + (isUnchecked ? "" : ", checked"))
-        if let retention = retention.retention { _ = try await site.expire(retention) }
+        if let retention = retention.retention { try await site.expire(retention, reason: nil) }
     }
 
     /// The minor releases before 17.12 and 18.6.
@@ -279,6 +279,8 @@ struct BackupExpireCommand: AsyncParsableCommand {
 
     @Flag(help: "Do not ask for confirmation.") var force = false
 
+    @Option(help: ConnectionOptions.reasonHelp) var reason: String?
+
     func run() async throws {
         let terminal = CommandEnvironment.current
         let path = try file.path()
@@ -308,6 +310,6 @@ struct BackupExpireCommand: AsyncParsableCommand {
         terminal.writeLine("these backups are not needed any more: \(old.map(\.name).sorted().joined(separator: ", "))")
         if isDry { return }
         if !force { try Prompt.confirm("Remove them, and the WAL that only they need?") }
-        _ = try await site.expire(rules)
+        try await site.expire(rules, reason: reason)
     }
 }

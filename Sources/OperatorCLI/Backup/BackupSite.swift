@@ -111,18 +111,52 @@ struct BackupSite: Sendable {
                 ?? "there is no complete backup yet: make one with matriarch backup create")
     }
 
-    /// Removes the backups that the rules do not keep. Returns what was removed.
-    func expire(_ retention: BackupRetention) async throws -> [BaseBackup] {
-        let all = try await content().backups
-        var removed: [BaseBackup] = []
-        for (_, backups) in Dictionary(grouping: all, by: \.systemIdentifier) {
+    /// Removes the backups that the rules do not keep, and has a member record that.
+    func expire(_ retention: BackupRetention, reason: String?) async throws {
+        for (_, backups) in Dictionary(grouping: try await content().backups, by: \.systemIdentifier) {
             let old = retention.expired(backups, at: SystemClock.wallTime())
-            let files = try await archive.remove(old, context())
+            var expired = ExpiredBackups(names: old.map(\.name).sorted(), walFiles: nil)
+            do {
+                expired.walFiles = try await archive.remove(old, context())
+            } catch {
+                await Self.record(expired, file: file, reason: reason)
+                throw error
+            }
             for backup in old { CommandEnvironment.current.writeLine("removed the backup \(backup.name)") }
-            if files > 0 { CommandEnvironment.current.writeLine("removed \(files) WAL files that no backup needs") }
-            removed += old
+            if let files = expired.walFiles, files > 0 {
+                CommandEnvironment.current.writeLine("removed \(files) WAL files that no backup needs")
+            }
+            await Self.record(expired, file: file, reason: reason)
         }
-        return removed
+    }
+
+    /// Tells the first member that accepts it. A failure is only a warning: old backups must go even if the cluster is down.
+    static func record(_ expired: ExpiredBackups, file: String, reason: String?) async {
+        if expired.names.isEmpty { return }
+        let environment = CommandEnvironment.current
+        let reason = reason ?? environment.nonEmptyVariable("MATRIARCH_SCHEDULED").map { _ in "scheduled job" }
+        do {
+            let options = try ConnectionOptions.parse(["-c", file] + (reason.map { ["--reason=\($0)"] } ?? []))
+            try await ClusterAccess.with(options) { access in
+                var failures: [String] = []
+                for member in try await access.report(mayBeOutdated: true).leaderFirst {
+                    guard let base = member.base else { continue }
+                    switch await access.api.call(
+                        "POST", base: base, path: "/" + ExpiredBackups.segment, body: expired.body,
+                        within: ClusterAccess.patience)
+                    {
+                    case .answer(let answer) where answer.status == 200: return
+                    case .answer(let answer) where answer.status == 501:
+                        failures.append("\(member.name) runs Patroni or an older release")
+                    case .answer(let answer): failures.append("\(member.name): \(answer.refusal)")
+                    case .unreachable(let why): failures.append("\(member.name): \(why)")
+                    }
+                }
+                throw CommandFailure(failures.isEmpty ? "none is running" : failures.joined(separator: "; "))
+            }
+        } catch {
+            environment.complain("warning: no member has recorded the removal for `matriarch explain`: \(error)")
+        }
     }
 }
 

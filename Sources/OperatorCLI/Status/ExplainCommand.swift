@@ -13,15 +13,16 @@ package struct ExplainCommand: AsyncParsableCommand {
             decision, and the rule's code in brackets. The facts behind the decision follow below it. Rule codes are \
             stable; select them with --rule.
 
-            Members keep recent decisions in memory. They also keep several thousand on disk, which --at reads. If a \
-            stall caused a failover or switchover, the decisions about that stall are shown even if they are older \
-            than the rest, unless --last is given. If the cluster has no leader, the output ends with what each member \
-            is waiting for now.
+            Each member keeps a record of limited size. The command says so if one does not cover the period that you ask \
+            for. If a stall caused a failover or switchover, the decisions about that stall are shown even if they are \
+            older than the rest, unless --last is given. If the cluster has no leader, the output ends with what each \
+            member is waiting for now.
 
             Examples:
               matriarch explain -c /etc/matriarch.yml
               matriarch explain -c /etc/matriarch.yml pg2 --last 5
               matriarch explain -c /etc/matriarch.yml --at 2026-01-31T03:12
+              matriarch explain -c /etc/matriarch.yml --changes --since 2026-01-01T00:00
               matriarch explain -c /etc/matriarch.yml --follow
               matriarch explain lease.deadline
             """)
@@ -36,7 +37,7 @@ package struct ExplainCommand: AsyncParsableCommand {
 
     @Option(
         name: [.customShort("n"), .customLong("last")],
-        help: "Show only this many of the latest decisions (default: 20; with --at, all).")
+        help: "Show only this many of the latest decisions (default: 20; for a time or a period, all).")
     var last: Int?
 
     @Option(
@@ -46,10 +47,19 @@ package struct ExplainCommand: AsyncParsableCommand {
                 + "time zone).", valueName: "time"))
     var time: String?
 
+    @Option(help: ArgumentHelp("Only decisions from this time on, in the format of --at.", valueName: "time"))
+    var since: String?
+
+    @Option(help: ArgumentHelp("Only decisions up to this time, in the format of --at.", valueName: "time"))
+    var until: String?
+
+    @Flag(help: "Only who changed what: requests, changed settings, pauses, removed backups and restores.")
+    var changes = false
+
     @Option(name: .shortAndLong, help: "Only this rule or group of rules: `race` includes `race.acquire`.")
     var rule: String?
 
-    @Flag(name: .customLong("all"), help: "Include routine decisions, which changed nothing.")
+    @Flag(name: .customLong("all"), help: "Include the recent routine decisions, which changed nothing.")
     var all = false
 
     @Flag(name: .customLong("follow"), help: "Print new decisions as they are made, until Ctrl-C.")
@@ -63,6 +73,8 @@ package struct ExplainCommand: AsyncParsableCommand {
     package func validate() throws {
         if let last, last < 1 { throw ValidationError("--last must be greater than 0") }
         if follow, time != nil { throw ValidationError("--at and --follow cannot be combined") }
+        if follow, until != nil { throw ValidationError("--until and --follow cannot be combined") }
+        if time != nil, since ?? until != nil { throw ValidationError("--at and a period cannot be combined") }
     }
 
     package func run() async throws {
@@ -72,29 +84,60 @@ package struct ExplainCommand: AsyncParsableCommand {
 
     private func run(_ access: ClusterAccess) async throws {
         let environment = CommandEnvironment.current
-        let moment = try time.map {
-            try ScheduleTime.parse($0).flatMap { WallTime.parse($0)?.time } ?? environment.now()
+        let selection = try selection()
+        let reading = try await RecordReading(access, member: member, path: MemberRecord.path)
+        if reading.records.isEmpty, !follow { throw reading.failure }
+        let known = selection.decisions(in: reading.records)
+        var shown = known.filter(selection.isInPeriod)
+        var start = selection.since
+        if let last = last ?? (selection.isPeriod ? nil : 20), shown.count > last {
+            shown = Array(shown.suffix(last))
+            start = shown.first?.time
+            if self.last == nil, selection.isFiltered {
+                environment.complain("(these are the last \(last); for more, use --since or --last)")
+            }
         }
-        var seen: [String: MemberDecision] = [:]
-        var isFirst = true
+        if last == nil, since ?? until == nil { shown = Self.causes(of: shown, in: known) + shown }
+        let isSearch = selection.isPeriod || selection.isFiltered
+        for remark in reading.remarks + (isSearch ? reading.lacks(from: start, selection) : []) {
+            environment.complain("(\(remark))")
+        }
+        environment.write(text(shown, environment, isFirst: true))
+        if follow { return try await follow(access, selection, after: known) }
+        if format.isTable, !isSearch { try await writePresentState(access) }
+    }
+
+    private func selection() throws -> DecisionSelection {
+        func parse(_ text: String?) throws -> WallTime? {
+            try text.map {
+                try ScheduleTime.parse($0).flatMap { WallTime.parse($0)?.time } ?? CommandEnvironment.current.now()
+            }
+        }
+        var selection = DecisionSelection(rule: rule, isOnlyChanges: changes, hasRoutine: all)
+        let moment = try parse(time)
+        selection.since = try parse(since) ?? moment.map { $0 + (.zero - Self.surroundings) }
+        selection.until = try parse(until) ?? moment.map { $0 + Self.surroundings }
+        if let since = selection.since, let until = selection.until, until < since {
+            throw CommandFailure("--until is before --since", status: 2)
+        }
+        return selection
+    }
+
+    /// Prints what is new, until the command is interrupted. A request appears when it ends, with the time when it began.
+    private func follow(_ access: ClusterAccess, _ selection: DecisionSelection, after known: [MemberDecision])
+        async throws
+    {
+        let environment = CommandEnvironment.current
+        var seen = Dictionary(grouping: known, by: \.member).mapValues { $0.map(\.identity) }
         while true {
-            let (known, silent) = try await collect(access, around: moment)
-            let decisions = known.filter { decision in
-                moment.map { Self.surroundings.covers(decision.time - $0) } ?? true
-            }
-            if isFirst {
-                for complaint in silent { environment.complain("(\(complaint))") }
-            }
-            // Sort by time, not by number: a restarted agent counts from 1 again.
-            var fresh = decisions.filter { decision in seen[decision.member].map { $0 < decision } ?? true }
-            for decision in fresh { seen[decision.member] = decision }
-            if isFirst, let last = last ?? (moment == nil ? 20 : nil) { fresh = Array(fresh.suffix(last)) }
-            if isFirst, last == nil { fresh = Self.causes(of: fresh, in: known) + fresh }
-            environment.write(text(fresh, environment, isFirst: isFirst))
-            if format.isTable, !follow, moment == nil, rule == nil { try await writePresentState(access) }
-            guard follow else { return }
-            isFirst = false
             try await environment.sleep(.seconds(1))
+            let reading = try await RecordReading(access, member: member, path: MemberRecord.recentPath)
+            let old = Set(seen.values.joined())
+            let fresh = selection.decisions(in: reading.records).filter { !old.contains($0.identity) }
+            for (name, new) in Dictionary(grouping: fresh, by: \.member) {
+                seen[name] = (seen[name] ?? []).suffix(1000) + new.map(\.identity)
+            }
+            environment.write(text(fresh.filter(selection.isInPeriod), environment, isFirst: false))
         }
     }
 
@@ -135,50 +178,6 @@ package struct ExplainCommand: AsyncParsableCommand {
         return related.filter { $0 >= begin && $0 < first }
     }
 
-    /// The decisions with the selected rules, oldest first, and the members that could not be asked or do not remember that time.
-    private func collect(
-        _ access: ClusterAccess, around moment: WallTime?
-    ) async throws -> ([MemberDecision], [String]) {
-        let report = try await access.report(mayBeOutdated: true)
-        // Members that run Patroni have no decisions to show; that is not an error.
-        let chosen = try report.selected(member.map { [$0] } ?? [])
-        let path = moment == nil ? "/decisions" : "/decisions?kept=true"
-        let outcomes = await access.api.get(path, fromEach: chosen.map(\.base), within: ClusterAccess.patience)
-        var decisions: [MemberDecision] = []
-        var silent: [String] = []
-        var forgetful = report.isOutdated ? ["the store is unreachable, so some members may not be known"] : []
-        for (member, outcome) in zip(chosen, outcomes) {
-            switch outcome {
-            case .answer(let answer)?:
-                guard let known = MemberDecision.all(of: member.name, in: answer) else {
-                    silent.append("\(member.name) did not return its decisions: \(answer.message)")
-                    continue
-                }
-                decisions += known
-                if let moment, known.min().map({ $0.time - moment > .zero - Self.surroundings }) ?? true {
-                    forgetful.append(Self.forgets(member.name, since: known.min()))
-                }
-            case .unreachable(let why)?: silent.append("\(member.name) did not respond: \(why)")
-            case nil: silent.append("\(member.name) has not published an API address")
-            }
-        }
-        if decisions.isEmpty, chosen.count == silent.count, !follow {
-            let why = chosen.isEmpty ? "none has a key in the store; try again" : silent.joined(separator: "; ")
-            throw CommandFailure("no member returned its decisions: \(why)")
-        }
-        let wanted = decisions.filter { decision in
-            (all || decision.weight != "routine")
-                && (rule.map { decision.rule == $0 || decision.rule.hasPrefix($0 + ".") } ?? true)
-        }
-        return (wanted.sorted(), silent + forgetful)
-    }
-
-    private static func forgets(_ member: String, since oldest: MemberDecision?) -> String {
-        let since = oldest.map { "nothing before \($0.at)" } ?? "no decisions"
-        return "\(member) has kept \(since): see its log (`journalctl -u matriarch` on its host, or patroni.log in "
-            + "`log.dir`)"
-    }
-
     private func text(_ decisions: [MemberDecision], _ environment: CommandEnvironment, isFirst: Bool) -> String {
         switch format {
         case .table, .pretty:
@@ -199,9 +198,4 @@ package struct ExplainCommand: AsyncParsableCommand {
             return (isFirst ? "at\tmember\trule\tweight\ttext\tfacts\n" : "") + lines.joined()
         }
     }
-}
-
-extension Duration {
-    /// Whether the absolute value of the other duration is at most this one.
-    fileprivate func covers(_ other: Duration) -> Bool { other <= self && other >= .zero - self }
 }

@@ -10,8 +10,9 @@ package struct HistoryCommand: AsyncParsableCommand {
         abstract: "Show failovers and switchovers: timeline, LSN, reason, time, new leader.",
         discussion: """
             Each row shows the LSN where a timeline ended and the leader of the next one. Reason is what PostgreSQL has \
-            recorded. Cause says why the leader changed, and who requested it. It comes from the decisions that the \
-            members keep, and is empty if they have none of that time. `matriarch explain --at TIME` shows the details.
+            recorded. Cause says why the leader changed, and who requested it. No Primary is the longest time for which \
+            the cluster can have had no primary. Both come from the record of any member that saw the change, and are \
+            empty if there is none. `matriarch explain --at TIME` shows the details.
             """)
 
     @OptionGroup var cluster: ClusterOptions
@@ -28,21 +29,32 @@ package struct HistoryCommand: AsyncParsableCommand {
             guard answer.status == 200, let history = TimelineHistory.read(Array(answer.body.utf8)).history else {
                 throw CommandFailure("cannot read the history: \(answer.message)")
             }
-            let decisions = await access.api.keptDecisions(of: report.members).flatMap { $1 ?? [] }
+            let decisions = await access.api.keptDecisions(of: report.members, within: ClusterAccess.patience).flatMap {
+                $1 ?? []
+            }
             let listing = Listing(
                 heading: "Cluster: \(report.scope ?? "?")",
                 columns: [
                     .init(name: "TL", alignment: .right), .init(name: "LSN", alignment: .right),
                     .init(name: "Reason", expendable: 2), .init(name: "Timestamp", expendable: 1),
                     .init(name: "New Leader"), .init(name: "Cause"),
+                    .init(name: "Seconds Without Primary", title: "No Primary", alignment: .right),
                 ],
-                rows: history.explained(by: decisions).map { row, cause in
-                    [.integer(Int64(row.timeline.number)), .integer(Int64(clamping: row.switchLSN.bytes))]
-                        + [row.reason, row.timestamp, row.newLeader, cause].map(JSONValue.optional)
-                })
+                rows: history.explained(by: decisions).map(cells))
             let environment = CommandEnvironment.current
             environment.write(listing.text(format, width: environment.width()))
         }
+    }
+
+    private func cells(_ entry: TimelineHistory.ExplainedRow) -> [JSONValue] {
+        let row = entry.row
+        // Rounded up, because it is an upper bound.
+        let gap = entry.gap.map { gap -> JSONValue in
+            let seconds = (Double(gap.milliseconds) / 100).rounded(.up) / 10
+            return format.isTable ? .string("\(seconds) s") : .number(seconds)
+        }
+        return [.integer(Int64(row.timeline.number)), .integer(Int64(clamping: row.switchLSN.bytes))]
+            + [row.reason, row.timestamp, row.newLeader, entry.cause].map(JSONValue.optional) + [gap ?? .null]
     }
 }
 

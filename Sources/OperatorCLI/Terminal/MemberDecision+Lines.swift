@@ -13,9 +13,24 @@ extension MemberDecision {
         // A terminal that leaves too little room beside the head gets whole lines.
         let room = width.flatMap { $0 > head.count + 20 ? $0 - head.count : nil } ?? .max
         var lines = TextTable.wrap("\(mark)\(text) [\(rule)]", to: room, after: head)
-        if !facts.isEmpty {
-            lines += TextTable.wrap(factsText, to: room, after: String(repeating: " ", count: head.count))
+        for line in factLines {
+            lines += TextTable.wrap(line, to: room, after: String(repeating: " ", count: head.count))
         }
         return lines.joined(separator: "\n")
+    }
+
+    /// The facts on one line, and then a line for each setting: `work_mem: "4MB" -> "8MB"`.
+    private var factLines: [String] {
+        var rest = self
+        var settings: [String] = []
+        for (fact, prefix) in [("changes", ""), ("wanted", "wanted ")] {
+            guard let changes = facts[fact]?.object else { continue }
+            rest.facts[fact] = nil
+            settings += changes.members.map { name, values in
+                let sides = ["old", "new"].map { values[$0]?.serialized() ?? "(not set)" }
+                return "\(prefix)\(name): \(sides.joined(separator: " -> "))".printable
+            }
+        }
+        return (rest.facts.isEmpty ? [] : [rest.factsText]) + settings
     }
 }

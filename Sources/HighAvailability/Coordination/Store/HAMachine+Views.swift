@@ -91,26 +91,19 @@ extension HAMachine {
         if wasMakingCluster, !world.isMakingCluster { world.server.samples.due(at: world.now) }
     }
 
-    /// Names the settings that have changed. Texts are left out, because they may be secrets.
+    /// Records the settings that have changed, whoever has written them.
     private mutating func noteConfiguration(_ view: ClusterView, before: ClusterView?) {
         guard before?.configurationVersion != view.configurationVersion, let old = before?.configuration,
             let new = view.configuration
         else { return }
-        func changes(_ old: JSONValue?, _ new: JSONValue?, _ path: [String]) -> [String] {
-            if old == new || path == ["pause"] { return [] }
-            if path.count < 3, old?.object != nil || new?.object != nil {
-                let keys = Set([old, new].flatMap { $0?.object?.members.map(\.key) ?? [] })
-                return keys.sorted().flatMap { changes(old?[$0], new?[$0], path + [$0]) }
-            }
-            let value = new.map { $0.integer != nil || $0.bool != nil ? " = \($0.serialized())" : "" } ?? " (removed)"
-            return [path.joined(separator: ".").prefix(100) + value]
-        }
-        let found = changes(.object(old), .object(new), [])
-        if found.isEmpty { return }
+        var changes = SettingChanges(from: old, to: new)
+        changes.all.removeAll { $0.name == "pause" }
+        let names = changes.all.map(\.name)
+        if names.isEmpty { return }
         record(
             "configuration.changed", .action,
-            "the dynamic configuration has changed: " + found.prefix(8).joined(separator: ", ")
-                + (found.count > 8 ? ", and \(found.count - 8) more" : ""))
+            "the dynamic configuration has changed: " + names.prefix(8).joined(separator: ", ")
+                + (names.count > 8 ? ", and \(names.count - 8) more" : ""), changes.facts())
     }
 
     /// A store that has lost the configuration has not ended a pause.

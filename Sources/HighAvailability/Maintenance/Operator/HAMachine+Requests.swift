@@ -119,7 +119,10 @@ extension HAMachine {
         _ write: ClusterWrite, if conditions: [ClusterCondition], for request: OperatorRequest, _ id: RequestID
     ) {
         var pending = pendingRequest(id, request)
-        if case .putConfiguration(let document) = write { pending.document = .object(document) }
+        if case .putConfiguration(let document) = write {
+            pending.document = .object(document)
+            pending.changes = SettingChanges(from: world.view?.configuration ?? [:], to: document)
+        }
         if case .putRollingRestart(let record) = write { pending.document = record?.storedValue() }
         if case .putFailover(let wanted) = write { pending.zone = wanted?.zone }
         pending.commit = commit(ClusterChange(if: conditions, [write]), .request)
@@ -136,7 +139,11 @@ extension HAMachine {
     /// The answer to a change that has wrong values, before anything is stored.
     private mutating func refusal(from old: JSONObject?, to new: JSONObject) -> OperatorAnswer? {
         guard let refusal = configurationCheck.refusal(from: old, to: new) else { return nil }
-        record("operator.refused", .action, refusal.text.replacing("\n", with: " "))
+        // The complaint may quote a value.
+        let isMasked = SettingChanges(from: old ?? [:], to: new).isMasked
+        record(
+            "operator.refused", .action,
+            isMasked ? "The configuration was not changed" : refusal.text.replacing("\n", with: " "))
         return refusal
     }
 

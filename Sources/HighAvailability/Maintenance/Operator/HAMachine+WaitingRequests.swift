@@ -11,7 +11,9 @@ extension HAMachine {
         case .committed:
             switch pending.request {
             case .patchConfiguration, .replaceConfiguration, .restore:
-                answer(pending.id, OperatorAnswer(.done, "", document: pending.document))
+                var done = OperatorAnswer(.done, "", document: pending.document)
+                done.changes = pending.changes
+                answer(pending.id, done)
             case .cancelSwitchover: answer(pending.id, OperatorAnswer(.done, "scheduled switchover deleted"))
             case .rollingRestart: answer(pending.id, OperatorAnswer(.accepted, "", document: pending.document))
             case .cancelRollingRestart: answer(pending.id, OperatorAnswer(.done, "rolling restart cancelled"))

@@ -19,6 +19,8 @@ package struct PendingRequest: Hashable, Sendable {
     package var job: EffectID?
     /// The new configuration or record, to be returned.
     package var document: JSONValue?
+    /// How the new configuration differs from the one that it replaces.
+    package var changes: SettingChanges?
 }
 
 /// What operators have asked for.

@@ -153,7 +153,7 @@ private struct FixedAgent: AgentControl {
     // The fuzzers are another package, which cannot use the protocol's defaults.
     func callbacks() -> CallbackReport { CallbackReport() }
     func answer(_ question: PageQuestion) async -> JSONObject { [:] }
-    func journal() async -> [JSONValue] { [] }
+    func journal(last count: Int) async -> [JSONValue] { [] }
     func keep(_ decision: Decision) {}
     func upgradeAgent() async -> OperatorAnswer { OperatorAnswer(.notProcessable, "upgrade") }
     func turnAway(_ request: TurnAwayRequest) async -> GrantAnswer { .off }
