@@ -254,7 +254,7 @@ let package = Package(
             [
                 "OperatorCLI", "AgentConfiguration", "ClusterModel", "ClusterStore", "ConfigurationTree",
                 "HighAvailability", "LocalCluster", "PluginInterfaces", "PostgresControl", "ClusterReports",
-                "MatriarchMain", argumentParser,
+                "MatriarchMain", "Simulation", "WALArchive", argumentParser,
             ]),
         // What every store must do: a product, for the tests of stores that are not ours.
         .target(

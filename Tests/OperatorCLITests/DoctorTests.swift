@@ -224,11 +224,11 @@ import Testing
             area: .failover, grade: .warning, says: "can lose the last commits", remedy: "raise primary_start_timeout"),
         Row(
             testDescription: "a lost host without takeovers", area: .lease, grade: .fine,
-            says: "stops writes for up to 30 s", remedy: "takeover_after=2s"),
+            says: "stops writes for up to 31 s", remedy: "takeover_after=2s"),
         Row(
             testDescription: "a lost host with takeovers",
             store: { $0.takeover = TakeoverFacts(after: .seconds(2), timeout: .seconds(2)) }, area: .lease,
-            grade: .fine, says: "stops writes for about 4.7 s"),
+            grade: .fine, says: "stops writes for about 5 s"),
         // The archive
         Row(
             testDescription: "no backup", host: { $0.archive = archive { $0.content.backups = [] } }, area: .archive,
@@ -601,7 +601,7 @@ import Testing
                     asked: .seconds(3), granted: .seconds(4), wishedInterval: .seconds(1), intervalsBehind: 0)
             }, area: .lease, grade: .fine,
             says:
-                "the shortest ttl that this store allows is 4: the loss of the leader's host would then stop writes for about 4 s instead of 30 s. "
+                "the shortest ttl that this store allows is 4: the loss of the leader's host would then stop writes for about 5 s instead of 31 s. "
                 + "The leader would renew its lease 65 times a minute instead of 8, each time with a majority of the "
                 + "store's servers, and would stop PostgreSQL after a store outage of 2.8 s instead of 26.7 s",
             remedy: "ttl=4 -s loop_wait=1 -s retry_timeout=1"),
@@ -618,11 +618,11 @@ import Testing
                 $0.shortest = .init(
                     asked: .seconds(3), granted: .seconds(4), wishedInterval: .seconds(1), intervalsBehind: 0)
                 $0.takeover = TakeoverFacts(after: .seconds(9), timeout: .seconds(9))
-            }, area: .lease, grade: .fine, says: "about 4 s instead of 14 s", remedy: "ttl=4"),
+            }, area: .lease, grade: .fine, says: "about 5 s instead of 15 s", remedy: "ttl=4"),
         Row(
             testDescription: "a takeover that is slower than the lease",
             store: { $0.takeover = TakeoverFacts(after: .seconds(40), timeout: .seconds(40)) }, area: .lease,
-            grade: .fine, says: "stops writes for up to 30 s", remedy: "about 4.7 s"),
+            grade: .fine, says: "stops writes for up to 31 s", remedy: "about 5 s"),
         Row(
             testDescription: "servers that tick too slowly for the sessions that they grant",
             store: {

@@ -20,7 +20,10 @@ extension PageDocuments {
             "members": .array(report.members.map { .object($0.json) }), "pause": .bool(report.isPaused),
             "statuses": .array(report.members.map { $0.status.map { .object($0.json) } ?? .null }),
             "config": view.configuration.map(JSONValue.object) ?? .null, "history": view.history?.storedValue() ?? [],
-            "x_matriarch": ["awaited": report.awaited?.json ?? .null, "sync": report.sync?.storedValue() ?? .null],
+            "x_matriarch": [
+                "awaited": report.awaited?.json ?? .null, "sync": report.sync?.storedValue() ?? .null,
+                "migration": report.migration.map { .string($0.rawValue) } ?? .null,
+            ],
         ]
         do {
             return await Self.simulate(losing: member, in: try await save(question))

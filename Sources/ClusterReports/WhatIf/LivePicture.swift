@@ -6,6 +6,10 @@ package import Simulation
 /// The cluster's present state, from which the simulator starts, and remarks for operators.
 package struct LivePicture: Sendable {
     package var picture = ClusterPicture()
+    /// The store's keys, as far as the report shows them.
+    package let view: ClusterView
+    /// The real `ttl`, which may be longer than in the simulation.
+    package let ttl: Duration
     package var remarks: [String] = []
     package var risks: [FailoverRisk] = []
     /// By how much `primary_stall_timeout` is longer than in the simulation.
@@ -44,6 +48,7 @@ package struct LivePicture: Sendable {
         let dynamic = DynamicSettings.admit(configuration, last: nil, source: "/config").settings
         let isMixed = picture.members.contains { $0.status.guardCoverage == nil }
         picture.settings = MachineSettings(dynamic, dynamic.timing(allPeersOurs: !isMixed).timing)
+        ttl = picture.settings.ttl
         picture.settings.ttl = min(picture.settings.ttl, Self.longestLease)
         if picture.stallLimit > Self.longestLease {
             skippedStall = picture.stallLimit - Self.longestLease
@@ -55,6 +60,7 @@ package struct LivePicture: Sendable {
         picture.history = history ?? TimelineHistory()
         picture.position = Self.position(report, picture)
         picture.sync = Self.sync(report, picture)
+        view = report.view ?? Self.view(report, picture)
         if let awaited = picture.sync.awaited {
             let names = awaited.standbys.sorted()
             remarks.append(
@@ -77,6 +83,18 @@ package struct LivePicture: Sendable {
                 "The quorum standbys are inferred from the members' roles, and missing members are assumed to be among "
                     + "them, so the real election may end differently")
         }
+    }
+
+    private static func view(_ report: ClusterReport, _ picture: ClusterPicture) -> ClusterView {
+        var view = ClusterView(revision: StoreRevision(number: 0), requestedAt: .distantPast)
+        view.members = report.members.map(\.key)
+        view.leader = picture.leader.map {
+            .init(name: $0, session: nil, version: EntryVersion(created: 0, number: 0), fence: .none)
+        }
+        view.configuration = picture.configuration
+        view.sync = picture.sync
+        view.migration = report.migration.map { MigrationMark(id: "", state: $0, member: "", era: 0) }
+        return view
     }
 
     /// What a member says about itself, or else what the store says about it.

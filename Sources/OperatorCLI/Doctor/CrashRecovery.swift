@@ -22,7 +22,7 @@ struct CrashRecovery: Hashable, Sendable {
 
     /// - Parameter startTimeout: nil if no standby would replace the primary.
     func outage(startTimeout: Duration?) -> Outage {
-        Outage.estimate(.crash(recovery: estimate, startTimeout: startTimeout))
+        Outage.ofCrash(recovery: estimate, startTimeout: startTimeout)
     }
 
     var text: String {

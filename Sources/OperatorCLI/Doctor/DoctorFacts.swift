@@ -125,16 +125,6 @@ struct AccessSource: Hashable, Sendable {
     var lines: [String]
 }
 
-/// Whether the standbys can replace an unresponsive leader before its lease expires.
-struct TakeoverFacts: Hashable, Sendable {
-    /// `takeover_after`; nil: it is not set.
-    var after: Duration?
-    /// The reasons why a takeover would not happen.
-    var obstacles: [String] = []
-    /// How long the leader must be unreachable with the present members.
-    var timeout = Duration.zero
-}
-
 /// Where the members are.
 struct ZoneFacts: Hashable, Sendable {
     var losses: [ZoneLoss] = []

@@ -91,7 +91,7 @@ extension DoctorRules {
             ]
         }
         let takeover = facts.takeover.including(host)
-        let (before, after) = (takeover.outage(lease: now.granted), takeover.outage(lease: lease))
+        let (before, after) = (takeover.outage(lease: takeover.lease ?? now.granted), takeover.outage(lease: lease))
         guard after.duration < before.duration else {
             return [
                 DoctorFinding(

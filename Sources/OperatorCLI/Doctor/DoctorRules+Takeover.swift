@@ -1,3 +1,4 @@
+import ClusterModel
 import ClusterReports
 import PluginInterfaces
 
@@ -9,19 +10,26 @@ extension DoctorRules {
 
     /// Reports how long the loss of the leader's host stops writes, and how to shorten that.
     static func takeover(_ store: StoreFacts, _ host: HostFacts?) -> [DoctorFinding] {
-        guard store.error == nil, store.leader != nil else { return [] }
+        // In a pause, and without a standby, nobody would replace the leader.
+        guard store.error == nil, store.leader != nil, !store.isPaused, store.view?.members.count != 1 else {
+            return []
+        }
         let facts = store.takeover.including(host)
-        let lease = store.lease?.granted
+        let lease = facts.lease ?? store.lease?.granted
         // If the store has granted none, the lease is taken to be long.
         let length = lease ?? .seconds(86_400)
         let outage = facts.outage(lease: length)
         let loss = "the loss of the leader's host stops writes for"
-        let election = "If that host also runs the store's leader, the store's own election comes first"
+        let election =
+            (facts.delay > .zero ? "That includes \(facts.delay.secondsText) for the replay of WAL. " : "")
+            + "If that host also runs the store's leader, the store's own election comes first"
         if outage.end == .takeover {
-            let reason = facts.timeout != facts.after ? ", extended because the standbys are no majority" : ""
+            let reason =
+                (facts.timeout != facts.after ? ", extended because the standbys are no majority" : "")
+                + (facts.caution > 1 ? ", extended after a recent takeover" : "")
             let text =
                 "\(loss) about \(outage.duration.secondsText): the standbys replace a leader that has not responded for "
-                + "\(facts.timeout.secondsText) (takeover_after\(reason)), and each takeover doubles this time for 10 minutes. \(election)"
+                + "\((facts.timeout * facts.caution).secondsText) (takeover_after\(reason)), and each takeover doubles this time for 10 minutes. \(election)"
             return [DoctorFinding(.lease, .fine, text)]
         }
         let wait = lease == nil ? "the rest of its lease" : "up to \(outage.duration.secondsText)"
@@ -31,11 +39,9 @@ extension DoctorRules {
                 "takeover_after \(facts.isOn ? "has" : "would have") no effect: \(facts.obstacles.joined(separator: "; "))"
             return [DoctorFinding(.lease, facts.isOn ? .warning : .fine, "\(text). \(effect)")]
         }
-        // Without the setting, the timeout is that for one second.
-        let factor = max(1, facts.timeout / max(facts.after ?? .seconds(1), .milliseconds(1)))
-        let advised = Outage.estimate(.lostHost(lease: length, takeover: .seconds(2) * factor))
+        let advised = facts.with(after: .seconds(2)).outage(lease: length)
         let remedy =
             "to shorten that to about \(advised.duration.secondsText): matriarch edit-config -s takeover_after=2s"
-        return [DoctorFinding(.lease, .fine, text, remedy: advised.end == .takeover ? remedy : nil)]
+        return [DoctorFinding(.lease, .fine, text, remedy: advised.duration < outage.duration ? remedy : nil)]
     }
 }

@@ -60,11 +60,10 @@ enum StoreLook {
         facts.majorityObstacle = view.majorityObstacle
         let isMixed = members.contains { !$0.isMatriarch }
         let (timing, complaints) = dynamic.settings.timing(allPeersOurs: !isMixed)
-        let standbys = members.count { $0.name != view.leader?.name }
         facts.takeover = TakeoverFacts(
-            after: dynamic.settings.takeoverAfter,
-            obstacles: TakeoverReadiness.forecast(view, MachineSettings(dynamic.settings, timing).synchronous),
-            timeout: TakeoverReadiness.timeout(dynamic.settings.takeoverAfter ?? .seconds(1), standbys: standbys, view))
+            LivePicture(
+                (try? answers.get()) ?? ClusterReport(view), configuration: view.configuration ?? JSONObject(),
+                history: view.history))
         facts.timingComplaints = complaints.map(\.description)
         do throws(StoreError) {
             facts.lease = try await lease(of: timing.ttl, outage: timing.retryTimeout, opened, within: limit)

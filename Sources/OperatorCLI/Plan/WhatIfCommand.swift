@@ -135,13 +135,15 @@ package struct WhatIfCommand: AsyncParsableCommand {
     }
 
     private func print(_ lost: Set<String>, _ live: LivePicture) throws {
-        let picture = live.picture
+        var takeover = live.picture.leader.map(lost.contains) == true ? TakeoverFacts(live, losing: lost) : nil
+        let picture = takeover?.restricting(live.picture) ?? live.picture
         let stalled = try stalling(in: picture, lost: lost)
         let forecast = picture.forecast(losing: lost, andStore: loseStore, stalling: stalled)
         let last = forecast.takesWrites && !loseStore ? picture.lastStraws(after: lost, stalling: stalled) : []
         let names = forecast.leaders.joined(last: "or")
         var report = PlanReport(risks: live.risks, steps: forecast.steps, remarks: live.remarks)
-        var gap = forecast.gap
+        takeover?.allow(for: forecast)
+        var gap = takeover.map { $0.outage(lease: $0.lease ?? live.ttl).duration } ?? forecast.gap
         let hanging = stalled.union(picture.members.filter(\.isStalled).map(\.status.name)).subtracting(lost)
         if let leader = picture.leader, hanging.contains(leader) {
             report.remarks += Self.remarks(onStalled: leader, picture)
