@@ -190,6 +190,6 @@ import Testing
         let silent = FakeCluster()
         silent.silence("GET /cluster")
         #expect(await silent.run("list", "-W", url) == 130)
-        #expect(silent.output.contains("no member's REST API responded"))
+        #expect(silent.complaints.contains("no member's REST API responded"))
     }
 }

@@ -14,7 +14,7 @@ package struct ShowConfigCommand: AsyncParsableCommand {
     @OptionGroup var cluster: ClusterOptions
 
     @Option(name: .shortAndLong, help: "Output format: yaml or json.")
-    var format = OutputFormat.yaml
+    var format = DocumentFormat.yaml
 
     package init() {}
 

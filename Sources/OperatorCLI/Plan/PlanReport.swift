@@ -51,9 +51,11 @@ struct PlanReport: Sendable {
         case .json: environment.write(JSONValue.object(document).serializedPretty() + "\n")
         case .yaml, .yml: environment.write(YAMLText.write(.object(document)))
         case .tsv:
+            // An answer that concerns no member has only its sentences.
+            let rows = members.isEmpty ? sentences.map { (name: "", text: $0) } : members
             let listing = Listing(
                 columns: ["member", "text"].map { Listing.Column(name: $0) },
-                rows: members.map { [.string($0.name), .string($0.text)] })
+                rows: rows.map { [.string($0.name), .string($0.text)] })
             environment.write(listing.text(.tsv, width: nil))
         case .table, .pretty: environment.write(text(environment.width()))
         }

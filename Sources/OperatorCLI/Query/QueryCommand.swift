@@ -172,9 +172,9 @@ package struct QueryCommand: AsyncParsableCommand {
 
     func text(of result: QueryResult) -> String {
         switch format {
-        case _ where result.columns.isEmpty: return ""
         case .json: return Self.document(result).serializedPretty() + "\n"
         case .yaml, .yml: return YAMLText.write(Self.document(result))
+        case _ where result.columns.isEmpty: return ""
         case .tsv:
             return ([result.columns] + result.rows.map { $0.map { $0 ?? "" } })
                 .map { $0.joined(separator: delimiter) + "\n" }.joined()

@@ -17,7 +17,7 @@ package struct VersionCommand: AsyncParsableCommand {
     @Argument(help: ArgumentHelp("Members (default: all).", valueName: "member"))
     var members: [String] = []
 
-    @Option(name: .shortAndLong, help: "Output format of the members: table (lines of text), json, yaml or tsv.")
+    @Option(name: .shortAndLong, help: "Output format: table (lines of text), json, yaml or tsv.")
     var format = OutputFormat.table
 
     package init() {}
@@ -29,6 +29,7 @@ package struct VersionCommand: AsyncParsableCommand {
         let environment = CommandEnvironment.current
         let isOfCluster = connection.isGiven || !members.isEmpty
         guard isOfCluster else {
+            guard format.isTable else { return environment.write(text(about: environment.plugins)) }
             // In one piece, or a script that reads only the first line could end this program with SIGPIPE.
             return environment.writeLine(([Self.line] + Self.lines(about: environment.plugins)).joined(separator: "\n"))
         }
@@ -51,6 +52,27 @@ package struct VersionCommand: AsyncParsableCommand {
                 let server = row.server.map { ", PostgreSQL \($0)" } ?? ""
                 environment.writeLine("\(row.name): " + (row.agent.map { $0 + server } ?? "did not respond"))
             }
+        }
+    }
+
+    /// This program in a format for scripts.
+    private func text(about plugins: PluginRegistry) -> String {
+        func names(_ list: String) -> JSONValue {
+            let names = list == "none" ? [] : list.split(separator: ", ").map(String.init)
+            return format == .tsv ? .string(names.joined(separator: ",")) : .array(names.map(JSONValue.string))
+        }
+        let fields: [(key: String, value: JSONValue)] = [
+            ("version", .string(matriarchVersion)), ("patroni_version", .string(advertisedVersion)),
+            ("stores", names(plugins.storeNames)), ("bootstrap_methods", names(plugins.bootstrapNames)),
+            ("replica_methods", names(plugins.replicaNames)), ("callback_handlers", names(plugins.callbackNames)),
+            ("health_checks", names(plugins.healthCheckNames)),
+        ]
+        switch format {
+        case .json: return JSONValue.object(JSONObject(fields)).serializedPretty() + "\n"
+        case .yaml, .yml: return YAMLText.write(.object(JSONObject(fields)))
+        case .tsv, .table, .pretty:
+            return Listing(columns: fields.map { .init(name: $0.key) }, rows: [fields.map(\.value)])
+                .text(format, width: nil)
         }
     }
 

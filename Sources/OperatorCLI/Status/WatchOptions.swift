@@ -21,15 +21,15 @@ struct WatchOptions: ParsableArguments {
         let environment = CommandEnvironment.current
         guard let period = watch ?? (watchDefault ? 2 : nil) else { return environment.write(try await text()) }
         while true {
-            let next: String
             do {
-                next = try await text()
+                let next = try await text()
+                environment.clearScreen()
+                environment.write(next)
             } catch let failure as CommandFailure where failure.status == 1 {
                 // Keep going: the members may come back.
-                next = "\(failure)\n"
+                environment.clearScreen()
+                environment.complain("\(failure)")
             }
-            environment.clearScreen()
-            environment.write(next)
             try await environment.sleep(.seconds(period))
         }
     }

@@ -97,7 +97,7 @@ package struct RemoveCommand: AsyncParsableCommand {
                 },
             writes: snapshot.entries.map { .delete($0.key) })
         switch await opened.store.commit(transaction, within: .seconds(patience)) {
-        case .committed: environment.writeLine("Removed the \(snapshot.entries.count) keys of '\(cluster)'")
+        case .committed: format.messages.writeLine("Removed the \(snapshot.entries.count) keys of '\(cluster)'")
         case .refused:
             throw CommandFailure("nothing was removed: the cluster changed in the meantime; run the command again")
         case .notSent(let error): throw CommandFailure("nothing was removed: \(error)")
@@ -107,7 +107,7 @@ package struct RemoveCommand: AsyncParsableCommand {
         guard let store = opened.store as? any StoreWithRegistrations else { return }
         do {
             for what in try await store.removeRegistrations(within: .seconds(patience)) {
-                environment.writeLine("Removed \(what.printable)")
+                format.messages.writeLine("Removed \(what.printable)")
             }
         } catch {
             environment.complain("warning: \(error)")
@@ -115,7 +115,7 @@ package struct RemoveCommand: AsyncParsableCommand {
     }
 
     private func ask(_ question: String, expecting answer: String) throws {
-        guard CommandEnvironment.current.ask(question + ": ")?.trimmed == answer else {
+        guard format.messages.ask(question + ": ")?.trimmed == answer else {
             throw CommandFailure("the answer is not \"\(answer)\": nothing was removed")
         }
     }

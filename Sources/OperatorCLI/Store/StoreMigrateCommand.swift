@@ -45,11 +45,10 @@ struct StoreMigrateCommand: AsyncParsableCommand {
     var allowsPlainHTTP = false
 
     @Option(name: [.customShort("f"), .customLong("format")], help: "Output format: table (lines of text) or json.")
-    var format = OutputFormat.table
+    var format = ProgressFormat.table
 
     func validate() throws {
         if timeout < 10 || timeout > 3600 { throw ValidationError("--timeout: 10 to 3600 seconds") }
-        if ![.table, .pretty, .json].contains(format) { throw ValidationError("--format: table or json") }
     }
 
     func run() async throws {
@@ -92,7 +91,11 @@ struct StoreMigrateCommand: AsyncParsableCommand {
             progress.say("dry run: nothing was changed")
             return
         }
-        if !force { try Prompt.confirm("Move \(members.count) members to \(section.name)?") }
+        if !force {
+            try CommandEnvironment.$current.withValue(format.plain.messages) {
+                try Prompt.confirm("Move \(members.count) members to \(section.name)?")
+            }
+        }
         body["dry_run"] = nil
         do {
             try await tell(members, body, access, progress, "ready")

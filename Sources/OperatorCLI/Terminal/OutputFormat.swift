@@ -9,6 +9,35 @@ package enum OutputFormat: String, CaseIterable, ExpressibleByArgument, Sendable
     package static var allValueStrings: [String] { ["table", "json", "yaml", "tsv"] }
 
     var isTable: Bool { self == .table || self == .pretty }
+
+    /// For prompts and messages beside a result in this format. If a program reads the result, they go to standard error.
+    var messages: CommandEnvironment {
+        let environment = CommandEnvironment.current
+        if isTable { return environment }
+        var aside = environment
+        aside.write = { environment.complain($0.trimmed) }
+        aside.ask = { question in
+            environment.complain(question)
+            return environment.ask("")
+        }
+        return aside
+    }
+}
+
+/// The formats of a document that has no rows.
+enum DocumentFormat: String, CaseIterable, ExpressibleByArgument {
+    case yaml, json, yml
+
+    static var allValueStrings: [String] { ["yaml", "json"] }
+}
+
+/// The formats of a command's progress.
+enum ProgressFormat: String, CaseIterable, ExpressibleByArgument {
+    case table, json, pretty
+
+    static var allValueStrings: [String] { ["table", "json"] }
+
+    var plain: OutputFormat { self == .json ? .json : .table }
 }
 
 /// Rows with named columns, printable in every format.
