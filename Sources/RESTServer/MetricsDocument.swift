@@ -141,6 +141,9 @@ package enum MetricsDocument {
         page.flag(
             "matriarch_store_answers", "1 if the store (DCS) is reachable from this member.",
             status.storeSilentSince == nil)
+        page.flag(
+            "matriarch_store_refuses", "1 if the store (DCS) responds, but refuses requests of this member.",
+            status.storeRefusal != nil)
         page.gauge(
             "matriarch_configuration_warnings", "Warnings about this member's configuration that matriarch list shows.",
             String(status.configurationRemarks.count + status.failedTrials.count))
@@ -177,6 +180,10 @@ package enum MetricsDocument {
         let archive = status.archive.report
         page.gauge(
             "matriarch_wal_waiting_files", "WAL files that wait for archive_command.", String(archive.waiting))
+        page.gauge(
+            "matriarch_wal_waiting_seconds",
+            "How long the oldest WAL file has waited for archive_command; 0 if none waits.",
+            String(archive.waitingFor.milliseconds / 1000))
         page.gauge(
             "matriarch_archive_missing_files",
             "WAL files that are missing from the archive and would stop recovery from the newest backup early.",

@@ -59,6 +59,7 @@ struct RequestHandler: Sendable {
 
     private static let reports: Set = [
         "cluster", "history", "config", "failsafe", "metrics", "store", "restore", "callbacks", "ui", "decisions",
+        "targets",
     ]
 
     private func get(_ request: RESTRequest) async -> RESTAnswer {
@@ -100,6 +101,12 @@ struct RequestHandler: Sendable {
                 MetricsDocument.make(
                     status: control.status(), callbacks: control.callbacks(), certificateEnd: certificateEnd(),
                     now: now()))
+        case "targets":
+            // After an error, Prometheus keeps the targets that it has. An empty list would end its alerts.
+            let views = [await view(within: .seconds(2)), control.status().view].compactMap(\.self)
+            let scope = control.status().scope
+            let targets = views.compactMap { TargetsDocument.make(view: $0, scope: scope) }.first
+            return targets.map { .json($0) } ?? .errorPage(502)
         case "store" where request.path == "/store/migration":
             return .json(.object(MigrationReport.document(control.status())))
         case "restore":

@@ -71,6 +71,7 @@ struct StrangerTests {
 
     @Test(arguments: [
         "/", "/primary", "/patroni", "/patroni?details=true", "/cluster", "/config", "/history", "/metrics",
+        "/targets",
     ])
     func `no open route shows it a secret`(target: String) async throws {
         let pending: JSONObject = ["citus.node_conninfo": ["old_value": "", "new_value": "password=planted"]]
@@ -83,7 +84,7 @@ struct StrangerTests {
         }
         agent.state.withLock { $0.freshView = $0.status.view }
         func protect(_ settings: inout RESTSettings) { (settings.username, settings.password) = ("u", Secret("p")) }
-        let hasSecret = !["/history", "/metrics"].contains(target)
+        let hasSecret = !["/history", "/metrics", "/targets"].contains(target)
         for (answer, isShown) in [
             (await ask("GET", target), false), (await ask("GET", target, from: "10.0.0.3"), hasSecret),
             (await ask("GET", target, from: "10.0.0.3", protect), false),

@@ -1,10 +1,13 @@
 # Alerting rules for Prometheus. docs/tasks/monitoring.md explains how to install them.
+# A cluster is identified by its job and its scope. Members that run Patroni have only the metrics that begin with patroni_.
 groups:
   - name: matriarch
     interval: 5s
     rules:
       - alert: MatriarchNoLeader
-        expr: max by (scope) (matriarch_holds_lease) == 0
+        expr: >-
+          max by (job, scope) (matriarch_holds_lease) == 0
+          unless on (job, scope) (patroni_primary + patroni_standby_leader > 0 unless matriarch_holds_lease)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -12,7 +15,9 @@ groups:
           description: Run matriarch explain --all to see why no member is being promoted.
 
       - alert: MatriarchNoReplicaStreams
-        expr: max by (scope) (matriarch_holds_lease) == 1 unless on (scope) (patroni_postgres_streaming == 1 and matriarch_holds_lease == 0)
+        expr: >-
+          max by (job, scope) (matriarch_holds_lease) == 1
+          unless on (job, scope) (patroni_postgres_streaming == 1 unless matriarch_holds_lease == 1)
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -27,6 +32,15 @@ groups:
           summary: "The store does not respond to {{ $labels.name }}, the leader of {{ $labels.scope }}"
           description: Unless failsafe mode is on, the primary is stopped before its lease expires.
 
+      # A refusal is reported for a minute after the last refused request.
+      - alert: MatriarchStoreUnusable
+        expr: max by (job, scope) (patroni_failsafe_mode_is_active == 1 or matriarch_store_refuses == 1)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.scope }} runs in failsafe mode, or the store refuses its requests"
+          description: A failover may be impossible. Run matriarch list to see the cause.
+
       - alert: MatriarchStalled
         expr: matriarch_stalled == 1
         for: 10s
@@ -36,7 +50,7 @@ groups:
           description: Run matriarch list to see the cause, and why a stalled leader is not replaced.
 
       - alert: MatriarchAgentDown
-        expr: up{job="matriarch"} == 0
+        expr: up{job=~"matriarch.*"} == 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -52,7 +66,7 @@ groups:
           description: Run matriarch explain to see why.
 
       - alert: MatriarchReplicaLags
-        expr: (max by (scope) (patroni_xlog_location) - on (scope) group_right () (patroni_xlog_replayed_location > 0)) > 256 * 2^20
+        expr: (max by (job, scope) (patroni_xlog_location) - on (job, scope) group_right () (patroni_xlog_replayed_location > 0)) > 256 * 2^20
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -67,6 +81,14 @@ groups:
           summary: "Replication slot {{ $labels.slot }} retains {{ $value | humanize1024 }}B of WAL on {{ $labels.name }}"
           description: Start the slot's client, or drop the slot.
 
+      # PostgreSQL completes a WAL file after archive_timeout at the latest, unless nothing was written.
+      - alert: MatriarchArchiveLate
+        expr: matriarch_wal_waiting_seconds > 60
+        labels: {severity: warning}
+        annotations:
+          summary: "WAL of {{ $labels.scope }} has awaited archiving for {{ $value | humanizeDuration }}"
+          description: A restore would lose more than archive_timeout allows. Run matriarch list, and read PostgreSQL's log.
+
       - alert: MatriarchArchiveBehind
         expr: (matriarch_wal_waiting_files > 10 or matriarch_archive_readable == 0) and matriarch_holds_lease == 1
         for: 15m
@@ -74,6 +96,7 @@ groups:
         annotations:
           summary: "The WAL archive of {{ $labels.scope }} is lagging or unreadable"
           description: Run matriarch list to see what is waiting.
+
       - alert: MatriarchArchiveIncomplete
         expr: matriarch_archive_missing_files > 0 or matriarch_archive_unconfirmed_files > 0
         for: 1m
@@ -83,7 +106,7 @@ groups:
           description: Run matriarch list to see the file and the remedy.
 
       - alert: MatriarchNoRecentBackup
-        expr: time() - max by (scope) (matriarch_last_backup_seconds) > 2 * 86400
+        expr: time() - max by (job, scope) (matriarch_last_backup_seconds) > 2 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -91,7 +114,7 @@ groups:
           description: Run matriarch explain --rule backup to see whether a backup has failed.
 
       - alert: MatriarchBackupJobFails
-        expr: max by (scope, backup) (matriarch_backup_job_failures) > 0
+        expr: max by (job, scope, backup) (matriarch_backup_job_failures) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -99,7 +122,7 @@ groups:
           description: Run matriarch list to see the member and the error.
 
       - alert: MatriarchLongPause
-        expr: max by (scope) (patroni_is_paused) == 1
+        expr: max by (job, scope) (patroni_is_paused) == 1
         for: 4h
         labels: {severity: warning}
         annotations:
@@ -129,3 +152,17 @@ groups:
         annotations:
           summary: "{{ $labels.name }} of {{ $labels.scope }} has a pending restart or configuration warnings"
           description: Run matriarch list to see the details.
+
+  # The members of such a cluster are not scraped, so no other alert fires.
+  - name: matriarch-discovery
+    interval: 1m
+    rules:
+      - alert: MatriarchNotDiscovered
+        expr: >-
+          group by (job, scope) (last_over_time(up{job=~"matriarch.*", scope!=""}[1d:5m]))
+          unless on (job, scope) up
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus no longer finds any member of {{ $labels.scope }}"
+          description: Check the agents at the addresses in http_sd_configs, and read Prometheus's log.

@@ -116,16 +116,19 @@ def start_prometheus():
     write("alerts.yml", rules)
     shell("promtool check rules alerts.yml", APPLICATION)
     write("alerts.yml", re.sub(r"\d+ \* 2\^20", "64 * 2^20", re.sub(r" *for: .*\n", "", rules)).replace("5s", "1s"))
-    write("prometheus.yml", blocks("monitoring.md", "yaml")[0].replace("5s", "2s"))
+    # The tutorial's cluster has no TLS.
+    job = blocks("monitoring.md", "yaml")[0].replace("5s", "2s").replace("https:", "http:")
+    write("prometheus.yml", re.sub(r" *tls_config: &.*\n", "", job).replace("tls_config: *main", "refresh_interval: 2s"))
     APPLICATION.start_job("scraper", "prometheus", f"--config.file={WORK}/prometheus.yml",
                           f"--storage.tsdb.path={WORK}/metrics")
-    return set(re.findall(r"alert: (\w+)", rules))
+    # monitoring.py fires the others.
+    return set(re.findall(r"alert: (\w+)", rules)) - {"MatriarchArchiveLate", "MatriarchStoreUnusable", "MatriarchNotDiscovered"}
 
 
 def dashboard():
     for panel in json.loads((EXAMPLES / "monitoring/dashboard.json").read_text())["panels"]:
         for target in panel["targets"]:
-            expression = target["expr"].replace("$scope", "demo")
+            expression = target["expr"].replace("$scope", "demo").replace("$job", "matriarch-main")
             wait(f"the panel '{panel['title']}' has data", lambda expression=expression: query(expression))
     ok("each query of the dashboard has data")
 

@@ -4,13 +4,14 @@
 #   sudo Tests/run.sh extras [NAME...]
 #   sudo Tests/run.sh extras hosts [OPTION...]
 #
-#   manual    the manual's commands on its first cluster; the alerts and the dashboard with a real Prometheus
+#   manual    the manual's commands on its first cluster; the alerts and the dashboard with a real Prometheus; and `monitoring`
 #   recipes   the procedures for members, passwords and TLS, while a client writes and counts errors
 #   adopt, standbys, two_hosts, firewall   the manual's page of that name, on real servers
 #   examples  a cluster from each of examples/{etcd,consul,zookeeper}.yml, which a host without credentials cannot change
 #   kerberos  a cluster on an ensemble that requires Kerberos, from the example; the usual mistakes; a KDC that is away
 #   page      the page in Chromium, through a failover and a switchover; MATRIARCH_RECORD=1 puts its pictures into docs
 #   site      the manual's site in Chromium: search, no network, planted dead links. Only when named, and alone; needs no hosts
+#   monitoring  discovery with TLS, and the alerts about the store and the archive, with their real delays. Needs no hosts
 #   hosts     the reference cluster, its benchmarks, and the Ansible collection. It runs only when named, and alone; see its --help
 #   packages  a release's checksums, SPDX list, and signed repositories. Also only when named, and alone
 #   release   a complete release, compared with a second build; then `packages`. Also only when named, and alone
@@ -39,7 +40,7 @@ if [[ ${1:-} == -* ]]; then
 fi
 (($#)) || set -- manual recipes adopt standbys two_hosts firewall examples kerberos page
 for name in "$@"; do
-    [[ -e $ROOT/Tests/Campaigns/Extras/check_$name.py ]] || fail_setup "no such test: $name" 'See Tests/run.sh extras --help.'
+    [[ $name == monitoring || -e $ROOT/Tests/Campaigns/Extras/check_$name.py ]] || fail_setup "no such test: $name" 'See Tests/run.sh extras --help.'
 done
 ((EUID == 0)) || fail_setup 'this test boots containers' 'Run it as root.'
 if [[ " $* " == *' page '* ]]; then ensure_installed "${NEEDS_BROWSER[@]}"; fi
@@ -55,5 +56,9 @@ if [[ -z ${MATRIARCH_BIN:-}${MATRIARCH_PACKAGE:-} ]]; then
 fi
 
 status=0
-for name in "$@"; do bash "$ROOT/Tests/Campaigns/Reference/reference.sh" --script "$ROOT/Tests/Campaigns/Extras/check_$name.py" || status=1; done
+for name in "$@"; do
+    if [[ $name == @(manual|monitoring) ]]; then bash "$ROOT/Tests/Campaigns/Extras/monitoring.sh" || status=1; fi
+    [[ $name != monitoring ]] || continue
+    bash "$ROOT/Tests/Campaigns/Reference/reference.sh" --script "$ROOT/Tests/Campaigns/Extras/check_$name.py" || status=1
+done
 exit "$status"

@@ -33,7 +33,7 @@ DENIALS = ("no password supplied", "authentication failed", "no pg_hba.conf entr
 READS = (
     "/", "/primary", "/replica", "/health", "/liveness", "/readiness", "/patroni", "/patroni?details=true&site=true",
     "/cluster", "/cluster?outdated=true", "/history", "/config", "/metrics", "/failsafe", "/decisions?kept=true",
-    "/callbacks", "/restore", "/store/migration", "/peer/stream", "/ui", "/ui/now", "/ui/story")
+    "/callbacks", "/targets", "/restore", "/store/migration", "/peer/stream", "/ui", "/ui/now", "/ui/story")
 
 
 @dataclasses.dataclass

@@ -83,7 +83,7 @@ AUDIT, EXTRAS, REFERENCE = (f"Tests/Campaigns/{name}" for name in ("Audit", "Ext
 OWN_FILES = {
     "short": ("*",),
     "peer": PEER_FILES,
-    "manual": ("docs/*", f"{EXTRAS}/check_manual.py"),
+    "manual": ("docs/*", f"{EXTRAS}/check_manual.py", f"{EXTRAS}/monitoring.*", f"{EXTRAS}/alerts_test.yml"),
     **{f"version-{version}": ("Sources/PostgresControl/*", "Tests/Tools/Versions/*") for version in range(14, 18)},
     "zookeeper-3.9": ("Plugins/ZooKeeperStore/*", "Tests/StoreTests/*ZooKeeper*"),
     "archive": ("Plugins/WALArchive/*", "Sources/AgentRuntime/Archive/*", "Sources/PostgresControl/WAL/*",
