@@ -22,7 +22,12 @@ import WALArchive
 
     /// A command that has `--format` needs examples here, one for each branch that writes something.
     private static let examples: [String: [Example]] = [
-        "list": [example("list \(url)")],
+        "list": [
+            example("list \(url)"),
+            example("list --all --dcs-url=zookeeper://10.0.0.9/service") {
+                $0.store = MemoryStore(["demo/config": "{}"])
+            },
+        ],
         "topology": [
             example("topology \(url)"),
             example("topology -W \(url)") { fake in

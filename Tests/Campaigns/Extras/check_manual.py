@@ -118,11 +118,12 @@ def start_prometheus():
     write("alerts.yml", re.sub(r"\d+ \* 2\^20", "64 * 2^20", re.sub(r" *for: .*\n", "", rules)).replace("5s", "1s"))
     # The tutorial's cluster has no TLS.
     job = blocks("monitoring.md", "yaml")[0].replace("5s", "2s").replace("https:", "http:")
-    write("prometheus.yml", re.sub(r" *tls_config: &.*\n", "", job).replace("tls_config: *main", "refresh_interval: 2s"))
+    job = re.sub(r" *tls_config: &.*\n", "", job).replace("tls_config: *main", "refresh_interval: 2s")
+    write("prometheus.yml", job)
     APPLICATION.start_job("scraper", "prometheus", f"--config.file={WORK}/prometheus.yml",
                           f"--storage.tsdb.path={WORK}/metrics")
-    # monitoring.py fires the others.
-    return set(re.findall(r"alert: (\w+)", rules)) - {"MatriarchArchiveLate", "MatriarchStoreUnusable", "MatriarchNotDiscovered"}
+    in_monitoring_py = {"MatriarchArchiveLate", "MatriarchStoreUnusable", "MatriarchNotDiscovered"}
+    return set(re.findall(r"alert: (\w+)", rules)) - in_monitoring_py
 
 
 def dashboard():

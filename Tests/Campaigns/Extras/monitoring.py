@@ -1,6 +1,6 @@
 """The manual's scrape configuration and the rules, both unchanged, with a real Prometheus and agents that use TLS.
 
-extras.sh starts it as an ordinary user, in an empty directory and in a network namespace that has the manual's addresses.
+extras.sh starts it as an ordinary user, in an empty directory and a network namespace with the manual's addresses.
 There are two clusters with the same scope. Each has its own authority, made by the playbook's script.
 """
 
@@ -78,7 +78,8 @@ def sql(name, statement):
 
 
 def start_zookeeper(port=2181):
-    Path("zoo.cfg").write_text(f"tickTime=2000\ndataDir={WORK}/zookeeper\nclientPort={port}\nadmin.enableServer=false\n")
+    Path("zoo.cfg").write_text(
+        f"tickTime=2000\ndataDir={WORK}/zookeeper\nclientPort={port}\nadmin.enableServer=false\n")
     start("zookeeper", *JAVA, "org.apache.zookeeper.server.quorum.QuorumPeerMain", "zoo.cfg")
 
 
@@ -147,7 +148,8 @@ def lost_member_and_archive():
     stop("pg4")
     run("chmod", "-R", "a-w", "other-archive")
     sql("other", "create table quiet ()")
-    wait("one commit makes an unwritable archive late", lambda: labels(alert("ArchiveLate"), "job") == ["matriarch-other"])
+    wait("one commit makes an unwritable archive late",
+         lambda: labels(alert("ArchiveLate"), "job") == ["matriarch-other"])
     run("chmod", "-R", "u+w", "other-archive")
     wait("a missing member is reported", lambda: labels(alert("AgentDown"), "instance") == targets("pg4"))
     run(MATRIARCH, "remove-member", "-c", "pg1.yml", "pg4")
@@ -157,7 +159,8 @@ def lost_member_and_archive():
 
 def lockout():
     empty_zookeeper("create", "/service", "", "digest:other:AAAAAAAAAAAAAAAAAAAAAAAAAAA=:cdrwa")
-    wait("a cluster that is locked out is reported", lambda: labels(alert("StoreUnusable"), "job") == ["matriarch-main"])
+    wait("a cluster that is locked out is reported",
+         lambda: labels(alert("StoreUnusable"), "job") == ["matriarch-main"])
     assert "pg1" in labels("matriarch_store_refuses == 1", "name")
     stop("prometheus")
     since = time.time()
