@@ -43,6 +43,8 @@ package struct CommandEnvironment: Sendable {
     /// The names in a directory.
     var readDirectory: @Sendable (String) throws -> [String] = { throw CommandFailure("cannot read \($0)") }
     var subject = CommandSubject()
+    /// How long `list --all` waits for a cluster. Its requests end sooner, so this only ends a wait for a file or a secret.
+    var longestLook = Duration.seconds(25)
     /// The plugins that the program was built with.
     var plugins = PluginRegistry()
     /// Whether a configuration has the section of a store.

@@ -208,6 +208,7 @@ final class FakeCluster: ClusterAPI, Sendable {
                 return ("etcd3", ["hosts": ["10.0.0.9:2379"], "password": "hidden"])
             })
         environment.plugins = .withUsualStores
+        environment.longestLook = .seconds(3600)
         environment.readDirectory = { path in
             self.nodes.keys.filter { $0.hasPrefix(path + "/") }.map { String($0.dropFirst(path.count + 1)) }
         }

@@ -21,14 +21,13 @@ struct FleetSurvey: Sendable {
     ]
     /// For the keys of a whole namespace.
     private static let namespacePatience = Duration.seconds(30)
-    /// For one cluster: longer than its requests may take together, so it only ends a wait for a file or a secret.
-    private static let clusterPatience = Duration.seconds(25)
     /// For the store of one cluster, in seconds.
     private static let storePatience = 5
-    /// How many clusters are asked at once. ZooKeeper's servers accept 60 connections from a host.
-    private static let lanes = 24
-    /// A cluster that takes longer no longer counts among those.
-    private static let turn = Duration.milliseconds(500)
+    /// How many clusters are asked at once. More would wait for the processor while their time limits run, and ZooKeeper's
+    /// servers accept only 60 connections from a host.
+    private static let lanes = 12
+    /// If none of them has answered for so long, they hang, and no longer count.
+    private static let stall = Duration.seconds(1)
 
     var connection: ConnectionOptions
     /// In MB.
@@ -59,23 +58,52 @@ struct FleetSurvey: Sendable {
         setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &files)
         let (stream, results) = AsyncStream.makeStream(of: ClusterSummary.self)
         Task {
-            var looks: [Task<Void, Never>] = []
-            await withTaskGroup(of: Void.self) { lanes in
-                for target in targets {
-                    if looks.count >= Self.lanes { await lanes.next() }
-                    let look = Task { _ = results.yield(await summary(of: target)) }
-                    looks.append(look)
-                    lanes.addTask { _ = await withDeadline(Self.turn) { await look.value } }
-                }
-            }
-            for look in looks { await look.value }
+            await ask(targets[...]) { results.yield($0) }
             results.finish()
         }
         return stream
     }
 
+    private enum Step: Sendable {
+        /// With the number of stalls before the cluster was asked.
+        case answer(ClusterSummary, round: Int)
+        /// With the number of steps before the wait began.
+        case waited(after: Int)
+    }
+
+    private func ask(_ targets: ArraySlice<Target>, report: (ClusterSummary) -> Void) async {
+        await withTaskGroup(of: Step.self) { group in
+            var rest = targets
+            var (missing, asked, width, round, steps) = (targets.count, 0, Self.lanes, 0, 0)
+            while missing > 0 {
+                while asked < width, let target = rest.popFirst() {
+                    asked += 1
+                    group.addTask { [round] in .answer(await summary(of: target), round: round) }
+                }
+                steps += 1
+                group.addTask { [steps] in
+                    try? await Task.sleep(for: Self.stall)
+                    return .waited(after: steps)
+                }
+                let step = await group.first { [steps] in
+                    if case .waited(let after) = $0 { after == steps } else { true }
+                }
+                guard case .answer(let summary, let since)? = step else {
+                    // Perhaps a whole store is down, with hundreds of clusters.
+                    (asked, width, round) = (0, min(width * 2, 16 * Self.lanes), round + 1)
+                    continue
+                }
+                report(summary)
+                missing -= 1
+                if since == round { (asked, width) = (asked - 1, Self.lanes) }
+            }
+            group.cancelAll()
+        }
+    }
+
     private func summary(of target: Target) async -> ClusterSummary {
-        let summary = await withDeadline(Self.clusterPatience) {
+        let limit = CommandEnvironment.current.longestLook
+        let summary = await withDeadline(limit) {
             do {
                 return try await CommandSubject.separately {
                     let report = try await target.look()
@@ -88,7 +116,7 @@ struct FleetSurvey: Sendable {
             }
         }
         return summary
-            ?? ClusterSummary(name: target.name, unreadable: "no answer in \(Self.clusterPatience.secondsText)")
+            ?? ClusterSummary(name: target.name, unreadable: "no answer in \(limit.secondsText)")
     }
 
     private func look(at name: String) async throws -> ClusterReport {

@@ -1,4 +1,4 @@
-"""How long `matriarch list --all` takes. The clusters exist only as keys in the store, since it reads nothing else."""
+"""How long `matriarch list --all --store-only` takes. The clusters exist only as keys in the store, since it reads nothing else."""
 
 import base64
 import json
@@ -79,7 +79,8 @@ def run_once(store):
         url = f"zookeeper://{MEMBERS[0].store_address}:2181"
     else:
         url = f"{'etcd3' if store == 'etcd' else store}://{stores.address(store, APPLICATION)}"
-    output = MEMBERS[0].run(f"TIMEFORMAT='%R %U %S'; time matriarch list --all --dcs-url {url}{NAMESPACE} || echo $?")
+    command = f"matriarch list --all --store-only --dcs-url {url}{NAMESPACE}"
+    output = MEMBERS[0].run(f"TIMEFORMAT='%R %U %S'; time {command} || echo $?")
     *_, elapsed, user, system, status = output.split()
     summary = f"{CLUSTERS} clusters: {CLUSTERS // 100} critical, {CLUSTERS - CLUSTERS // 100} ok"
     if status != "2" or summary not in output:
