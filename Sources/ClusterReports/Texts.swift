@@ -54,7 +54,7 @@ package func counted(_ count: some BinaryInteger, _ noun: String) -> String {
 extension String {
     /// The text as one word of a shell. Operators paste the commands that findings contain.
     package var shellWord: String {
-        let isPlain = !isEmpty && allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-/=".contains($0)) }
+        let isPlain = !isEmpty && allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-/=:@".contains($0)) }
         let quoted = printable.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined()
         return isPlain ? self : "'\(quoted)'"
     }

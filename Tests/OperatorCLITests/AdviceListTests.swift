@@ -45,7 +45,7 @@ import Testing
     /// The beginning of each command in a text, up to its first value.
     private static func commands(in text: String) throws -> [String] {
         let words = "(?: (?:agent|create|cancel|clear|migrate|undo|restart|switchover|slot-warning))?"
-        let own = #"\bmatriarch [a-z][a-z-]+\#(words)(?: --[a-z-]+| -[sp](?: [a-z_.]+)?)*"#
+        let own = #"\bmatriarch [a-z][a-z-]+\#(words)(?: --(?!cluster)[a-z-]+| -[sp](?: [a-z_.]+)?)*"#
         let sql = #"(?<=`|run |then |or |with |: )(?:(?:ALTER|CREATE|DROP) [A-Z]+|GRANT|REVOKE|REINDEX|SELECT pg_\w+)"#
         let shell = #"(?<=["`]|: |or )(?:chmod|chown|systemctl)(?= )|(?<=`)mount(?= )"#
         return try matches([own, sql, shell].joined(separator: "|"), in: text)

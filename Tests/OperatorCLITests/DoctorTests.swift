@@ -704,7 +704,7 @@ import Testing
         let fake = FakeCluster(width: 60, files: ["pg1.yml": ""])
         fake.facts = DoctorFacts(complaints: [], settings: Self.settings(), host: Self.host(), store: Self.store())
         #expect(await fake.run("doctor", "pg1.yml") == 0)
-        #expect(fake.output.contains("matriarch edit-config -s takeover_after=2s\n"))
+        #expect(fake.output.contains("matriarch edit-config -c pg1.yml -s takeover_after=2s\n"))
     }
 
     @Test func complaintsOfTheConfigurationAreFindings() {

@@ -19,7 +19,7 @@ import Testing
         (
             "table",
             " pg4 is missing (last seen 2026-01-01 00:00:00 UTC)\n   -> start its host and its agent, check that it "
-                + "reaches the store, or remove it from the cluster with `matriarch remove-member pg4`\n"
+                + "reaches the store, or remove it from the cluster with `matriarch remove-member --cluster demo --url http://10.0.0.1:8008 pg4`\n"
         ), ("tsv", ""),
     ])
     func listKeepsItsRows(format: String, below: String) async {

@@ -24,7 +24,7 @@ import Testing
                    If so, it skips newer changes and must be resynchronized.
                    A subscriber is affected if remote_lsn in pg_replication_origin_status was beyond 0/4000060 before it reconnected.
                    If that is no longer known, compare its data with the primary's.
-                   See docs/tasks/logical-replication.md. To dismiss this warning, run `matriarch flush slot-warning --slot orders`.
+                   See docs/tasks/logical-replication.md. To dismiss this warning, run `matriarch flush --cluster demo --url http://10.0.0.1:8008 slot-warning --slot orders`.
 
                 """)
     }

@@ -148,14 +148,15 @@ package struct ExplainCommand: AsyncParsableCommand {
         let lines = try report.selected(member.map { [$0] } ?? []).compactMap { member in
             member.activity.map { activity in
                 let failure = activity.failure.map { "; the last attempt has failed: \($0)" } ?? ""
-                return "  \(member.name): \(activity.text)\(failure) [\(activity.rule)]".printable + "\n"
+                return "  \(member.name): \(activity.text)\(failure) [\(activity.rule)]".printable
             }
         }
         if lines.isEmpty { return }
         let missing = report.missingMembers.filter { $0.name == member ?? $0.name }.map {
-            "  \($0.name.printable): is missing\n"
+            "  \($0.name.printable): is missing"
         }
-        CommandEnvironment.current.write("\nThe cluster has no leader. Now:\n" + (lines + missing).joined())
+        CommandEnvironment.current.writeLine(
+            (["", "The cluster has no leader. Now:"] + lines + missing).joined(separator: "\n"))
     }
 
     /// How much before and after a moment is shown.
@@ -183,7 +184,12 @@ package struct ExplainCommand: AsyncParsableCommand {
         case .table, .pretty:
             if decisions.isEmpty { return isFirst ? "No decisions.\n" : "" }
             let name = decisions.map(\.member.count).max() ?? 0
-            return decisions.map { $0.lines(nameWidth: name, width: environment.width()) + "\n" }.joined()
+            let mention = environment.subject.mention
+            return decisions.map { decision in
+                var named = decision
+                named.text = mention.added(to: decision.text)
+                return named.lines(nameWidth: name, width: environment.width()) + "\n"
+            }.joined()
         case .json where follow:
             return decisions.map { $0.document.serialized() + "\n" }.joined()
         case .json:
