@@ -187,6 +187,7 @@ gzip -9n "$usr"/share/man/man?/*
 "$matriarch" --generate-completion-script zsh >"$usr/share/zsh/site-functions/_matriarch"
 "$matriarch" --generate-completion-script fish >"$usr/share/fish/vendor_completions.d/matriarch.fish"
 install -m 644 "$ROOT/examples/matriarch.service" "$usr/lib/systemd/system/"
+sed -f "$HERE/instance-unit.sed" "$ROOT/examples/matriarch.service" >"$usr/lib/systemd/system/matriarch@.service"
 # Not in $doc, which minimal systems do not install.
 install -m 644 "$ROOT/examples/patroni-unit.conf" "$usr/share/matriarch/"
 cp -r "$ROOT"/examples/{zookeeper.yml,zookeeper-kerberos.yml,etcd.yml,consul.yml} "$doc/examples/"
@@ -231,7 +232,7 @@ chmod -R u=rwX,go=rX "$usr"
 tar -C "$work" --owner=0 --group=0 --sort=name --mtime="@$SOURCE_DATE_EPOCH" --transform "s,^usr,$name," -czf "$prefix.tar.gz" usr
 
 # The others install into /usr.
-sed -i s,/usr/local/bin/,/usr/bin/, "$usr/lib/systemd/system/matriarch.service" "$usr/share/matriarch/patroni-unit.conf"
+sed -i s,/usr/local/bin/,/usr/bin/, "$usr"/lib/systemd/system/matriarch{,@}.service "$usr/share/matriarch/patroni-unit.conf"
 install -m 755 "$HERE/units.sh" "$usr/share/matriarch/"
 mkdir -p "$work/etc/matriarch"
 

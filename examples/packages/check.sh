@@ -139,7 +139,7 @@ try_package() {
     local before leader member
     ! command -v swift >/dev/null || fail 'there is a Swift here'
     matriarch version || fail 'the program does not start'
-    systemd-analyze verify /usr/lib/systemd/system/matriarch.service || fail 'the unit has errors'
+    systemd-analyze verify /usr/lib/systemd/system/matriarch{,@}.service || fail 'a unit has errors'
     [[ $(stat -c '%U:%G %a' /etc/matriarch) == 'root:postgres 750' ]] || fail 'others can read /etc/matriarch'
     [[ -s /usr/share/doc/matriarch/docs/tutorial/first-cluster.md && -s /usr/share/man/man5/matriarch.yml.5.gz ]] ||
         fail 'the manual is missing'

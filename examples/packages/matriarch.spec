@@ -43,6 +43,7 @@ if [ "$1" = 0 ]; then /usr/share/matriarch/units.sh removing; fi
 %defattr(-,root,root)
 /usr/bin/*
 /usr/lib/systemd/system/matriarch.service
+/usr/lib/systemd/system/matriarch@.service
 /usr/share/matriarch
 /usr/share/man/man1/*
 /usr/share/man/man5/*

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What the packages do about running agents, whose unit can have any name, such as patroni.service.
+# What the packages do about running agents, whose unit can have any name, such as matriarch@NAME.service or patroni.service.
 #
 #   units.sh list       print the units whose main process is an agent of this package
 #   units.sh installed  after an installation or an upgrade
@@ -44,6 +44,9 @@ removing)
         systemctl stop -- "$unit"
     done
     if [ "$(systemctl is-enabled matriarch)" != masked ]; then systemctl disable --now matriarch; fi
+    # Also the instances that systemd is about to restart.
+    systemctl stop 'matriarch@*.service'
+    systemctl disable matriarch@.service
     for file in /etc/systemd/system/*.service.d/zz-matriarch.conf; do
         [ -e "$file" ] || continue
         echo "$(basename "${file%.d/*}") cannot start without Matriarch. To run Patroni in it again:"

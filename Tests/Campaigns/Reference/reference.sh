@@ -79,6 +79,8 @@ wrap_programs() (
     mkdir -p "$tree"/{DEBIAN,etc/matriarch,usr/lib/systemd/system,usr/share/doc/matriarch/examples}
     cp -rL "$ROOT/examples/ansible" "$tree/usr/share/doc/matriarch/examples/"
     sed s,/usr/local/bin/,/usr/bin/, "$ROOT/examples/matriarch.service" >"$tree/usr/lib/systemd/system/matriarch.service"
+    sed -f "$ROOT/examples/packages/instance-unit.sed" "$tree/usr/lib/systemd/system/matriarch.service" \
+        >"$tree/usr/lib/systemd/system/matriarch@.service"
     install -D -t "$tree/usr/share/matriarch" "$ROOT/examples/packages/units.sh"
     sed s,/usr/local/bin/,/usr/bin/, "$ROOT/examples/patroni-unit.conf" >"$tree/usr/share/matriarch/patroni-unit.conf"
     install -t "$tree/DEBIAN" "$ROOT"/examples/packages/{postinst,prerm}
