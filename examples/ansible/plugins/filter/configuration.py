@@ -7,6 +7,7 @@ from ansible.errors import AnsibleError
 from ansible.parsing.utils.yaml import from_yaml
 
 STORES = ("zookeeper", "etcd3", "consul")
+SECRETS = "/etc/matriarch/secrets/"
 
 
 def each_in(values: Iterable[str], pattern: str) -> list[str]:
@@ -35,6 +36,31 @@ def with_store(configuration: Mapping[str, Any], section: Mapping[str, Any], plu
     return result
 
 
+def operator_settings(configuration: Mapping[str, Any], plugin: str, tls: str, credentials: str,
+                      secrets: Mapping[str, str]) -> Any:
+    """What commands need of a member's configuration, with the control node's files in place of the member's.
+
+    `tls` and `credentials` are directories, and `secrets` has the text of each of the member's secrets.
+    """
+    member = configuration["name"]
+    files = {"/etc/matriarch/ca.crt": f"{tls}/ca.crt", "/etc/matriarch/member.crt": f"{tls}/{member}.crt",
+             "/etc/matriarch/member.key": f"{tls}/{member}.key"}
+    files.update({SECRETS + name: f"{credentials}/{name}" for name in secrets})
+    texts = {SECRETS + name: text for name, text in secrets.items()}
+
+    def moved(value: Any) -> Any:
+        if not isinstance(value, Mapping):
+            return files.get(value, value) if isinstance(value, str) else value
+        if list(value) == ["file"] and value["file"] in texts:
+            return texts[value["file"]]
+        return {name: moved(inner) for name, inner in value.items()}
+
+    return moved({
+        **{name: configuration[name] for name in ("scope", "namespace") if name in configuration},
+        **store_section(configuration, plugin),
+        "ctl": {"authentication": configuration["restapi"]["authentication"], **configuration["ctl"]}})
+
+
 def memory_parameters(kilobytes: int, connections: int) -> dict[str, str]:
     # Rounded, so that the few megabytes that another kernel reserves cause no restart.
     quarter = max(128, round(kilobytes / 1024 / 4 / 128) * 128)
@@ -51,4 +77,5 @@ def memory_parameters(kilobytes: int, connections: int) -> dict[str, str]:
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
         return {"each_in": each_in, "parsed_file": parsed_file, "store_section": store_section,
-                "with_store": with_store, "memory_parameters": memory_parameters}
+                "with_store": with_store, "operator_settings": operator_settings,
+                "memory_parameters": memory_parameters}

@@ -39,6 +39,11 @@ matriarch_credentials_directory: "{{ inventory_dir }}/credentials/{{ matriarch_n
 matriarch_secrets: {}
 matriarch_certificate_directory: ""
 matriarch_certificate_names: []
+matriarch_operator_file: >-
+  {{ lookup('ansible.builtin.env', 'MATRIARCH_CLUSTERS') or '~/.config/matriarch/clusters' | expanduser }}/{{ matriarch_name }}.yml
+
+matriarch_shared_zookeeper: []
+matriarch_shared_credentials: ""
 
 matriarch_store_directory: ""
 matriarch_zookeeper_java_options: -Xmx512m

@@ -124,6 +124,16 @@ argument_specs:
         type: list
         elements: str
         description: More subject alternative names for the members, such as DNS:db.example.com.
+      matriarch_operator_file:
+        type: str
+        description: The file on the control node with which `matriarch` finds the cluster. If it is empty, none is written.
+      matriarch_shared_zookeeper:
+        type: list
+        elements: str
+        description: The addresses of a ZooKeeper ensemble that the playbook has set up for another cluster.
+      matriarch_shared_credentials:
+        type: str
+        description: That cluster's directory of credentials, whose certificate authority admits this cluster to the ensemble.
       matriarch_store_directory:
         type: str
         description: An existing directory in which a new server of the store keeps its data. It cannot be changed later.

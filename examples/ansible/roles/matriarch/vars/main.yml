@@ -4,7 +4,7 @@ matriarch_member_hosts: "{{ groups.matriarch_members | default([]) }}"
 matriarch_haproxy_hosts: "{{ groups.matriarch_haproxy | default([]) }}"
 matriarch_store_hosts: "{{ groups.matriarch_zookeeper | default([]) + groups.matriarch_etcd | default([]) }}"
 matriarch_store_kind: >-
-  {{ 'zookeeper' if groups.matriarch_zookeeper | default([]) else 'etcd' if matriarch_store_hosts else 'external' }}
+  {{ 'zookeeper' if groups.matriarch_zookeeper | default([]) or matriarch_shared_zookeeper else 'etcd' if matriarch_store_hosts else 'external' }}
 matriarch_store_path: >-
   {{ matriarch_store_directory ~ '/' ~ matriarch_store_kind if matriarch_store_directory
      else '/var/lib/zookeeper' if matriarch_store_kind == 'zookeeper' else '/var/lib/etcd/matriarch' }}
@@ -12,7 +12,7 @@ matriarch_store_path: >-
 # The role prepare sets this fact, because one host cannot read the defaults of another.
 matriarch_member_addresses: "{{ matriarch_member_hosts | map('extract', hostvars, 'prepare_address') | list }}"
 matriarch_haproxy_addresses: "{{ matriarch_haproxy_hosts | map('extract', hostvars, 'prepare_address') | list }}"
-matriarch_store_addresses: "{{ matriarch_store_hosts | map('extract', hostvars, 'prepare_address') | list }}"
+matriarch_store_addresses: "{{ matriarch_shared_zookeeper or matriarch_store_hosts | map('extract', hostvars, 'prepare_address') | list }}"
 matriarch_pooler_hosts: "{{ matriarch_haproxy_hosts if matriarch_pgbouncer | bool else [] }}"
 # The addresses from which PostgreSQL sees the proxies' clients.
 matriarch_proxy_sources: "{{ matriarch_haproxy_addresses + ([matriarch_virtual_address] if matriarch_virtual_source | bool else []) }}"
@@ -30,6 +30,8 @@ matriarch_all_pg_hba: >-
      + matriarch_client_networks | matriarch.postgresql.each_in('hostssl all all {} scram-sha-256') }}
 
 matriarch_tls_directory: "{{ matriarch_certificate_directory or matriarch_credentials_directory }}"
+matriarch_shared_path: "{{ matriarch_shared_credentials if matriarch_shared_credentials is abs else inventory_dir ~ '/' ~ matriarch_shared_credentials }}"
+matriarch_operator_path: "{{ matriarch_operator_file if matriarch_operator_file is abs else inventory_dir ~ '/' ~ matriarch_operator_file }}"
 matriarch_file: /etc/matriarch/matriarch.yml
 matriarch_present_file: "{{ prepare_file.content | default('') | b64decode | matriarch.postgresql.parsed_file }}"
 matriarch_package_path: "{{ matriarch_package_file if matriarch_package_file is abs else inventory_dir ~ '/' ~ matriarch_package_file }}"

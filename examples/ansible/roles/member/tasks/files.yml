@@ -18,7 +18,7 @@
     owner: postgres
     group: postgres
     mode: "0600"
-  loop: "{{ (member_generated_secrets + matriarch_secrets | reject('eq', 'etcd_root') | list) | unique }}"
+  loop: "{{ member_secrets }}"
   register: member_passwords
   no_log: true
   diff: false

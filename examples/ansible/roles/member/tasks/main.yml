@@ -14,6 +14,9 @@
 - name: Configure the agent
   ansible.builtin.import_tasks: configure.yml
 
+- name: Let commands on the control node find the cluster
+  ansible.builtin.import_tasks: operator.yml
+
 - name: Give the roles their passwords, on the primary
   ansible.builtin.script: set-passwords.sh {{ matriarch_address }}
   register: member_roles
@@ -36,13 +39,8 @@
   run_once: true # noqa: run-once[task]
   changed_when: false
 
-- name: Find the leader
-  ansible.builtin.import_tasks: leader.yml
-
-- name: Sort the members into the leader and the standbys
-  ansible.builtin.group_by:
-    key: member_{{ 'leads' if inventory_hostname == matriarch_leader else 'follows' }}
-  changed_when: false
+- name: Find the order in which the agents are upgraded
+  ansible.builtin.import_tasks: order.yml
 
 # Before a switchover, in which the hooks log in.
 - name: Create pgbouncer's role

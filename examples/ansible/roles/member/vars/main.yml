@@ -1,7 +1,9 @@
 ---
 member_generated_secrets: >-
   {{ ['superuser', 'replication', 'api'] + ([] if matriarch_store_kind == 'external' else ['store'])
+     + (['ensemble_ca', 'ensemble_key', 'ensemble_certificate'] if matriarch_shared_credentials else [])
      + (['pooler'] if matriarch_pgbouncer | bool else []) }}
+member_secrets: "{{ (member_generated_secrets + matriarch_secrets | reject('eq', 'etcd_root') | list) | unique }}"
 
 # apt tells a key's format from the name of its file.
 member_repository_key: /etc/apt/keyrings/matriarch-postgresql.{{ 'gpg' if matriarch_postgresql_repository_key.endswith('.gpg') else 'asc' }}

@@ -28,6 +28,11 @@
   vars:
     prepare_is_migrating: false
 
+- name: Let commands on the control node find the cluster in the new store
+  ansible.builtin.include_role:
+    name: matriarch.postgresql.member
+    tasks_from: operator
+
 - name: Delete the copies of the files
   ansible.builtin.file:
     path: "{{ migration_directory }}"

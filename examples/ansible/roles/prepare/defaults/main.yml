@@ -1,3 +1,3 @@
 ---
-# The playbook that is running: cluster, settings or migrate_store.
+# The playbook that is running: cluster, settings, patch or migrate_store.
 prepare_for: cluster

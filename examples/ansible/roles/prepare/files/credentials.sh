@@ -3,6 +3,7 @@
 #
 #   credentials.sh DIRECTORY passwords NAME...
 #   credentials.sh DIRECTORY certificate CLUSTER HOST SUBJECT_ALT_NAMES
+#   credentials.sh DIRECTORY ensemble CLUSTER OTHER_DIRECTORY
 set -eu
 umask 077
 mkdir -p "$1"
@@ -66,8 +67,29 @@ certificate() {
     echo "$host.crt"
 }
 
+# A certificate for the ZooKeeper of another cluster, from that cluster's authority. The servers thus need no change. It has no
+# address and is only for a client, so it cannot stand for a host of that cluster. The other directory is only read.
+ensemble() {
+    cluster=$1 authority=$2
+    if ! cmp -s "$authority/ca.crt" ensemble_ca; then
+        rm -f ensemble_certificate
+        cp "$authority/ca.crt" ensemble_ca
+    fi
+    if [ -e ensemble_certificate ] && [ -e ensemble_key ] &&
+        openssl x509 -in ensemble_certificate -checkend $((RENEW_WITHIN_DAYS * 86400)) >/dev/null; then return 0; fi
+    [ -e ensemble_key ] || new_key ensemble_key
+    echo extendedKeyUsage=clientAuth >ensemble_extensions
+    openssl req -new -key ensemble_key -subj "/O=$cluster" |
+        openssl x509 -req -CA ensemble_ca -CAkey "$authority/ca.key" -set_serial "0x$(openssl rand -hex 16)" -days "$DAYS" \
+            -extfile ensemble_extensions -out ensemble_certificate.new
+    rm ensemble_extensions
+    mv ensemble_certificate.new ensemble_certificate
+    echo ensemble_certificate
+}
+
 case $verb in
 passwords) passwords "$@" ;;
 certificate) certificate "$@" ;;
+ensemble) ensemble "$@" ;;
 *) exit 2 ;;
 esac

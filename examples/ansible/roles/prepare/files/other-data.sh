@@ -11,6 +11,7 @@ for group; do
         find -H /var/lib/postgresql -maxdepth 3 -name PG_VERSION
         find -H /etc/postgresql -maxdepth 3 -name postgresql.conf
         find -H /etc/matriarch /etc/patroni /etc/patroni.yml -maxdepth 1 -name '*.yml'
+        find -H /etc/systemd/system -maxdepth 2 -name 'matriarch@?*.service'
         ;;
     matriarch_zookeeper)
         find -H "$store" /var/lib/zookeeper /tmp/zookeeper -path '*/version-2/*' -print -quit

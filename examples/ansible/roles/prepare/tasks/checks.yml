@@ -1,4 +1,15 @@
 ---
+# First, because all other differences from the host's record follow from this one.
+- name: Refuse a host of another cluster
+  ansible.builtin.fail:
+    msg: >-
+      {{ inventory_hostname }} belongs to the cluster {{ prepare_record.permanent.name }}, which this playbook cannot change, and the
+      playbook puts only one cluster on a host. No host has been changed. Correct matriarch_name, or use another host.
+      {% if 'matriarch_zookeeper' in group_names %}To share that cluster's ZooKeeper, replace the group matriarch_zookeeper with the
+      variables matriarch_shared_zookeeper and matriarch_shared_credentials, as docs/tasks/ansible-clusters.md describes.
+      {% elif 'matriarch_etcd' in group_names %}The playbook cannot share its etcd between clusters, only its ZooKeeper.{% endif %}
+  when: prepare_record.permanent.name | default(matriarch_name) | string != matriarch_name | string
+
 - name: Refuse an inventory that describes no valid cluster
   ansible.builtin.fail:
     msg: "{{ problems | selectattr('found') | map(attribute='text') | join(' ') }}"
@@ -33,6 +44,27 @@
           {{ inventory_hostname }}. Mount the store's disk first. If the disk is new, create that directory.
       - found: "{{ matriarch_store_kind == 'zookeeper' and groups.matriarch_etcd | default([]) | length > 0 }}"
         text: Use either the group matriarch_zookeeper or the group matriarch_etcd. For a migration, list only the new store.
+      - found: "{{ matriarch_shared_zookeeper is string or matriarch_shared_zookeeper | map('string') | reject('match', ipv4) | list | length > 0 }}"
+        text: matriarch_shared_zookeeper must be a list of IPv4 addresses without ports, such as ["10.0.0.1", "10.0.0.2", "10.0.0.3"].
+      - found: "{{ matriarch_shared_zookeeper | length > 0 and matriarch_store_hosts | length > 0 }}"
+        text: A cluster with matriarch_shared_zookeeper has no servers of its own. Remove the group matriarch_zookeeper or matriarch_etcd.
+      - found: "{{ matriarch_shared_credentials | length > 0 and not matriarch_shared_zookeeper }}"
+        text: matriarch_shared_credentials requires matriarch_shared_zookeeper.
+      - found: >-
+          {{ matriarch_shared_zookeeper | length > 0
+             and (((matriarch_shared_path ~ '/ca.key') is not file) if matriarch_shared_credentials else not matriarch_certificate_directory) }}
+        text: >-
+          Set matriarch_shared_credentials to the directory with ca.crt and ca.key of the cluster that runs the ensemble. A relative
+          path begins at {{ inventory_dir }}.
+      - found: "{{ matriarch_shared_credentials | length > 0 and matriarch_shared_path | realpath == matriarch_credentials_directory | realpath }}"
+        text: The cluster would use the credentials of the one that runs the ensemble. Give it a matriarch_name of its own.
+      # As with a copy of another cluster's inventory. The new hosts would try to join that cluster.
+      - found: >-
+          {{ matriarch_shared_zookeeper | length > 0 and matriarch_operator_file | length > 0 and matriarch_operator_path is file
+             and not matriarch_member_hosts | map('extract', hostvars, 'prepare_was_member') | select | list }}
+        text: >-
+          All members are new, but {{ matriarch_operator_path }} shows that a cluster of this name exists. Choose another
+          matriarch_name. If that cluster is gone, delete the file.
       - found: "{{ matriarch_postgresql_repository is not match('$|[a-z+]+:[^ ]+( +[^ ]+)+$') }}"
         text: matriarch_postgresql_repository must be a URL, a suite and its components, such as "https://HOST/apt bookworm-pgdg main".
       - found: "{{ matriarch_postgresql_repository | length > 0 and matriarch_postgresql_repository_key is not file }}"
@@ -72,6 +104,7 @@
           or erased them by hand, correct store_servers and stores in /etc/ansible/facts.d/matriarch.fact.
       - found: >-
           {{ prepare_for == 'migrate_store' and prepare_new_roles | difference(['matriarch_' ~ matriarch_store_kind]) | length > 0
+             or prepare_for == 'patch' and prepare_new_roles | length > 0
              or prepare_for == 'settings' and (prepare_new_roles | length > 0
                                                or ('pgbouncer' in prepare_roles) != ('pgbouncer' in prepare_present)
                                                or 'keepalived' in prepare_roles and ('virtual_source' in prepare_present) != matriarch_virtual_source | bool
@@ -115,6 +148,17 @@
           {{ matriarch_credentials_directory }} does not contain the credentials that {{ inventory_hostname }} was set up with.
           Restore that directory, or set matriarch_credentials_directory.
 
+- name: Check that the shared ZooKeeper is that of the given certificate authority
+  ansible.builtin.script:
+    cmd: >-
+      try-ensemble.py {{ lookup('ansible.builtin.file', directory ~ '/ca.crt') | b64encode }} {{ matriarch_shared_zookeeper | join(' ') }}
+    executable: /usr/bin/python3
+  vars:
+    directory: "{{ matriarch_shared_path if matriarch_shared_credentials else matriarch_certificate_directory }}"
+  check_mode: false
+  changed_when: false
+  when: matriarch_shared_zookeeper | length > 0 and inventory_hostname in matriarch_member_hosts
+
 - name: Look for data that does not belong to this cluster
   ansible.builtin.script: other-data.sh {{ matriarch_data_directory | quote }} {{ matriarch_store_path | quote }} {{ prepare_new_roles | join(' ') }}
   register: prepare_other_data
@@ -145,6 +189,7 @@
     msg: "{{ matriarch_mode_announcement }} To keep replication asynchronous, stop now and set synchronous_mode: false in matriarch_dynamic_settings."
   run_once: true # noqa: run-once[task]
   when:
+    - prepare_for != 'patch'
     - prepare_configuration | length > 0
     - prepare_configuration.synchronous_mode | default(none) is none
     - matriarch_dynamic_settings.synchronous_mode | default(none) is none

@@ -23,6 +23,13 @@
       changed_when: prepare_issued.stdout | length > 0
       when: not matriarch_certificate_directory and inventory_hostname in prepare_certified_hosts
 
+    - name: Issue or renew the certificate for the shared ZooKeeper
+      ansible.builtin.command: "{{ credentials }} ensemble {{ matriarch_name }} {{ matriarch_shared_path | quote }}"
+      run_once: true # noqa: run-once[task]
+      register: prepare_admitted
+      changed_when: prepare_admitted.stdout | length > 0
+      when: matriarch_shared_credentials | length > 0
+
     - name: Report that a certificate would be issued, in check mode
       ansible.builtin.set_fact:
         prepare_lacks_certificate: true

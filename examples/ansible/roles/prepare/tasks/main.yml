@@ -34,7 +34,7 @@
 
 - name: Create the passwords and certificates
   ansible.builtin.include_tasks: credentials.yml
-  when: prepare_for != 'settings'
+  when: prepare_for in ['cluster', 'migrate_store']
 
 - name: Refuse another password for the store
   ansible.builtin.import_tasks: store_password.yml
@@ -42,12 +42,14 @@
 # Before the record, because a host that has one is no longer new.
 - name: Change how long the kernel retransmits
   ansible.builtin.include_tasks: retransmissions.yml
-  when: prepare_for != 'migrate_store' and (prepare_limits_retransmissions | bool or 'limits_retransmissions' in prepare_present)
+  when: prepare_for in ['cluster', 'settings'] and (prepare_limits_retransmissions | bool or 'limits_retransmissions' in prepare_present)
 
 # Before anything is installed, so that a run that was interrupted can be repeated.
 - name: Record that the host belongs to this cluster
   ansible.builtin.include_tasks: record.yml
-  when: prepare_new_roles | length > 0 or prepare_changed | length > 0 or prepare_record | length > 0 and prepare_was_slow == matriarch_is_fast | bool
+  when:
+    - prepare_for != 'patch'
+    - prepare_new_roles | length > 0 or prepare_changed | length > 0 or prepare_record | length > 0 and prepare_was_slow == matriarch_is_fast | bool
 
 - name: Sort the hosts by whether they run keepalived and pgbouncer
   ansible.builtin.group_by:

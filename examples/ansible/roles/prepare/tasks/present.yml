@@ -8,7 +8,7 @@
   register: prepare_package
   check_mode: false
   changed_when: false
-  when: prepare_for == 'cluster' and matriarch_package_file | length > 0
+  when: prepare_for in ['cluster', 'patch'] and matriarch_package_file | length > 0
 
 - name: Find out what the host has
   ansible.builtin.script: >-

@@ -10,7 +10,8 @@
                                     'archive': matriarch_present_file.wal_archive.directory | default('')}) }}
     is_member: "{{ prepare_was_member and inventory_hostname in matriarch_member_hosts }}"
     wanted: >-
-      {{ (of_proxy if 'matriarch_removed' not in group_names else {})
+      {{ ({'version': prepare_version} if is_member | bool else {}) if prepare_for == 'patch'
+         else (of_proxy if 'matriarch_removed' not in group_names else {})
          | combine(in_file if is_member | bool else {}, installed if is_member | bool and prepare_for == 'cluster' else {}) }}
     of_proxy:
       address: "{{ matriarch_virtual_address if 'keepalived' in prepare_roles else '' }}"
@@ -18,7 +19,9 @@
     in_file:
       pg_hba: "{{ matriarch_settings.postgresql.pg_hba | default(matriarch_all_pg_hba) }}"
       archive: "{{ matriarch_settings.wal_archive.directory | default(matriarch_backup_directory) }}"
-      store: "{{ matriarch_settings | matriarch.postgresql.store_section(matriarch_store_plugin) }}"
+      store: >-
+        {{ {'zookeeper': {'hosts': matriarch_shared_zookeeper} } if matriarch_shared_zookeeper
+           else matriarch_settings | matriarch.postgresql.store_section(matriarch_store_plugin) }}
       store_plugin: "{{ matriarch_store_plugin }}"
     installed:
       version: "{{ prepare_version }}"
