@@ -58,6 +58,8 @@ def operator_settings(configuration: Mapping[str, Any], plugin: str, tls: str, c
     return moved({
         **{name: configuration[name] for name in ("scope", "namespace") if name in configuration},
         **store_section(configuration, plugin),
+        # For an outage of the store. A certfile means that the member uses TLS.
+        "restapi": {name: configuration["restapi"][name] for name in ("connect_address", "certfile")},
         "ctl": {"authentication": configuration["restapi"]["authentication"], **configuration["ctl"]}})
 
 
