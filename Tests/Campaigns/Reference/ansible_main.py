@@ -7,6 +7,8 @@ import sys
 import time
 
 import ansible_changes as changes
+import ansible_fleet as fleet
+import ansible_instances as instances
 import ansible_operator as operator
 import ansible_patroni as patroni
 import ansible_plugins as plugins
@@ -32,7 +34,8 @@ def upgrade_from_repository():
 
 
 Step = collections.namedtuple("Step", "name run")
-# The steps up to "replace" need the cluster of "create", and those after "etcd" need its cluster or store.
+# The steps up to "fleet-store-lost" need the cluster of "create", those named after "fleet" also its clusters, and
+# those after "etcd" need its cluster or store.
 STEPS = [
     Step("other-data", starts.refuse_other_data),
     Step("create", starts.create),
@@ -63,11 +66,16 @@ STEPS = [
     Step("remove", changes.remove_member),
     Step("lost", changes.forget_lost_member),
     Step("replace", changes.replace_store_host),
+    Step("fleet", fleet.create),
+    Step("fleet-refusals", fleet.refuse),
+    Step("fleet-patch", fleet.patch),
+    Step("fleet-store-lost", fleet.lose_store),
     Step("patroni", patroni.replace),
     Step("patroni-unit", patroni.keep_unit),
     Step("patroni-ubuntu", systems.replace_on_ubuntu),
     Step("patroni-redhat", systems.replace_on_red_hat),
     Step("released", starts.upgrade_collection),
+    Step("instances", instances.share_hosts),
     Step("postgresql", starts.create_with_newer_postgresql),
     Step("etcd", starts.create_with_etcd),
     Step("etcd-power-cut", timings.measure),
@@ -128,7 +136,7 @@ def main():
         print(f"FAILED: {failure}")
         return 1
     finally:
-        print(f"Logs: {hosts.save_logs('end', hosts=site.EVERY_HOST)}")
+        print(f"Logs: {hosts.save_logs('end', hosts=site.EVERY_HOST + [host for host in site.FURTHER if host.init()])}")
         if chosen.measure:
             measurement.report()
 

@@ -18,6 +18,8 @@ from hosts import ALL, APPLICATION, LOGS, ROOT, SHARE, WORK, Failure, Host, on_e
 
 SPARE = Host(5)
 PROXIES = [Host(6), Host(7)]
+# Only the steps with three clusters switch these on.
+FURTHER = [Host(8), Host(9), Host(10)]
 VIRTUAL_ADDRESS = "10.0.0.100"
 EVERY_HOST = [*ALL, SPARE, *PROXIES]
 # The application's host is also the control node. This is the home directory of its user.
@@ -70,8 +72,14 @@ def replace(host):
     """Puts an empty host in the place of one that is off."""
     for layer in ("upper", "work"):
         shutil.rmtree(WORK / f"h{host.number}" / layer)
+    add(host)
+
+
+def add(host):
+    """Boots an empty host that the control node can log in to."""
     boot_empty(host)
     host.write("/home/admin/.ssh/authorized_keys", (HOME / ".ssh/id_ed25519.pub").read_text(), "admin")
+    as_admin(f"ssh-keyscan -t ed25519 {host.address} >>.ssh/known_hosts 2>/dev/null")
 
 
 def boot():
@@ -127,16 +135,17 @@ def version_of(package):
     return subprocess.check_output(["dpkg-deb", "--field", package, "Version"], text=True).strip()
 
 
-def repack(version, directory):
-    """Returns a package with the same programs and this version, which also ends the agent's file."""
+def repack(version, directory, programs=("matriarch",)):
+    """Returns a package with the same programs and this version, which also ends the files of these programs."""
     package = pathlib.Path(directory, f"matriarch_{version}.deb")
     with tempfile.TemporaryDirectory() as scratch:
         tree = pathlib.Path(scratch, "tree")
         subprocess.run(["dpkg-deb", "--raw-extract", os.environ["MATRIARCH_PACKAGE"], tree], check=True)
         control = tree / "DEBIAN/control"
         control.write_text(re.sub(r"(?m)^Version: .*", f"Version: {version}", control.read_text()))
-        with open(tree / "usr/bin/matriarch", "a") as program:
-            program.write(version)
+        for name in programs:
+            with open(tree / "usr/bin" / name, "a") as program:
+                program.write(version)
         subprocess.run(["dpkg-deb", "-Znone", "--build", tree, package], check=True, stdout=subprocess.DEVNULL)
     return package
 
@@ -213,9 +222,9 @@ def set_variables(text):
 def secrets():
     """The generated passwords, and a line of each private key."""
     names = ("superuser", "replication", "api", "store", "etcd_root", "pooler", "app", "deploy")
-    files = [*CREDENTIALS.rglob("*"), *HOME.glob("site/*")]
+    files = [*CREDENTIALS.rglob("*"), *HOME.glob("site/*"), *HOME.glob("*/credentials/*/*")]
     passwords = {file.read_text().strip() for file in files if file.name in names}
-    return passwords | {file.read_text().splitlines()[2] for file in files if file.suffix == ".key"}
+    return passwords | {file.read_text().splitlines()[2] for file in files if file.name.endswith((".key", "_key"))}
 
 
 @contextlib.contextmanager
@@ -244,7 +253,7 @@ class Run:
 
     def __init__(self, options="", command=PLAYBOOK, refusal=None):
         before = secrets()
-        running = [host for host in EVERY_HOST if host.init()]
+        running = [host for host in EVERY_HOST + FURTHER if host.init()]
         start = time.monotonic()
         with command_lines(running) as lines:
             as_admin(f"{command} {options} >playbook.log 2>&1 && echo 0 >status || echo 1 >status", seconds=1800)

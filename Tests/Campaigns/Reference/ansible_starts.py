@@ -107,7 +107,7 @@ def erase(keep_store=False):
     """Removes the cluster and Matriarch from all hosts. Debian's packages stay, which saves time."""
     units = "matriarch patroni haproxy keepalived pgbouncer" + ("" if keep_store else " zookeeper etcd")
     store = "" if keep_store else STORE_FILES
-    on_each(site.EVERY_HOST, lambda host: host.output(f"""
+    on_each(site.EVERY_HOST + site.FURTHER, lambda host: host.output(f"""
         for unit in {units}; do
             systemctl disable $unit
             systemctl stop --no-block $unit
@@ -126,7 +126,7 @@ def erase(keep_store=False):
         rm -f /etc/sysctl.d/50-matriarch.conf && sysctl net.ipv4.tcp_retries2=15
         rm -f /etc/apt/sources.list.d/matriarch.list /etc/keepalived/keepalived.conf /etc/pgbouncer/pgbouncer.ini
         : >/etc/haproxy/haproxy.cfg"""))
-    site.as_admin("rm -rf credentials")
+    site.as_admin("rm -rf credentials .config/matriarch")
     site.set_variables("{}")
 
 

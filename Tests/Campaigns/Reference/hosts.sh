@@ -96,7 +96,7 @@ connect() {
         ip netns delete "$space"
     fi
     ip netns add "$space"
-    ip -n "$NAME" link add "v$number" type veth peer name eth0 address "02:00:00:00:00:0$number" netns "$space"
+    ip -n "$NAME" link add "v$number" type veth peer name eth0 address "$(printf 02:00:00:00:00:%02d "$number")" netns "$space"
     ip -n "$NAME" link set "v$number" master br0 up
     ip -n "$space" address add "10.0.0.$number/24" dev eth0
     ip -n "$space" address add "10.0.0.1$number/24" dev eth0
@@ -240,7 +240,7 @@ remove_control_groups() {
 
 down() {
     local host number
-    for host in "$WORK"/h[1-9]; do
+    for host in "$WORK"/h[1-9] "$WORK/h10"; do
         [[ -d $host ]] || continue
         number=${host##*/h}
         if is_on "$number"; then cut_power "$number"; fi

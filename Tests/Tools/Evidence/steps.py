@@ -46,6 +46,7 @@ def pages(*names):
 
 # The inputs say what a step does not read, so a file that nobody has thought of repeats the step.
 COLLECTION = ("examples/ansible/*", "Tests/Campaigns/Reference/ansible_*")
+ANSIBLE_PAGES = ("ansible", "ansible-clusters", "several-on-one-host", "patroni", "replace-host")
 SIMULATOR, MUTATIONS = "Tests/Campaigns/Simulator/*", "Tests/Campaigns/Mutations/*"
 FAULT_CAMPAIGN = "Tests/Campaigns/FaultCampaign/*"
 SWIFT_CAMPAIGNS = ("Tests/*Tests/*.swift", FAULT_CAMPAIGN, "Tests/Campaigns/Fuzzing/*")
@@ -73,7 +74,7 @@ RECIPES = HOSTS.including(*pages("members", "passwords", "security", "restart"))
 # Each of these pages has a test of its own.
 TASKS = {name: HOSTS.including(code_of=pages(name.replace("_", "-")))
          for name in ("adopt", "standbys", "two_hosts", "firewall")}
-ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages("ansible", "patroni", "replace-host"))._replace(has_version=True)
+ANSIBLE = HOSTS.including(*COLLECTION, code_of=pages(*ANSIBLE_PAGES))._replace(has_version=True)
 ANSIBLE_UPGRADE = ANSIBLE.including(code_of=pages("downgrade"))
 MANUAL = HOSTS.including("docs/*", "CHANGELOG.md")._replace(has_version=True)
 
@@ -111,7 +112,7 @@ OWN_FILES = {
     "hosts-restore": (*pages("restore"), "Sources/PostgresControl/Restore/*", f"{REFERENCE}/restore.py"),
     "hosts-diagnose": ("Sources/ClusterReports/*", f"{REFERENCE}/diagnosis.py"),
     "hosts-patch-day": (*pages("minor-upgrade"), f"{REFERENCE}/patch_day.py"),
-    "ansible": (*COLLECTION, *pages("ansible", "patroni", "replace-host")),
+    "ansible": (*COLLECTION, *pages(*ANSIBLE_PAGES)),
     **{f"soak-{seed}": (f"{REFERENCE}/soak.py", f"{REFERENCE}/acts.py") for seed in SOAK_SEEDS},
     "planned": ("examples/callbacks/*", f"{REFERENCE}/planned.py"),
     **{f"faults-{store.lower()}-{part}": (f"Plugins/{store.capitalize()}Store/*", FAULT_CAMPAIGN)
