@@ -75,6 +75,8 @@ sections:
     failures-restarts-and-disks: reference/features.md#failover-and-fencing
     cascading-replication-and-tags: reference/features.md#areas
   tasks/monitoring.md:
+    all-clusters-of-a-store: tasks/fleet.md#checking-all-clusters
+    who-changed-what: tasks/record.md
     what-the-members-report: tasks/monitoring.md#metrics
   tasks/outages.md:
     what-each-outage-costs: tasks/outages.md#the-effect-of-each-outage
