@@ -162,6 +162,11 @@ import Testing
         #expect(witnessed([(second, "c", rule, text, [:])])[1].cause == cause)
     }
 
+    @Test func `a false alarm before a switchover does not make it a failover`() {
+        let lines: [Line] = [(9, "c", "leader.suspected", "", [:]), (19, "c", "switchover.prepare", "", [:])]
+        #expect(witnessed(lines)[1].cause == "switchover; the log of b shows why")
+    }
+
     @Test func `the new primary's own measurement counts, and else the longest`() {
         func gap(_ member: String, _ milliseconds: Int64) -> Duration? {
             let facts: JSONValue = ["leader": "b", "timeline": 2, "gap_ms": .integer(milliseconds)]

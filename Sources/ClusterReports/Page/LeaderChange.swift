@@ -94,7 +94,8 @@ struct LeaderChange {
             event.sentences = [.init("The agent of \(old) was asked to stop, and no member could take over.", stopped)]
         } else if let old, isOrderly(old) {
             event.title = "\(new) became the leader after \(old)"
-            event.cause = "\(old) gave up the leader key; its log shows why"
+            // A witness that has not seen the vacancy may have missed a failure too.
+            event.cause = vacancy.rule != "leader.none" ? nil : "\(old) gave up the leader key; its log shows why"
             event.sentences = [
                 .init(
                     "No member saw \(old) fail before the leader key became free. Its decisions are not available; its log shows why.",
@@ -133,11 +134,11 @@ struct LeaderChange {
         return event
     }
 
-    /// The first sign of the trouble that the new leader, or the witness, has seen. Earlier ones were false alarms.
+    /// The first sign of the trouble, if possible by the clock that has timed the vacancy. Earlier ones were false alarms.
     private var missed: MemberDecision? {
-        let signs = before.filter {
-            $0.member == vacancy.member && ["leader.suspected", "leader.silent"].contains($0.rule)
-        }
+        let all = before.filter { ["leader.suspected", "leader.silent"].contains($0.rule) }
+        let own = all.filter { $0.member == vacancy.member }
+        let signs = own.isEmpty ? all : own
         return signs.last.flatMap { last in signs.first { last.time - $0.time < .seconds(5) } }
     }
 
@@ -149,7 +150,9 @@ struct LeaderChange {
     /// What the new leader knows of a switchover, if the old one has no decisions and has not failed in the middle of it.
     private func announcement(by old: String) -> MemberDecision? {
         guard old != new, !hasDecisions(old), last(nil, ["takeover.end"]) == nil else { return nil }
-        return last(new, ["race.handedOver"]) ?? (isOrderly(old) ? last(nil, ["switchover.prepare"]) : nil)
+        if let received = last(new, ["race.handedOver"]) { return received }
+        guard let prepared = last(nil, ["switchover.prepare"]) else { return nil }
+        return isOrderly(old) || missed.map { $0 < prepared } == true ? prepared : nil
     }
 
     /// The stall because of which the old leader stepped down. It may have begun long before.
