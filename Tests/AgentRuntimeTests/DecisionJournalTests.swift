@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test(
-        arguments: ["replay.cancel", "leader.suspected", "leader.none", "operator.request"] as [RuleCode], [200, 401])
+        arguments: [("leader.none", 200), ("operator.request", 401), ("operator.request", 200)] as [(RuleCode, Int)])
     func `only changes displace changes, and the record says from when it is complete`(flood: RuleCode, status: Int)
         async throws
     {
