@@ -27,6 +27,7 @@ def file_of(cluster, host):
         file[name] = file[name] | value if isinstance(value, dict) else value
     file["zookeeper"]["hosts"] = [f"{STORE.address}:2181"]
     file["postgresql"]["bin_dir"] = host.run("ls -d /usr/lib/postgresql/*/bin").split()[-1]
+    file["postgresql"]["pg_hba"] = ["local all postgres peer", *file["bootstrap"].pop("pg_hba")]
     file["bootstrap"]["dcs"]["takeover_after"] = "10s"
     return yaml.safe_dump(file)
 
@@ -42,6 +43,8 @@ def await_health():
 
 
 def start():
+    STORE.stop_job("store")
+    HOSTS[0].run(f"rm -rf {site.ARCHIVE}/billing {site.ARCHIVE}/web-shop")
     STORE.run(f"""{INSTALL} zookeeper
         systemd-run --collect --unit=store -p PrivateTmp=true java -Xmx256m -Dzookeeper.admin.enableServer=false \\
             -cp /usr/share/java/zookeeper.jar org.apache.zookeeper.server.ZooKeeperServerMain 2181 /tmp/store""",
@@ -87,8 +90,7 @@ def share_hosts():
     require(all(for_each_agent("journalctl --quiet --identifier matriarch@billing")), "an agent's lines lack its name")
     for host in HOSTS:
         host.run("apt-get -y purge matriarch", seconds=600)
-        left = host.output("pgrep -a -u postgres 'postgres|matriarch'; find /etc/systemd/system -name 'matriarch@*'")
+        left = host.output("pgrep -a -u postgres 'postgres|matri'; find /etc/systemd/system -name 'matriarch@*'")
         require(not left, f"the package's removal has left {left}")
-    STORE.run("systemctl stop store")
-    HOSTS[0].run(f"rm -r {site.ARCHIVE}/billing {site.ARCHIVE}/web-shop")
+    STORE.stop_job("store")
     return f"two clusters survive new agents and a reboot of each host; {'; '.join(summaries)}"
