@@ -136,7 +136,9 @@ import WALArchive
     }
 
     /// The formats that each command's help offers.
-    private static func offered(below parent: any ParsableCommand.Type = RootCommand.self, _ path: [String] = [])
+    private static let offered = formats(below: RootCommand.self, [])
+
+    private static func formats(below parent: any ParsableCommand.Type, _ path: [String])
         -> [String: [String]]
     {
         var found: [String: [String]] = [:]
@@ -147,17 +149,17 @@ import WALArchive
                 let values = help.firstMatch(of: #/--format <format>[^(]*(?:\([^v][^(]*)?\(values: ([a-z, ]+)/#)
                 found[path.joined(separator: " ")] = values?.1.split(separator: ", ").map(String.init) ?? []
             }
-            found.merge(offered(below: command, path)) { first, _ in first }
+            found.merge(formats(below: command, path)) { first, _ in first }
         }
         return found
     }
 
     @Test func `every command with the option has examples`() {
-        #expect(Set(Self.offered().keys).symmetricDifference(Self.examples.keys).sorted() == [])
+        #expect(Set(Self.offered.keys).symmetricDifference(Self.examples.keys).sorted() == [])
     }
 
     @Test(arguments: examples.keys.sorted()) func `a format is carried out or refused`(command: String) async throws {
-        let offered = try #require(Self.offered()[command])
+        let offered = try #require(Self.offered[command])
         #expect(offered.contains("json"))
         for example in Self.examples[command] ?? [] {
             let document = try JSONValue.parse(try await example.run("json").output)

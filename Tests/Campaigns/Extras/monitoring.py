@@ -28,7 +28,10 @@ processes = {}
 
 
 def run(*command):
-    return subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE, timeout=120).stdout
+    result = subprocess.run(command, check=False, text=True, capture_output=True, timeout=300)
+    if result.returncode:
+        raise waiting.Failure(f"{command[0]}: {result.stdout}{result.stderr}")
+    return result.stdout
 
 
 def start(name, *command):
@@ -43,7 +46,7 @@ def stop(name):
 
 
 def wait(what, condition):
-    waiting.wait(what, condition, 300, every=2, tolerates=(OSError, subprocess.CalledProcessError))
+    waiting.wait(what, condition, 300, every=2, tolerates=(OSError, waiting.Failure))
     print(f"ok: {what}", flush=True)
 
 
@@ -140,8 +143,13 @@ def overview():
     for name in ("pg1", "other"):
         run(MATRIARCH, "backup", "create", "-c", f"{name}.yml")
     table = json.loads((ROOT / "examples/monitoring/dashboard.json").read_text())["panels"][0]
-    wait("each column of the dashboard's table has a row for each cluster", lambda: all(
-        labels(target["expr"], "job") == ["matriarch-main", "matriarch-other"] for target in table["targets"]))
+    titles = table["transformations"][-1]["options"]["renameByName"]
+    for target in table["targets"]:
+        title = titles[f"Value #{target['refId']}"]
+        # The other cluster has no standby.
+        jobs = ["matriarch-main"] + ([] if title == "Replay lag" else ["matriarch-other"])
+        wait(f"the dashboard's column '{title}' has a row for each cluster",
+             lambda target=target, jobs=jobs: labels(target["expr"], "job") == jobs)
 
 
 def lost_member_and_archive():
