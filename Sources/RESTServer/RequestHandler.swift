@@ -38,6 +38,7 @@ struct RequestHandler: Sendable {
     let refusals = RefusalAllowance()
     private let samples = SharedWork<PostgresSample?>()
     private let views = SharedWork<ClusterView?>()
+    private let targets = TargetsDocument()
     private let members = MemberHosts { await ClientAddresses.addresses(of: $0, within: .seconds(2)) }
     var now: @Sendable () -> Instant = SystemClock.now
     var wallTime: @Sendable () -> WallTime = SystemClock.wallTime
@@ -104,9 +105,7 @@ struct RequestHandler: Sendable {
         case "targets":
             // After an error, Prometheus keeps the targets that it has. An empty list would end its alerts.
             let views = [await view(within: .seconds(2)), control.status().view].compactMap(\.self)
-            let scope = control.status().scope
-            let targets = views.compactMap { TargetsDocument.make(view: $0, scope: scope) }.first
-            return targets.map { .json($0) } ?? .errorPage(502)
+            return targets.make(views: views, scope: control.status().scope).map { .json($0) } ?? .errorPage(502)
         case "store" where request.path == "/store/migration":
             return .json(.object(MigrationReport.document(control.status())))
         case "restore":

@@ -8,10 +8,15 @@ import Testing
 /// What Prometheus needs besides Patroni's metrics.
 @Suite struct TargetsTests {
     let agent = FakeAgent(Sample.replica())
+    let handler: RequestHandler
+
+    init() async {
+        let access = await AccessControl.make(RESTSettings(listenHost: "", listenPort: 0)) { _ in [] }.control
+        handler = RequestHandler(control: agent, access: { access }, logger: silentLogger)
+    }
 
     private func ask() async -> RESTAnswer {
-        let access = await AccessControl.make(RESTSettings(listenHost: "", listenPort: 0)) { _ in [] }.control
-        return await RequestHandler(control: agent, access: { access }, logger: silentLogger).answer(
+        await handler.answer(
             RESTRequest(
                 method: "GET", path: "/targets", query: QueryItems(""), authorization: nil, contentLength: nil,
                 hasContentLength: false, clientAddress: "127.0.0.1", isTLS: false, hasClientCertificate: { false },
@@ -28,7 +33,9 @@ import Testing
         try await groups().compactMap { $0["targets"]?.array?.first?.string }
     }
 
-    private func show(_ view: ClusterView?) { agent.state.withLock { $0.freshView = view } }
+    private func show(_ view: ClusterView?) {
+        agent.state.withLock { ($0.freshView, $0.status.view) = (view, view) }
+    }
 
     @Test func `a target has only the address, the scheme and the names`() async throws {
         var view = Sample.view()
@@ -64,9 +71,11 @@ import Testing
     func `without the store's keys, the last ones count, and else it fails`(isEmptied: Bool) async throws {
         let empty = isEmptied ? ClusterView(revision: StoreRevision(number: 1), requestedAt: Sample.now) : nil
         show(empty)
-        #expect(try await addresses().count == 3)
-        agent.change { $0.view = empty }
         #expect(await ask().status == 502)
+        agent.change { $0.view = Sample.view() }
+        #expect(try await addresses().count == 3)
+        show(empty)
+        #expect(try await addresses().count == 3)
     }
 
     @Test func `the metrics show a refusal of the store`() {
