@@ -29,10 +29,19 @@ package struct ClusterMention: Hashable, Sendable {
     }
 
     /// The text with the options behind the name of each command. A command that selects a cluster already stays as it is.
-    package func added(to text: String) -> String {
+    package func added(to text: String) -> String { added(to: text, after: " \n`(") }
+
+    /// The same for a line of the log. Its facts, and the output of scripts, are other people's text.
+    package func added(toLogged line: String) -> String {
+        let message = line.prefix(upTo: line.firstRange(of: " [")?.lowerBound ?? line.endIndex)
+        return added(to: String(message), after: "`") + line[message.endIndex...]
+    }
+
+    /// - Parameter openings: what may precede a command.
+    private func added(to text: String, after openings: String) -> String {
         let program = "matriarch "
         var parts = text.split(separator: program, omittingEmptySubsequences: false).map(String.init)
-        for index in parts.indices.dropFirst() where parts[index - 1].last.map(" \n`(".contains) ?? true {
+        for index in parts.indices.dropFirst() where openings.contains(parts[index - 1].last ?? " ") {
             parts[index] = completed(parts[index])
         }
         return parts.joined(separator: program)
@@ -60,7 +69,7 @@ extension ClusterFinding {
     package func naming(_ cluster: ClusterMention) -> ClusterFinding {
         var finding = self
         finding.text = cluster.added(to: text)
-        finding.remedy = remedy.map(cluster.added)
+        finding.remedy = remedy.map(cluster.added(to:))
         return finding
     }
 }

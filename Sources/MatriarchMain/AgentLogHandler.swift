@@ -60,15 +60,15 @@ public final class LogSink: Sendable {
     }
 
     private let state: Mutex<State>
-    private let mention: ClusterMention
+    /// How the commands in messages select this agent's cluster.
+    let mention: ClusterMention
     // Sound: a POSIX semaphore may be used from any thread, and is never freed while the process lives.
     private nonisolated(unsafe) let wakeUp = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
     // Sound: posted once by the writer thread, waited for once by `close`.
     private nonisolated(unsafe) let done = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
 
-    /// - Parameter cluster: the name with which the commands in messages select this agent's cluster.
-    init(_ settings: LogSettings, cluster: String? = nil) {
-        mention = ClusterMention(name: cluster)
+    init(_ settings: LogSettings, mention: ClusterMention = ClusterMention(name: nil)) {
+        self.mention = mention
         state = Mutex(State(settings: settings))
         sem_init(wakeUp, 0, 0)
         sem_init(done, 0, 0)
@@ -177,7 +177,7 @@ public final class LogSink: Sendable {
 
     private func named(_ record: LogFormat.Record) -> LogFormat.Record {
         var record = record
-        if record.message.contains("matriarch ") { record.message = mention.added(to: record.message) }
+        if record.message.contains("matriarch ") { record.message = mention.added(toLogged: record.message) }
         return record
     }
 
@@ -221,8 +221,8 @@ public final class LogSink: Sendable {
 
 /// Creates the agent's logger and installs the handler for all code that logs with swift-log.
 enum AgentLog {
-    static func start(_ settings: LogSettings, cluster: String) -> (logger: Logger, sink: LogSink) {
-        let sink = LogSink(settings, cluster: cluster)
+    static func start(_ settings: LogSettings, mention: ClusterMention) -> (logger: Logger, sink: LogSink) {
+        let sink = LogSink(settings, mention: mention)
         LoggingSystem.bootstrap { label in AgentLogHandler(label: label, sink: sink) }
         return (Logger(label: "matriarch"), sink)
     }

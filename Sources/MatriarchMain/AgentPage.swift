@@ -14,12 +14,15 @@ actor AgentPage {
     }
 
     private let agent: Agent
+    private let mention: ClusterMention
     private var answers: [PageQuestion: Answer] = [:]
     /// Simulations run one after another.
     private var lastSimulation: Task<JSONObject, Never>?
 
-    init(agent: Agent) {
+    init(agent: Agent, mention: ClusterMention) {
         self.agent = agent
+        // The page is also about other members, whose files may have other names.
+        self.mention = ClusterMention(name: mention.name, remoteOptions: mention.remoteOptions)
     }
 
     func answer(_ question: PageQuestion) async -> JSONObject {
@@ -34,9 +37,14 @@ actor AgentPage {
             before = lastSimulation
         }
         // Each step has a deadline.
-        let task = Task { [agent, before] in
+        let task = Task { [agent, before, mention] in
             _ = await before?.value
-            return await Self.make(question, agent)
+            var document = await Self.make(question, agent)
+            for key in ["problems", "notes"] {
+                guard let texts = document[key]?.array?.compactMap(\.string) else { continue }
+                document[key] = .array(texts.map { .string(mention.added(to: $0)) })
+            }
+            return document
         }
         if case .loss = question { lastSimulation = task }
         answers[question] = Answer(task: task)

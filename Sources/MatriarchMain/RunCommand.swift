@@ -3,6 +3,7 @@ import AgentRuntime
 import ArgumentParser
 import ChildProcesses
 import ClusterModel
+import ClusterReports
 import ConfigurationTree
 import Glibc
 import HighAvailability
@@ -62,8 +63,12 @@ struct RunCommand: AsyncParsableCommand {
         // The guard inherits the environment as it is now.
         ChildEnvironment.removeSettings(
             loaded.consumedEnvironment.union(["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]))
+        // Elsewhere, the scope alone may be the name of another cluster.
+        let name = file.flatMap { PackagedUnit.cluster(of: $0) }
+        let options = name == nil ? file.map { ["-c", AbsolutePath.of($0)] } ?? [] : []
         let (logger, sink) = AgentLog.start(
-            settings.log, cluster: file.flatMap { PackagedUnit.cluster(of: $0) } ?? settings.scope)
+            settings.log,
+            mention: ClusterMention(name: name ?? settings.scope, remoteOptions: options, localOptions: options))
         FaultReport.install(line: sink.lastLine)
         // Only a new cluster uses `bootstrap.dcs`: the agent reports problems in it when it uses it.
         for complaint in complaints where !complaint.isOfNewCluster { logger.warning("\(complaint)") }
@@ -114,7 +119,9 @@ struct AgentProcess {
         }
         let server = Mutex<RESTServer?>(nil)
         let upgrade = AgentUpgrade(agent: agent, serviceManager: serviceManager, logger: logger)
-        let api = AgentAPI(agent: agent, page: AgentPage(agent: agent), serviceManager: serviceManager) {
+        let api = AgentAPI(
+            agent: agent, page: AgentPage(agent: agent, mention: log.mention), serviceManager: serviceManager
+        ) {
             guard let server = server.withLock({ $0 }) else {
                 return OperatorAnswer(.unavailable, "the agent is starting")
             }

@@ -96,6 +96,13 @@ package struct CommandEnvironment: Sendable {
         guard fileExists(path) else { throw CommandFailure("cannot read \(path): no such file") }
     }
 
+    /// The file that the user named, or else patronictl's if it exists.
+    func usualFile(_ option: String?) throws -> String? {
+        if let given = try configurationFile(option) { return given }
+        let usual = nonEmptyVariable("HOME").map { "\($0)/.config/patroni/patronictl.yaml" }
+        return usual.flatMap { fileExists($0) ? $0 : nil }
+    }
+
     /// The configuration file that an option names, or else an environment variable. Throws if it does not exist.
     func configurationFile(_ option: String?) throws -> String? {
         let path = option ?? nonEmptyVariable("MATRIARCH_CONFIG_FILE") ?? nonEmptyVariable("PATRONICTL_CONFIG_FILE")

@@ -36,8 +36,9 @@ import Testing
 
     private static let selections: [([String], [String: String], Int)] = [
         ([], [:], 0), (["billing"], [:], 1), (["--cluster", "west"], [:], 2),
-        (["--url", "http://10.0.1.1:8008", "--cluster=billing"], [:], 1),
-        (["-c", "\(directory)/west.yaml"], [:], 2), (["billing"], ["MATRIARCH_URL": "http://10.0.0.1:8008"], 1),
+        (["billing"], ["MATRIARCH_CONFIG_FILE": "", "MATRIARCH_URL": "http://10.0.1.1:8008"], 1),
+        (["-c", "\(directory)/west.yaml"], [:], 2),
+        (["--cluster=billing"], ["MATRIARCH_URL": "http://10.0.0.1:8008"], 1),
         (["--url", "http://10.0.2.1:8008"], [:], 2),
     ]
 
@@ -62,6 +63,42 @@ import Testing
         fake.answer("POST /restart", "restarted")
         #expect(await fake.run(arguments) == 0, "\(fake.complaints)")
         #expect(fake.changes.map { $0.prefix { $0 != "{" }.trimmed } == ["POST http://10.0.2.2:8008/restart"])
+    }
+
+    @Test(arguments: [["pause", "demo"], ["pause", "--cluster=demo"], ["validate", "--cluster=demo"]])
+    func `a name of two clusters is refused`(arguments: [String]) async throws {
+        let fake = try fleet(more: [
+            "\(Self.directory)/demo.yml": "{scope: demo, restapi: {connect_address: '10.0.2.1:8008'}}"
+        ])
+        #expect(await fake.run(arguments) == 2)
+        #expect(fake.calls.isEmpty && fake.complaints.contains("select one with -c"))
+        #expect(await fake.run("list", "--all") == 1)
+        #expect(fake.output.contains("`matriarch resume --cluster demo -c \(Self.directory)/demo.yml`"))
+    }
+
+    @Test func `two files with the same store and scope are one cluster`() async throws {
+        let fake = try fleet(more: [
+            "main.yml": "{scope: demo, namespace: /service/, zookeeper: {hosts: 'a:2181, b:2181'}}",
+            "\(Self.directory)/demo.yml":
+                "{scope: demo, zookeeper: {hosts: ['b:2181']}, restapi: {connect_address: '10.0.2.1:8008'}}",
+        ])
+        #expect(await fake.run("list", "demo") == 0, "\(fake.complaints)")
+    }
+
+    @Test func `an address does not fall back to the store of a cluster with the same name`() async throws {
+        let fake = try fleet(
+            more: ["\(Self.directory)/demo.yml": "{scope: demo, zookeeper: {hosts: 'a:2181'}}"],
+            variables: ["MATRIARCH_CONFIG_FILE": ""])
+        fake.store = MemoryStore(["initialize": "7277", "config": "{}"])
+        #expect(await fake.run("pause", "demo", "--url=http://10.0.9.1:8008") == 1)
+        #expect(fake.store?["config"] == "{}")
+    }
+
+    @Test func `the log keeps the text of operators and scripts`() {
+        let line = "run matriarch list, or `matriarch resume` [pause.begin] reason=\"`matriarch resume` later\""
+        #expect(
+            ClusterMention(name: "a").added(toLogged: line)
+                == line.replacing("resume` [", with: "resume --cluster a` ["))
     }
 
     @Test func `a word that may be a member is not taken for a cluster on a guess`() async throws {

@@ -25,7 +25,7 @@ import WALArchive
         "list": [
             example("list \(url)"),
             example("list --all --dcs-url=zookeeper://10.0.0.9/service") {
-                $0.store = MemoryStore(["demo/config": "{}"])
+                $0.store = MemoryStore(["demo/config": "{}", "demo/denied": "x"])
             },
         ],
         "topology": [

@@ -36,10 +36,11 @@ package struct ClusterSummary: Sendable {
     }
 
     /// - Parameter maximumLag: in MB; a larger replication lag is a problem.
-    package init(name: String, _ report: ClusterReport, maximumLag: UInt32, mention: ClusterMention) {
+    package init(name: String, _ report: ClusterReport, maximumLag: UInt32, mention: @autoclosure () -> ClusterMention)
+    {
         let found = report.findings(maximumLag: maximumLag)
         self.name = name
-        findings = found.filter { $0.severity > .ok }.map { $0.naming(mention) }
+        findings = found.filter { $0.severity > .ok }.map { $0.naming(mention()) }
         leader = report.leader?.name ?? report.view?.leader?.name
         timeline = report.leader?.key.timeline
         members = report.members.count
@@ -50,8 +51,9 @@ package struct ClusterSummary: Sendable {
         let statuses = report.members.compactMap(\.status)
         agents = Set(statuses.map { $0.release ?? "Patroni \($0.patroniVersion ?? "?")" }).sorted()
         servers = Set(statuses.compactMap(\.serverVersion)).sorted()
-        failover = report.failover(with: found)
-        survivesStoreOutage = report.survivesStoreOutage
+        // The agents may all be down, or only out of this host's reach.
+        failover = report.isOutOfReach ? nil : report.failover(with: found)
+        survivesStoreOutage = report.isOutOfReach ? nil : report.survivesStoreOutage
         let details = statuses.compactMap(\.details)
         let runs = details.flatMap(\.backupRuns) + (report.view?.status?.backups ?? [])
         let backups = runs.filter { !$0.isRehearsal }.map(\.succeededAt) + details.map(\.lastBackup)
@@ -73,8 +75,7 @@ extension ClusterReport {
         guard let leader, let configuration else { return nil }
         let isSynchronous = ClusterMode(configuration: configuration).isSynchronous && leader.role == .leader
         let heirs = members.filter { !$0.isLeader && !$0.key.tags.isNoFailover && (!isSynchronous || $0.isSynchronous) }
-        // If no member responds, the cause is probably on this side.
-        let isUp = heirs.contains { isOutOfReach || $0.condition.works || $0.condition == .notStreaming }
+        let isUp = heirs.contains { $0.condition.works || $0.condition == .notStreaming }
         guard isUp else { return .impossible }
         return isSynchronous && !leader.commitsLocally ? .lossless : .mayLose
     }
@@ -83,7 +84,7 @@ extension ClusterReport {
         if isPaused || isFailsafeActive { return true }
         guard leader != nil, let configuration else { return nil }
         guard ClusterMode(configuration: configuration).isFailsafe else { return false }
-        if isOutOfReach || !members.contains(where: { $0.condition == .unreachable }) { return true }
+        if !members.contains(where: { $0.condition == .unreachable }) { return true }
         // Only the leader knows whether the members that respond are enough.
         return configuration["failsafe_majority"]?.flag == true ? nil : false
     }

@@ -7,7 +7,7 @@ struct PresentState {
     var servedBy: String
 
     func document(at time: WallTime) -> JSONObject {
-        let findings = report.findings().map { $0.naming(ClusterMention(name: report.scope)) }
+        let findings = report.findings()
         func texts(_ findings: [ClusterFinding]) -> JSONValue { .array(findings.map { .string($0.sentence) }) }
         // It changes if a member has decided something.
         let revision = report.members.map { "\($0.name) \($0.status?.details?.decision ?? -1)" }

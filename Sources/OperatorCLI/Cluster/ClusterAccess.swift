@@ -51,7 +51,7 @@ struct ClusterAccess: Sendable {
     /// Whether the word is another cluster than the options', not a member.
     private static func names(_ options: some ClusterSelection, cluster word: String) async throws -> Bool {
         if options.clusterName != nil { return false }
-        let isListed = options.config == nil && options.storeURL == nil && NamedClusters().has(word)
+        let isListed = options.usesNames && NamedClusters().has(word)
         guard let usual = try? options.resolve() else {
             return (try? options.resolve(cluster: word)) != nil || isListed
         }

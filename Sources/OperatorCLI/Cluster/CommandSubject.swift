@@ -47,14 +47,16 @@ final class CommandSubject: Sendable {
         let name =
             selection.name ?? listed
             ?? (try? CommandEnvironment.current.readConfiguration(selection.file))?["scope"]?.scalarText
-        if let listed, listed == name, selection.options == ["-c", selection.file] {
+        if let listed, listed == name, let file = selection.file, selection.options == ["-c", file],
+            directory.namesake(of: file)?.isSame != false
+        {
             return ClusterMention(name: name)
         }
         // The directory's cluster of that name may be another one.
         let isTaken = name.map(directory.has) == true
         let options = selection.isTyped || isTaken ? selection.options : []
         return ClusterMention(
-            name: isTaken && !options.contains("-c") ? nil : name, remoteOptions: options,
+            name: name, remoteOptions: options,
             localOptions: selection.isLocal || isTaken ? Array(options.prefix(options.first == "-c" ? 2 : 0)) : [])
     }
 

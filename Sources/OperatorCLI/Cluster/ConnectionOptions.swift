@@ -116,6 +116,7 @@ extension ClusterSelection {
         if file != nil || environment.namesStore(node) { configuration.store = StorePlace(file: file) }
         // The variables may be there for another cluster than that of this file.
         let isListed = cluster != nil && file.flatMap(NamedClusters().cluster) == cluster
+        if isListed, let config { try NamedClusters().refuseVariables(over: config) }
         func variable(_ name: String) -> String? { isListed ? nil : environment.nonEmptyVariable(name) }
         let texts = urls.isEmpty ? [variable("MATRIARCH_URL") ?? ""] : urls
         let list = texts.flatMap { $0.split(separator: ",") }.map(\.trimmed).filter { !$0.isEmpty }
@@ -163,22 +164,22 @@ extension ClusterSelection {
     }
 
     private func file(of cluster: String?) throws -> String? {
-        guard let cluster, config == nil, storeURL == nil else { return try usualFile() }
         let environment = CommandEnvironment.current
+        guard let cluster, usesNames else { return try environment.usualFile(config) }
         let named = try NamedClusters().file(of: cluster) {
-            let hasAddress =
-                !urls.isEmpty || ["MATRIARCH_URL", "DCS_URL"].contains { environment.nonEmptyVariable($0) != nil }
-            return try hasAddress || usualFile() != nil || !environment.readConfiguration(nil).pairs.isEmpty
+            try hasAddressVariable || environment.usualFile(nil) != nil
+                || !environment.readConfiguration(nil).pairs.isEmpty
         }
-        return try named ?? usualFile()
+        return try named ?? environment.usualFile(nil)
     }
 
-    /// The file that the user named, or the usual one if it exists.
-    private func usualFile() throws -> String? {
-        let environment = CommandEnvironment.current
-        if let given = try environment.configurationFile(config) { return given }
-        let usual = environment.nonEmptyVariable("HOME").map { "\($0)/.config/patroni/patronictl.yaml" }
-        return usual.flatMap { environment.fileExists($0) ? $0 : nil }
+    /// Whether a name is looked up in the directory of clusters. Otherwise an address has already said where the cluster is.
+    var usesNames: Bool {
+        config == nil && urls.isEmpty && storeURL == nil && (clusterName != nil || !hasAddressVariable)
+    }
+
+    private var hasAddressVariable: Bool {
+        ["MATRIARCH_URL", "DCS_URL"].contains { CommandEnvironment.current.nonEmptyVariable($0) != nil }
     }
 
     /// Whether a cluster was given (`version` also works without one).

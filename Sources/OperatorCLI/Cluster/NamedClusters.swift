@@ -1,7 +1,9 @@
+import AgentConfiguration
 import ArgumentParser
 import ClusterModel
 import ClusterReports
 import ConfigurationTree
+import PluginInterfaces
 
 /// The directory that gives clusters their names: `NAME.yml` is an agent's or an operator's file for the cluster `NAME`.
 struct NamedClusters: Sendable {
@@ -43,19 +45,18 @@ struct NamedClusters: Sendable {
 
     /// The file that a name selects; nil if the usual file or the environment variables apply.
     ///
-    /// - Parameter hasUsual: whether these describe a cluster.
-    func file(of name: String, hasUsual: () throws -> Bool) throws -> String? {
+    /// - Parameters:
+    ///   - prefersAgent: whether the command works on this host's member, if the cluster has one here.
+    ///   - hasUsual: whether the usual file or the variables describe a cluster.
+    func file(of name: String, prefersAgent: Bool = false, hasUsual: () throws -> Bool) throws -> String? {
         if let file = try listed(name) {
             try environment.requireFile(file)
-            // They would override those of an agent's file.
-            if let scope = try environment.readConfiguration(nil)["scope"]?.scalarText, scope != name,
-                try environment.readConfiguration(file)["scope"]?.scalarText == scope
-            {
-                throw CommandFailure(
-                    "the environment variables are those of the cluster '\(scope)': unset them to use \(file)",
-                    status: 2)
-            }
-            return file
+            try refuseVariables(over: file)
+            guard let namesake = namesake(of: file) else { return file }
+            if namesake.isSame { return prefersAgent && namesake.isOfAgent ? namesake.file : file }
+            throw CommandFailure(
+                "'\(name)' is the name of \(file), and also the scope in \(namesake.file ?? AgentFileOptions.variables), with "
+                    + "another store or namespace: select one with -c FILE", status: 2)
         }
         if try hasUsual() { return nil }
         if environment.fileExists(PackagedUnit.file),
@@ -68,6 +69,50 @@ struct NamedClusters: Sendable {
         throw CommandFailure(
             "no cluster '\(name)' is known: \(path) has no file \(name).yml\(known). Add one, or specify an agent's "
                 + "configuration file with -c FILE", status: 2)
+    }
+
+    /// The environment variables of an agent would make another agent's file describe their own cluster.
+    func refuseVariables(over file: String) throws {
+        let variables = try environment.readConfiguration(nil)
+        let hasAddress = variables["restapi"]?["connect_address"] != nil || environment.namesStore(variables)
+        guard hasAddress || variables["scope"] != nil || variables["namespace"] != nil,
+            try environment.readYAML(environment.readFile(file), file)["postgresql"] != nil
+        else { return }
+        throw CommandFailure("the variables PATRONI_* would override the settings in \(file): unset them", status: 2)
+    }
+
+    /// This shell's or this host's configuration, if its scope is the name that a file of this directory has.
+    func namesake(of file: String) -> (file: String?, isSame: Bool, isOfAgent: Bool)? {
+        let packaged = environment.fileExists(PackagedUnit.file) ? [PackagedUnit.file] : []
+        for other in [try? environment.usualFile(nil)] + packaged where other != file {
+            guard let theirs = try? environment.readConfiguration(other),
+                theirs["scope"]?.scalarText == cluster(of: file),
+                let ours = try? environment.readConfiguration(file)
+            else { continue }
+            return (other, !places(ours).isDisjoint(with: places(theirs)), theirs["postgresql"] != nil)
+        }
+        return nil
+    }
+
+    /// Each way to the cluster that a configuration has. Two configurations of one cluster usually share one.
+    private func places(_ node: ConfigurationNode) -> Set<[String]> {
+        func parts(_ node: ConfigurationNode?) -> [String] {
+            node?.scalarText?.split(separator: "/").map(String.init) ?? []
+        }
+        let root = (node["namespace"] == nil ? ["service"] : parts(node["namespace"])) + parts(node["scope"])
+        var places = Set(node["restapi"]?["connect_address"]?.scalarText.map { [[$0]] } ?? [])
+        for name in environment.plugins.stores.map(\.section) {
+            guard let section = node[name] else { continue }
+            let values = ["hosts", "host", "url", "srv", "path"].compactMap { section[$0] }.flatMap {
+                [$0] + $0.elements
+            }
+            let servers = values.compactMap(\.scalarText).flatMap { $0.split(separator: ",") }.map(\.trimmed)
+            // A store of the site's own may have other settings.
+            for server in servers.isEmpty ? [section.json.serialized()] : servers {
+                places.insert([name, server] + parts(section["chroot"]) + root)
+            }
+        }
+        return places
     }
 
     /// Whether `--cluster` with this name selects a file of this directory.

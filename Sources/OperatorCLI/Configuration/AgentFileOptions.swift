@@ -31,7 +31,7 @@ struct AgentFileOptions: ParsableArguments {
         }
         var named: String?
         if let name, given == nil {
-            named = try NamedClusters().file(of: name) {
+            named = try NamedClusters().file(of: name, prefersAgent: true) {
                 try environment.configurationFile(nil) != nil || hasVariables()
             }
         }

@@ -48,7 +48,7 @@ package struct DoctorCommand: AsyncParsableCommand {
         let found = DoctorRules.judge(facts).map { [mention = environment.subject.mention] finding in
             var named = finding
             named.text = mention.added(to: finding.text)
-            named.remedy = finding.remedy.map(mention.added)
+            named.remedy = finding.remedy.map(mention.added(to:))
             return named
         }
         let shown = found.filter { !isQuiet || $0.grade != .fine }

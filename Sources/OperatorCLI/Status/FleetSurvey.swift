@@ -45,7 +45,9 @@ struct FleetSurvey: Sendable {
         }
         return (
             "Clusters: \(directory.path)",
-            files.keys.sorted().map { name in Target(name: name) { try await look(at: name) } }
+            files.sorted { $0.key < $1.key }.map { name, file in
+                Target(name: name) { try await look(at: name, in: file) }
+            }
         )
     }
 
@@ -119,8 +121,10 @@ struct FleetSurvey: Sendable {
             ?? ClusterSummary(name: target.name, unreadable: "no answer in \(limit.secondsText)")
     }
 
-    private func look(at name: String) async throws -> ClusterReport {
-        var configuration = try await CommandEnvironment.current.aside { try connection.resolve(cluster: name) }
+    private func look(at name: String, in file: String) async throws -> ClusterReport {
+        var own = connection
+        own.config = file
+        var configuration = try await CommandEnvironment.current.aside { [own] in try own.resolve(cluster: name) }
         configuration.store?.patience = Self.storePatience
         if !asksMembers, configuration.store != nil { configuration.bases = [] }
         return try await ClusterAccess.with(configuration) { access in

@@ -31,7 +31,15 @@ package struct RemoveCommand: AsyncParsableCommand {
         guard !cluster.isEmpty, !cluster.contains("/") else {
             throw CommandFailure("'\(cluster)' is not a cluster's name", status: 2)
         }
-        guard let place = try connection.resolve(cluster: cluster).store, place.scope == cluster else {
+        let configuration = try connection.resolve(cluster: cluster)
+        if configuration.expectedScope == nil, let file = configuration.selection.file, let scope = configuration.scope,
+            scope != cluster
+        {
+            throw CommandFailure(
+                "this command needs the cluster's scope: run `matriarch remove -c \(file.shellWord) \(scope.shellArgument)`",
+                status: 2)
+        }
+        guard let place = configuration.store, place.scope == cluster else {
             throw CommandFailure(
                 "specify the store with an agent's configuration file (-c FILE) or with -d URL", status: 2)
         }
