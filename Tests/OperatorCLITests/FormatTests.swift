@@ -166,8 +166,10 @@ import WALArchive
             for format in ["table", "yaml", "tsv", "markdown"] {
                 let (status, output) = try await example.run(format)
                 let comment: Comment = "\(example.name) --format \(format): \(output)"
-                #expect((status != 2) == offered.contains(format), comment)
-                if status == 2 { continue }
+                // `list --all` has the same status for a critical cluster.
+                let isRefused = status == 2 && output.isEmpty
+                #expect(isRefused != offered.contains(format), comment)
+                if isRefused { continue }
                 switch format {
                 case "yaml":
                     #expect(
