@@ -39,8 +39,10 @@ matriarch_credentials_directory: "{{ inventory_dir }}/credentials/{{ matriarch_n
 matriarch_secrets: {}
 matriarch_certificate_directory: ""
 matriarch_certificate_names: []
+# The file would have the passwords that the site keeps elsewhere, as in Ansible Vault.
 matriarch_operator_file: >-
-  {{ lookup('ansible.builtin.env', 'MATRIARCH_CLUSTERS') or '~/.config/matriarch/clusters' | expanduser }}/{{ matriarch_name }}.yml
+  {{ '' if matriarch_secrets | reject('in', ['superuser', 'replication', 'pooler', 'etcd_root']) | list
+     else (lookup('ansible.builtin.env', 'MATRIARCH_CLUSTERS') or '~/.config/matriarch/clusters' | expanduser) ~ '/' ~ matriarch_name ~ '.yml' }}
 
 matriarch_shared_zookeeper: []
 matriarch_shared_credentials: ""
