@@ -176,7 +176,10 @@ extension ClusterReport {
         {
             found.append(
                 ClusterFinding(
-                    .noCandidate, .warning, "No standby can be promoted", brief: "no standby can be promoted"))
+                    .noCandidate, .warning, "No standby can be promoted",
+                    remedy:
+                        "look for the tag nofailover; `matriarch plan switchover` shows the objection to each standby",
+                    brief: "no standby can be promoted"))
         }
         return found
     }

@@ -30,9 +30,9 @@ package struct ClusterSummary: Sendable {
 
     package var status: ClusterFinding.Severity { findings.first?.severity ?? .ok }
 
-    package init(name: String, unreadable reason: String, remedy: String? = nil) {
+    package init(name: String, unreadable reason: String) {
         self.name = name
-        findings = [ClusterFinding(.store, .unknown, reason, remedy: remedy)]
+        findings = [ClusterFinding(.store, .unknown, reason)]
     }
 
     /// - Parameter maximumLag: in MB; a larger replication lag is a problem.

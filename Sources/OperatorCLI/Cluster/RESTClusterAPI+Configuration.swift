@@ -1,10 +1,14 @@
 import AgentConfiguration
 import ClusterReports
 import ConfigurationTree
+import Glibc
 import Logging
 import PeerClient
 
 extension RESTClusterAPI {
+    /// For cron and containers, which may set no variable with the user's name.
+    private static let account = getpwuid(geteuid()).map { String(cString: $0.pointee.pw_name) }
+
     init(_ configuration: ControlConfiguration) throws {
         let password = configuration.unreadPassword
         let keyPassword = configuration.unreadKeyPassword
@@ -17,6 +21,7 @@ extension RESTClusterAPI {
         settings = settings.forOperator(insecure: configuration.isInsecure)
         settings.operatorName =
             ["SUDO_USER", "USER", "LOGNAME"].compactMap(CommandEnvironment.current.nonEmptyVariable).first
+            ?? Self.account
         settings.reason = configuration.reason
         // Commands print their own errors, so the client does not log.
         self.init(

@@ -80,7 +80,9 @@ actor StoreAnswers {
     private func read(_ store: OpenedStore) async throws -> ClusterView {
         let snapshot = try await StoreOptions.read(store, within: place.patience)
         guard !snapshot.entries.isEmpty else {
-            throw CommandFailure("it has no cluster '\(store.scope)' (no keys at \(store.root))")
+            throw CommandFailure(
+                "it has no cluster '\(store.scope)' (no keys at \(store.root)). Check the scope and the namespace. If the store "
+                    + "has lost its data, see docs/tasks/store-data.md")
         }
         let view = ClusterCodec.view(of: snapshot)
         if view.migration?.state == .moved {
