@@ -78,7 +78,10 @@ package struct ExplainCommand: AsyncParsableCommand {
     }
 
     package func run() async throws {
-        if let text = member.flatMap(RuleTable.explanation) { return CommandEnvironment.current.write(text) }
+        if let text = member.flatMap(RuleTable.explanation) {
+            guard format.isTable else { throw ValidationError("--format: the explanation of a rule is only text") }
+            return CommandEnvironment.current.write(text)
+        }
         try await ClusterAccess.with(connection, words: member.map { [$0] } ?? []) { try await run($0) }
     }
 
