@@ -4,7 +4,6 @@ import argparse
 import contextlib
 import json
 import os
-import pathlib
 import resource
 import socket
 import statistics
@@ -56,7 +55,8 @@ def add_cluster(client, directory, hosts, scope, urls):
             "status": json.dumps({"optime": POSITION}), "sync": '{"leader":"pg1","sync_standby":"pg2,pg3","quorum":1}',
             "members": ""}
     for name, url in zip(NAMES, urls, strict=True):
-        keys[f"members/{name}"] = json.dumps({**status(name), "details": None, "api_url": url, "xlog_location": POSITION})
+        member = {**status(name), "details": None, "api_url": url, "xlog_location": POSITION}
+        keys[f"members/{name}"] = json.dumps(member)
     transaction = client.transaction()
     acl = [make_digest_acl(scope, "secret", all=True), make_digest_acl("owner", "secret", all=True)]
     transaction.create(f"/service/{scope}", acl=acl)

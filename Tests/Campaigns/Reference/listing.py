@@ -1,4 +1,4 @@
-"""How long `matriarch list --all --store-only` takes. The clusters exist only as keys in the store, since it reads nothing else."""
+"""How long `matriarch list --all --store-only` takes. The clusters exist only as keys in the store."""
 
 import base64
 import json
