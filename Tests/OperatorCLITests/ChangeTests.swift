@@ -240,7 +240,9 @@ import Testing
         states("creating replica", "start failed")
         #expect(await fake.run("reinit", "demo", "pg2", "--wait", "--force", url) == 1)
         #expect(fake.output.hasSuffix("pg2: start failed\n"), "\(fake.output)")
-        #expect(fake.complaints == "error: not ready: pg2; see `matriarch explain --cluster demo --url http://10.0.0.1:8008`\n")
+        #expect(
+            fake.complaints
+                == "error: not ready: pg2; see `matriarch explain --cluster demo --url http://10.0.0.1:8008`\n")
     }
 
     /// A name that one command would refuse is refused by the next one too.

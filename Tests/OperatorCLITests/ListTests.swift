@@ -85,7 +85,8 @@ import Testing
         #expect(await fake.run("list", url) == 0)
         #expect(
             fake.output.hasSuffix(
-                " pg2 should not be the leader: its disk is nearly full (see matriarch explain --cluster demo --url http://10.0.0.1:8008 pg2)\n"))
+                " pg2 should not be the leader: its disk is nearly full (see matriarch explain --cluster demo --url http://10.0.0.1:8008 pg2)\n"
+            ))
     }
 
     /// A standby needs at least its primary's values, and that primary is in the other cluster.

@@ -111,7 +111,7 @@ def restart_is_pending(cluster, leader, standby):
 
     set_buffers("96MB")
     with afterwards(lambda: set_buffers(None)):
-        yield standby, "need a restart", "matriarch restart --pending"
+        yield standby, "need a restart", "matriarch restart", "--pending"
 
 
 @contextlib.contextmanager

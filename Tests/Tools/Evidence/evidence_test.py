@@ -504,7 +504,7 @@ class StepTests(unittest.TestCase):
         special = {"ansible_release": ANSIBLE_UPGRADE, "ansible": ANSIBLE, "bounds": SOAK, "check_recipes": RECIPES}
         special |= {f"check_{name}": inputs for name, inputs in TASKS.items()}
         for script in (*ROOT.glob("Tests/Campaigns/Reference/*.py"), *ROOT.glob("Tests/Campaigns/Extras/*.py")):
-            if script.stem in ("check_manual", "manual_site", "reference_test", "downtime"):
+            if script.stem in ("check_manual", "monitoring", "manual_site", "reference_test", "downtime"):
                 continue
             inputs = next((one for prefix, one in special.items() if script.stem.startswith(prefix)), HOSTS)
             for name in re.findall(r"""["'](?:\w+/)*([\w-]+\.md)["']""", script.read_text()):
