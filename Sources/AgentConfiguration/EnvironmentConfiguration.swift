@@ -21,9 +21,8 @@ struct EnvironmentConfiguration {
     static func read(_ environment: [String: String], stores: [String]) -> EnvironmentConfiguration {
         var result = EnvironmentConfiguration(
             node: ConfigurationNode(.map([]), at: SourceMark(source: "environment")), consumed: [], complaints: [])
-        let known = EnvironmentVariables.table.keys.sorted()
         for prefix in prefixes {
-            for name in environment.keys.sorted() where name.hasPrefix(prefix) && !ofCommands.contains(name) {
+            for name in environment.keys.filter({ $0.hasPrefix(prefix) }).sorted() where !ofCommands.contains(name) {
                 let short = String(name.dropFirst(prefix.count))
                 if short == whole {
                     result.consumed.insert(name)
@@ -35,7 +34,7 @@ struct EnvironmentConfiguration {
                     var message = "unknown variable, ignored"
                     if source != nil {
                         message += "; did you mean 'MATRIARCH_\(short)'?"
-                    } else if let nearest = NearestName.of(short, among: known) {
+                    } else if let nearest = NearestName.of(short, among: EnvironmentVariables.table.keys.sorted()) {
                         message += "; did you mean '\(prefix)\(nearest)'?"
                     }
                     result.complaints.append(ConfigurationComplaint(.warning, at: mark(name), path: "", message))

@@ -114,7 +114,11 @@ package final class PeerClient: Sendable {
             let deadline = SystemClock.now() + within
             var answer = try await execute(request, within: within)
             let isProtected = answer.status == 401 && DiagnosticEndpoints.contain(path)
-            if method == "GET", isProtected || answer.body.firstRange(of: "\"\(Mask.text)".utf8) != nil,
+            // The search for a sequence is slow, and most answers lack the mask's character.
+            let isMasked =
+                Mask.text.utf8.allSatisfy(answer.body.contains)
+                && answer.body.firstRange(of: "\"\(Mask.text)".utf8) != nil
+            if method == "GET", isProtected || isMasked,
                 settings.readsProtectedDecisions, let username = settings.username, let password = settings.password
             {
                 request.setBasicAuth(username: username, password: password)
