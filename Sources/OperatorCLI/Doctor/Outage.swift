@@ -45,10 +45,12 @@ struct TakeoverFacts: Hashable, Sendable {
 
     /// The outage in whole seconds, if the host is lost just after it has renewed a lease of this length.
     func outage(lease: Duration) -> Outage {
-        var (wait, end) = (lease, Outage.End.leaseExpiry)
+        var wait = lease
+        var end = Outage.End.leaseExpiry
         if let after, isOn, obstacles.isEmpty, timeout * caution < lease {
             // The standbys wait until a leader that is only cut off has missed a heartbeat and stopped.
-            (wait, end) = (timeout * caution + after / 3 + Self.grace + Self.stopping, .takeover)
+            wait = timeout * caution + after / 3 + Self.grace + Self.stopping
+            end = .takeover
         }
         return Outage(duration: .seconds((wait + Outage.election).seconds.rounded()) + delay, end: end)
     }

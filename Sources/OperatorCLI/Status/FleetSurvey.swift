@@ -76,7 +76,11 @@ struct FleetSurvey: Sendable {
     private func ask(_ targets: ArraySlice<Target>, report: (ClusterSummary) -> Void) async {
         await withTaskGroup(of: Step.self) { group in
             var rest = targets
-            var (missing, asked, width, round, steps) = (targets.count, 0, Self.lanes, 0, 0)
+            var missing = targets.count
+            var asked = 0
+            var width = Self.lanes
+            var round = 0
+            var steps = 0
             while missing > 0 {
                 while asked < width, let target = rest.popFirst() {
                     asked += 1
@@ -92,12 +96,16 @@ struct FleetSurvey: Sendable {
                 }
                 guard case .answer(let summary, let since)? = step else {
                     // Perhaps a whole store is down, with hundreds of clusters.
-                    (asked, width, round) = (0, min(width * 2, 16 * Self.lanes), round + 1)
+                    asked = 0
+                    width = min(width * 2, 16 * Self.lanes)
+                    round += 1
                     continue
                 }
                 report(summary)
                 missing -= 1
-                if since == round { (asked, width) = (asked - 1, Self.lanes) }
+                guard since == round else { continue }
+                asked -= 1
+                width = Self.lanes
             }
             group.cancelAll()
         }
@@ -177,7 +185,10 @@ struct FleetSurvey: Sendable {
         let report = ClusterReport(ClusterCodec.view(of: snapshot), scope: cluster.name)
         guard asksMembers, report.migration != .moved else { return report }
         // Whoever owns another cluster's keys chooses the addresses, and must not collect this one's password.
-        if cluster.name != usual.scope { (configuration.password, configuration.unreadPassword) = (nil, nil) }
+        if cluster.name != usual.scope {
+            configuration.password = nil
+            configuration.unreadPassword = nil
+        }
         return try await ClusterAccess.with(configuration) { await $0.api.withStatuses(report, isDetailed: true) }
     }
 }

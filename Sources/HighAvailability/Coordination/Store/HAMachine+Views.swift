@@ -91,7 +91,7 @@ extension HAMachine {
         if wasMakingCluster, !world.isMakingCluster { world.server.samples.due(at: world.now) }
     }
 
-    /// Records the settings that have changed, whoever has written them.
+    /// Records the settings that have changed, including changes made directly in the store.
     private mutating func noteConfiguration(_ view: ClusterView, before: ClusterView?) {
         guard before?.configurationVersion != view.configurationVersion, let old = before?.configuration,
             let new = view.configuration
