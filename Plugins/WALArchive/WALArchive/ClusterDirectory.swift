@@ -24,8 +24,6 @@ struct ClusterDirectory: Sendable {
 
     func place(of backup: String) -> String { "\(backups)/\(backup)" }
 
-    // MARK: - Backups
-
     /// Those that do not lie on the way to this timeline are marked; nil: the newest timeline.
     func content(on timeline: Timeline? = nil) throws(PluginFailure) -> (backups: [BaseBackup], wal: ArchivedWAL?) {
         var found: [BaseBackup] = []
@@ -78,45 +76,9 @@ struct ClusterDirectory: Sendable {
         return found
     }
 
-    private func read(_ path: String) throws(PluginFailure) -> String? {
+    func read(_ path: String) throws(PluginFailure) -> String? {
         guard let bytes = try ByteSource(path, keys: keys)?.read(1 << 20) else { return nil }
         return String(decoding: bytes, as: UTF8.self)
-    }
-
-    // MARK: - WAL
-
-    /// Nil if commands keep it.
-    func archivedWAL() throws(PluginFailure) -> ArchivedWAL? {
-        guard let path = wal else { return nil }
-        var wal = ArchivedWAL()
-        var names: [ArchivedName] = []
-        for directory in try fileNames(in: path) ?? [] where directory.utf8.count == 16 {
-            for name in try fileNames(in: "\(path)/\(directory)") ?? [] {
-                if let name = ArchivedName(file: name), name.kind == .segment { names.append(name) }
-            }
-        }
-        if let size = segmentSize(names, in: path) { wal.segments = names.compactMap { $0.segment(size: size) } }
-        for name in try fileNames(in: path + "/history") ?? [] {
-            guard let known = ArchivedName(file: name), known.kind == .history,
-                let number = Hexadecimal.number(known.text.prefix(8)),
-                let text = try read("\(path)/history/\(name)"),
-                let history = TimelineAncestry(timeline: Timeline(number), text: text)
-            else { continue }
-            wal.histories[Timeline(number)] = history
-        }
-        return wal
-    }
-
-    /// All segments of a cluster have one size. A damaged one does not keep the others from being seen.
-    private func segmentSize(_ names: [ArchivedName], in path: String) -> UInt64? {
-        for name in names.prefix(100) {
-            let place = "\(path)/\(name.directory)/\(name.text)"
-            let source = (try? ByteSource.any(place, keys: keys)) ?? nil
-            if let bytes = try? source?.read(SegmentHeader.size), let header = SegmentHeader(bytes) {
-                return header.segmentSize
-            }
-        }
-        return nil
     }
 
     /// Removes the WAL that no backup needs. Returns how many files went.
