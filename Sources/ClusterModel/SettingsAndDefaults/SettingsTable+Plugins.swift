@@ -170,7 +170,7 @@ extension SettingsTable {
             "wal_archive.fetch_command", .text, ours: true, "The command that copies the stored file %f to %p."),
         SettingRow(
             "wal_archive.compression", .word(["zstd", "none"]), default: "zstd", ours: true,
-            "How WAL in the directory is compressed."),
+            "How WAL in the directory and base backups are compressed."),
         SettingRow(
             "wal_archive.compression_level", .number, default: 1, least: 1, most: 19, ours: true,
             "The level of zstd. A higher one is slower and makes smaller files."),
@@ -182,8 +182,8 @@ extension SettingsTable {
             "wal_archive.timeout", .duration, default: 60, least: 1, most: 86_400, ours: true,
             "The timeout for archiving or restoring one file, at least 1s."),
         SettingRow(
-            "wal_archive.fetch_ahead", .number, default: 4, least: 0, most: 64, ours: true,
-            "How many segments are fetched before recovery asks for them."),
+            "wal_archive.fetch_ahead", .number, default: 8, least: 0, most: 64, ours: true,
+            "How many segments are fetched before recovery asks for them, up to 16 at the same time."),
         SettingRow(
             "wal_archive.backup_directory", .text, ours: true,
             "The absolute path of the directory for base backups; by default the same as directory."),
