@@ -15,6 +15,7 @@
 #   Tests/run.sh backups [--bin DIR]                                    (scheduled backups with pgBackRest and S3)
 #   Tests/run.sh sites [--only PART] [--rounds N] [--seed N] ...        (Tests/run.sh sites --help)
 #   Tests/run.sh peer [--only NAME]... [--record] [--list] ...          (Tests/run.sh peer --help)
+#   Tests/run.sh benchmark [--only PART]... [--bin DIR] [--record] ...  (Tests/run.sh benchmark --help)
 #   Tests/run.sh sanitize [thread|address] [pure|stores|system|all]     (Tests/run.sh sanitize --help)
 #   Tests/run.sh versions [13 14 ...]                                  (Tests/run.sh versions --help)
 #   Tests/run.sh extras [manual|recipes|adopt|kerberos|page|site|hosts|packages|...]  (Tests/run.sh extras --help)
@@ -103,6 +104,7 @@ sanitize) exec bash "$ROOT/Tests/Tools/Sanitizers/sanitize.sh" "${@:2}" ;;
 versions) exec bash "$ROOT/Tests/Tools/Versions/versions.sh" "${@:2}" ;;
 extras) exec bash "$ROOT/Tests/Campaigns/Extras/extras.sh" "${@:2}" ;;
 sites) exec bash "$ROOT/Tests/Campaigns/Sites/sites.sh" "${@:2}" ;;
+benchmark) exec bash "$ROOT/Tests/Campaigns/Benchmarks/benchmark.sh" "${@:2}" ;;
 peer) exec bash "$ROOT/Tests/Campaigns/Peer/peer.sh" "${@:2}" ;;
 audit | archive | crashes | backups | bounded | normal | reverts | exchange) exec bash "$ROOT/Tests/Campaigns/Audit/campaigns.sh" "$@" ;;
 evidence) exec python3 -B "$ROOT/Tests/Tools/Evidence/evidence.py" "${@:2}" ;;

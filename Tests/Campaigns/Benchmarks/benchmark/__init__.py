@@ -1,0 +1,1 @@
+"""`Tests/run.sh benchmark`. ../README.md describes the method."""
