@@ -5,9 +5,10 @@ import os
 import pathlib
 import re
 import stat
+import time
 
 from local_cluster import EXAMPLES, PASSWORD, Cluster, Host, merge
-from machine import wait
+from machine import Failure, wait
 
 SEGMENT = 2 ** 20
 # It writes in place, like cp. Only the files that are smaller than a segment are copied at once.
@@ -40,6 +41,7 @@ class BuiltIn(Cluster):
     # The share of the events that have an outage.
     outage_rate = 0.2
     reads_back = True
+    events = ("switchover", "restart", "agent restart", "lost host", "failback")
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
@@ -71,6 +73,42 @@ class BuiltIn(Cluster):
     def torn(self):
         """The names of the incomplete files in the archive that nobody writes any more."""
         return set()
+
+    def lose(self, host):
+        """Cuts the power of the leader's host. Returns a remark on that moment."""
+        host.cut_power()
+        return ""
+
+
+class PushedAhead(BuiltIn):
+    """Each event is the loss of the leader's host while it pushes a backlog ahead."""
+
+    events, outage_rate = ("lost host",), 0
+
+    def names(self, pattern):
+        return {file.name for file in self.archive.glob(f"*/*/{'?' * 16}/{pattern}")}
+
+    def lose(self, host):
+        earlier, deadline = self.names("*.new"), time.monotonic() + 90
+        while True:
+            self.archive.chmod(0)
+            host.sql(*["select pg_logical_emit_message(true, '', random()::text)", "select pg_switch_wal()"] * 40)
+            self.archive.chmod(0o700)
+            timeline = host.sql("select left(pg_walfile_name(pg_switch_wal()), 8)", "select pg_reload_conf()")[:8]
+            end = time.monotonic() + 3
+            while not (is_ahead := len(self.names(f"{timeline}*.new") - earlier) > 1) and time.monotonic() < end:
+                time.sleep(0.002)
+            if is_ahead:
+                break
+            if time.monotonic() > deadline:
+                raise Failure("nothing is pushed ahead")
+        host.cut_power()
+        per_log = 2 ** 32 // SEGMENT
+        numbers = sorted(int(name[8:16], 16) * per_log + int(name[16:24], 16)
+                         for name in self.names(f"{timeline}{'?' * 16}.zst"))
+        if holes := [number + 1 for number, after in zip(numbers, numbers[1:]) if after != number + 1]:
+            raise Failure(f"the lost host has left a gap at segment {holes[0]:X} of timeline {timeline}")
+        return f", {len(self.names('*.new') - earlier)} under way"
 
 
 class Copy(BuiltIn):
@@ -251,5 +289,6 @@ class Barman(BuiltIn):
         super().end(keeps)
 
 
-ARCHIVERS = {"wal_archive": BuiltIn, "cp": Copy, "slow-cp": SlowCopy, "temporary-name": TemporaryName,
-             "pgbackrest": PgBackRest, "pgbackrest-async": AsynchronousPgBackRest, "barman": Barman}
+ARCHIVERS = {"wal_archive": BuiltIn, "pushed-ahead": PushedAhead, "cp": Copy, "slow-cp": SlowCopy,
+             "temporary-name": TemporaryName, "pgbackrest": PgBackRest, "pgbackrest-async": AsynchronousPgBackRest,
+             "barman": Barman}

@@ -25,7 +25,6 @@ from campaign import parse_with_common_options
 from local_cluster import Plan
 from machine import Failure, wait
 
-EVENTS = ("switchover", "restart", "agent restart", "lost host", "failback")
 REMEDY = "Move it out of the archive"
 FILE_NAME = r"[0-9A-F]{8}\.history|[0-9A-F]{24}(?:\.partial|\.[0-9A-F]{8}\.backup)?"
 WRITE = "insert into events select n, 1 from generate_series(1, 50) n on conflict (id) do update set amount = random()"
@@ -108,7 +107,7 @@ class Campaign:
 
     def event(self, number, chance):
         cluster, began, known = self.cluster, time.monotonic(), set(self.torn)
-        kind, has_outage = chance.choice(EVENTS), chance.random() < cluster.outage_rate
+        kind, has_outage = chance.choice(cluster.events), chance.random() < cluster.outage_rate
         burst = chance.choice((0, 0, 0, 0, 3, 6, 24))
         pause, absence = chance.uniform(0.3, 2), chance.uniform(0, 3)
         leader = cluster.settle()
@@ -130,7 +129,11 @@ class Campaign:
                 leader.sql(*[WRITE, SWITCH] * burst, WRITE)
                 self.note_torn(f"event {number - 1}")
                 title += f", {leader.sql(BACKLOG)} waiting"
-                self.perform(kind, leader, self.former if kind == "failback" else other, number, has_outage)
+                if kind == "lost host":
+                    title += cluster.lose(leader)
+                    self.note_torn(f"event {number}", is_excused=True)
+                else:
+                    self.perform(kind, leader, self.former if kind == "failback" else other, has_outage)
                 wait("a member leads", cluster.leader, cluster.plan.ttl + 90)
                 if has_outage or kind == "lost host":
                     time.sleep(absence)
@@ -147,11 +150,9 @@ class Campaign:
         torn = "".join(f", torn: {name}" for name in sorted(self.torn.keys() - known))
         self.say(f"{number:3} {time.monotonic() - began:3.0f} s  {title}: {successor.name} leads{torn}")
 
-    def perform(self, kind, leader, candidate, number, may_fail):
-        if kind == "lost host":
-            leader.cut_power()
-            self.note_torn(f"event {number}", is_excused=True)
-        elif kind == "agent restart":
+    @staticmethod
+    def perform(kind, leader, candidate, may_fail):
+        if kind == "agent restart":
             leader.stop()
             leader.start()
         else:
@@ -259,7 +260,7 @@ class Campaign:
 
 def run_archiver(name, options):
     """Returns whether it passes."""
-    plan = Plan(options.bin, options.pg_bin, False, name != "wal_archive", options.ttl)
+    plan = Plan(options.bin, options.pg_bin, False, name not in ("wal_archive", "pushed-ahead"), options.ttl)
     cluster, began = ARCHIVERS[name](plan, machine.Account(options.account), options.dir), time.monotonic()
     cluster.reads_back = not (options.no_restore_command and isinstance(cluster, Copy))
     campaign = Campaign(name, cluster)
