@@ -14,7 +14,7 @@ struct EnvironmentConfiguration {
     /// What commands read for themselves, and what they inherit if one of the agent's scripts runs them.
     private static let ofCommands: Set<String> = [
         "MATRIARCH_CONFIG_FILE", "MATRIARCH_URL", "MATRIARCH_CALLBACK", "MATRIARCH_DATA_DIR", "MATRIARCH_EVENT_ID",
-        "MATRIARCH_FENCE", "MATRIARCH_ROLE", "MATRIARCH_SCHEDULED",
+        "MATRIARCH_FENCE", "MATRIARCH_PUSH_AHEAD", "MATRIARCH_ROLE", "MATRIARCH_SCHEDULED",
     ]
 
     /// Reads `PATRONI_*` and `MATRIARCH_*`; if both are set, `MATRIARCH_*` wins. An empty value counts as unset.

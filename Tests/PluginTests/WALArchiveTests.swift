@@ -9,7 +9,7 @@ import Testing
 /// The archive as a directory, with files that look like PostgreSQL's.
 @Suite(.timeLimit(.minutes(5))) struct WALArchiveTests {
     /// A data directory and an archive.
-    private struct Place {
+    struct Place {
         let playground: Playground
         let data: String
         let root: String
@@ -244,30 +244,6 @@ import Testing
         all[1].base = all[0].name
         all[1].isInUse = true
         #expect(BackupRetention(count: 1).expired(all, at: WallTime(seconds: 97 * 3600)) == [all[2]])
-    }
-
-    @Test("Segments are fetched ahead, and removed when recovery has reached the end")
-    func ahead() async throws {
-        let place = try Place()
-        let archive = try place.archive(["fetch_ahead": "2"])
-        let names = (1...4).map { "00000001000000000000000\($0)" }
-        for (index, name) in names.enumerated() {
-            try place.write(place.segment(UInt64(index + 1)), to: "/pg_wal/\(name)")
-            try await archive.push("\(place.data)/pg_wal/\(name)", name: name, dataDirectory: place.data)
-        }
-        let target = place.data + "/pg_wal/RECOVERYXLOG"
-        #expect(archive.wantsMore(after: names[0], at: target, dataDirectory: place.data))
-        #expect(!archive.wantsMore(after: names[0], at: "/pg_wal/\(names[0])", dataDirectory: place.data))
-        await archive.fetchAhead(of: names[0], dataDirectory: place.data)
-        #expect(access("\(place.data)/pg_wal/fetched_ahead/\(names[2])", F_OK) == 0)
-        #expect(!archive.wantsMore(after: names[0], at: target, dataDirectory: place.data))
-        #expect(try await archive.fetch(names[1], to: "\(place.data)/back", dataDirectory: place.data))
-        #expect(place.read("/back") == place.segment(2))
-        #expect(access("\(place.data)/pg_wal/fetched_ahead/\(names[1])", F_OK) != 0)
-        let missing = "000000010000000000000009"
-        #expect(try await !archive.fetch(missing, to: "\(place.data)/back", dataDirectory: place.data))
-        #expect(access("\(place.data)/pg_wal/fetched_ahead", F_OK) != 0)
-        await place.playground.remove()
     }
 
     @Test("Commands of another tool keep and return the files")

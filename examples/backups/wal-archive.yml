@@ -6,7 +6,7 @@ wal_archive:
   # compression_level: 1                        # 1 to 19
   # encryption_key_file: /var/lib/postgresql/archive.key     # encrypts WAL and backups; 64 hex digits from `openssl rand -hex 32`
   # timeout: 60                                 # seconds per file. A standby cannot be promoted while it waits for the archive
-  # fetch_ahead: 4                              # the number of WAL segments to prefetch during recovery
+  # fetch_ahead: 8                              # the number of WAL segments to prefetch during recovery
   # backup_directory: /mnt/base                 # a separate directory for base backups
   # backup_max_rate: 100M                       # per second; limits reading from the member that is backed up
   # An external tool can store the WAL instead of `directory`. Base backups then need a backup_directory:

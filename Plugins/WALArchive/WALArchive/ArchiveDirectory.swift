@@ -21,30 +21,51 @@ struct ArchiveDirectory: Sendable {
         "\(cluster(identifier))/\(name.directory)/\(name.text)"
     }
 
-    /// Copies a file into the archive. Returns false if it was there already. Throws if the archive has another file with
-    /// this name.
-    func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) throws(PluginFailure) -> Bool {
+    /// Where a file is written.
+    func file(_ name: ArchivedName, of identifier: UInt64) -> String { place(name, identifier) + form.suffix }
+
+    /// Copies a file into the archive, unless it is there already. Throws if the archive has another file with this name.
+    func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) throws(PluginFailure) {
+        defer { known?.note(cluster(identifier)) }
+        try finish(try write(path, name, of: identifier), from: path, name, of: identifier)
+    }
+
+    /// The slow part of a push. Returns nil if the archive has the file already.
+    func write(_ path: String, _ name: ArchivedName, of identifier: UInt64, isCancelled: () -> Bool = { false })
+        throws(PluginFailure) -> UnnamedFile?
+    {
         let deadline = ContinuousClock.now + timeout
         guard let source = try ByteSource(path) else { throw PluginFailure("there is no \(path)") }
         var piece = try source.read(ByteSource.piece)
         if name.isSegment { try check(piece, path, source.size, name, identifier) }
         try ArchiveRoots.require(root)
         try known?.require(cluster(identifier))
-        defer { known?.note(cluster(identifier)) }
         let place = place(name, identifier)
-        if try has(place, equalTo: path) { return false }
+        if try has(place, equalTo: path) { return nil }
         try makeDirectories(for: place, below: root)
         try form.require(in: cluster(identifier))
-        let target = try ByteTarget(place + form.suffix, .new, form)
+        let target = try ByteTarget(file(name, of: identifier), .new, form)
         while !piece.isEmpty {
             try checkTime(deadline)
+            if isCancelled() { throw PluginFailure("it was cancelled") }
             try target.write(piece)
             piece = try source.read(ByteSource.piece)
         }
-        if try target.finish() { return true }
-        // Another member was quicker.
-        _ = try has(place, equalTo: path)
-        return false
+        return try target.complete()
+    }
+
+    /// The rest of a push, after which the file is in the archive, and survives a crash.
+    func finish(_ copy: UnnamedFile?, from path: String, _ name: ArchivedName, of identifier: UInt64)
+        throws(PluginFailure)
+    {
+        let place = place(name, identifier)
+        if let copy {
+            if try copy.name() { return }
+            // Another member was quicker.
+            guard try has(place, equalTo: path) else { throw PluginFailure("\(place) has come and gone") }
+        }
+        // Whoever gave the file its name may have been killed before this.
+        try ByteTarget.syncDirectory(of: place)
     }
 
     /// Copies a file out of the archive; returns false if it is not there.
@@ -61,10 +82,12 @@ struct ArchiveDirectory: Sendable {
                     "there is no \(cluster), where the WAL of this cluster would be: is the disk mounted, and is scope "
                         + "the name of the cluster that wrote it?")
             }
-            if let later = try later(than: name, in: cluster) {
+            guard let later = try later(than: name, in: cluster) else { return false }
+            // It may have arrived in the meantime, just before the later one.
+            guard try ByteSource.any(place, keys: form.keys) != nil else {
                 throw PluginFailure("\(name.text) is missing, although the archive has \(later)")
             }
-            return false
+            return try fetch(name, to: path, of: identifier)
         }
         let target = try ByteTarget(path, .replacing)
         var piece = try source.read(ByteSource.piece)
@@ -131,7 +154,6 @@ struct ArchiveDirectory: Sendable {
             if left.isEmpty { return true }
         }
     }
-
 }
 
 /// Makes the directories that a file or directory of the archive lies in.

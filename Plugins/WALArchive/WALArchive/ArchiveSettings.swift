@@ -12,7 +12,7 @@ import PluginInterfaces
 ///   fetch_command: rclone copyto s3:wal/demo/%f %p
 ///   encryption_key_file: /etc/matriarch/archive.key   # encrypts WAL and base backups. Or a list: the newest key first
 ///   timeout: 60                  # of each file
-///   fetch_ahead: 4               # segments that are fetched before recovery asks for them; 0: none
+///   fetch_ahead: 8               # segments that are fetched before recovery asks for them; 0: none
 ///   backup_directory: /mnt/base  # for base backups; default: directory
 ///   backup_max_rate: 100M        # per second, from the member that is copied; default: no limit
 /// ```
@@ -25,7 +25,7 @@ struct ArchiveSettings: Hashable, Sendable {
     var place = Place.directory("")
     var form = FileForm.plain
     var timeout = Duration.seconds(60)
-    var fetchAhead = 4
+    var fetchAhead = 8
     var backupDirectory: String?
     /// As pg_basebackup has it.
     var maximumRate: String?

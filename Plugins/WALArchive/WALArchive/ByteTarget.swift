@@ -63,28 +63,19 @@ final class ByteTarget {
     }
 
     /// Gives the file its name. Returns false, and removes it, if a new one cannot have it because another exists.
-    func finish() throws(PluginFailure) -> Bool {
+    func finish() throws(PluginFailure) -> Bool { try complete().name() }
+
+    /// Writes the rest, and closes the file.
+    func complete() throws(PluginFailure) -> UnnamedFile {
         if let encoder { try compress(encoder, [], isEnd: true) }
         try seal(isLast: true)
         if naming == .new, fsync(descriptor) != 0 { throw .file("write", temporary) }
+        let file = UnnamedFile(temporary: temporary, path: path, naming: naming)
         let closed = close(descriptor)
         descriptor = -1
-        defer { unlink(temporary) }
         // Network file systems may report only now that the disk is full.
         guard closed == 0 else { throw .file("write", temporary) }
-        if naming == .replacing {
-            guard rename(temporary, path) == 0 else { throw .file("write", path) }
-            return true
-        }
-        if link(temporary, path) != 0 {
-            if errno == EEXIST { return false }
-            // Some file systems have no links.
-            guard [EPERM, ENOTSUP, ENOSYS, EMLINK].contains(errno), access(path, F_OK) != 0,
-                rename(temporary, path) == 0
-            else { throw .file("write", path) }
-        }
-        try Self.syncDirectory(of: path)
-        return true
+        return file
     }
 
     /// Makes a new name in the directory survive a crash of the host.
@@ -138,5 +129,37 @@ final class ByteTarget {
 
     private func store(_ bytes: [UInt8], _ count: Int) throws(PluginFailure) {
         guard SystemFiles.write(bytes[..<count], to: descriptor) else { throw .file("write", temporary) }
+    }
+}
+
+/// A complete file under a temporary name. It is removed unless it gets its name. Blocks.
+final class UnnamedFile: Sendable {
+    private let temporary: String
+    private let path: String
+    private let naming: ByteTarget.Naming
+
+    fileprivate init(temporary: String, path: String, naming: ByteTarget.Naming) {
+        self.temporary = temporary
+        self.path = path
+        self.naming = naming
+    }
+
+    deinit { unlink(temporary) }
+
+    /// Returns false if a new file cannot have its name because another exists.
+    func name() throws(PluginFailure) -> Bool {
+        if naming == .replacing {
+            guard rename(temporary, path) == 0 else { throw .file("write", path) }
+            return true
+        }
+        if link(temporary, path) != 0 {
+            if errno == EEXIST { return false }
+            // Some file systems have no links.
+            guard [EPERM, ENOTSUP, ENOSYS, EMLINK].contains(errno), access(path, F_OK) != 0,
+                rename(temporary, path) == 0
+            else { throw .file("write", path) }
+        }
+        try ByteTarget.syncDirectory(of: path)
+        return true
     }
 }

@@ -7,17 +7,43 @@ import SystemServices
 /// A directory, on a disk that may hang.
 struct DirectoryPlace: ArchivePlace {
     var directory: ArchiveDirectory
+    var dataDirectory: String?
+
+    var timeout: Duration { directory.timeout }
 
     func knowing(_ dataDirectory: String) -> any ArchivePlace {
         var place = self
+        place.dataDirectory = dataDirectory
         place.directory.known = KnownDirectories(dataDirectory: dataDirectory)
         return place
     }
 
+    /// The file that was asked for goes first and alone, so nothing that is pushed ahead can make it fail.
     func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) async throws(PluginFailure) {
-        _ = try await inTime(directory.timeout, directory.root) { [directory] () throws(PluginFailure) in
+        let backlog = dataDirectory.map { BacklogPush(directory: directory, dataDirectory: $0, identifier: identifier) }
+        let server = dataDirectory.map(ServerRun.init)
+        let next = try await inTime(timeout, directory.root) { () throws(PluginFailure) -> [ArchivedName] in
+            if backlog?.hasPushed(path, name) == true { return [] }
+            let began = ContinuousClock.now
+            let busyBefore = Self.processorTime
             try directory.push(path, name, of: identifier)
+            let took = ContinuousClock.now - began
+            // No more than keep four processors busy.
+            let affordable = Int(4 * (took / max(Self.processorTime - busyBefore, .milliseconds(1))))
+            let width = min(WorkAhead.width(whereOneTakes: took, timeout: timeout), affordable)
+            return backlog?.waiting(behind: path, name, atMost: width) ?? []
         }
+        guard let backlog, let server, !next.isEmpty else { return }
+        let time = WorkAhead.time(of: timeout)
+        let deadline = ContinuousClock.now + time
+        try? await inTime(time + .seconds(1), directory.root) { backlog.push(next, during: server, until: deadline) }
+    }
+
+    /// Of the calling thread.
+    private static var processorTime: Duration {
+        var time = timespec()
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return Duration(time)
     }
 
     func fetch(_ name: ArchivedName, to path: String, of identifier: UInt64) async throws(PluginFailure) -> Bool {

@@ -62,6 +62,8 @@ package struct WALArchivePlugin: WALArchiveFactory {
 
 /// Where the files are.
 protocol ArchivePlace: Sendable {
+    /// Of each file.
+    var timeout: Duration { get }
     func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) async throws(PluginFailure)
     func fetch(_ name: ArchivedName, to path: String, of identifier: UInt64) async throws(PluginFailure) -> Bool
     /// The same place, for the member with this data.
@@ -80,22 +82,28 @@ struct Archive: WALArchive {
         try await place.knowing(dataDirectory).push(path, try archived(name), of: try identifier(dataDirectory))
         // Recovery that ended at a target did not ask for all of them.
         guard access(dataDirectory + "/standby.signal", F_OK) != 0 else { return }
-        FetchedAhead(dataDirectory: dataDirectory).remove()
+        let store = FetchedAhead(dataDirectory: dataDirectory)
+        if store.isKept() { store.dismissFetcher() }
         await tellReader(of: dataDirectory, isReading: false)
     }
 
     func fetch(_ name: String, to path: String, dataDirectory: String) async throws(PluginFailure) -> Bool {
         let name = try archived(name)
         let store = FetchedAhead(dataDirectory: dataDirectory)
-        var isFound = name.kind == .segment && store.take(name, to: path)
+        // pg_rewind reads backwards and wants no new files in the data directory, and the agent wants to see the archive itself.
+        let isReplayed = Self.isReplayed(name, at: path)
+        var isFound = false
+        defer { if isReplayed, !isFound { store.dismissFetcher() } }
+        if isReplayed { isFound = try await store.deliver(name, to: path, timeout: place.timeout) }
         if !isFound {
             isFound = try await place.knowing(dataDirectory).fetch(name, to: path, of: try identifier(dataDirectory))
         }
-        guard name.kind == .segment else { return isFound }
-        // Recovery has reached the end, or goes on with another timeline.
-        if !isFound { store.remove() }
-        if isFound, path.hasSuffix("/RECOVERYXLOG") { await tellReader(of: dataDirectory, isReading: true) }
+        if isReplayed, isFound { await tellReader(of: dataDirectory, isReading: true) }
         return isFound
+    }
+
+    private static func isReplayed(_ name: ArchivedName, at path: String) -> Bool {
+        name.kind == .segment && path.hasSuffix("/RECOVERYXLOG")
     }
 
     private func tellReader(of dataDirectory: String, isReading: Bool) async {
@@ -106,31 +114,22 @@ struct Archive: WALArchive {
     }
 
     func wantsMore(after name: String, at path: String, dataDirectory: String) -> Bool {
-        // pg_rewind reads backwards, and wants no new files in the data directory.
-        guard ahead > 0, path.hasSuffix("/RECOVERYXLOG"), let name = ArchivedName(name), name.kind == .segment else {
-            return false
-        }
-        return FetchedAhead(dataDirectory: dataDirectory).count <= ahead / 2
+        guard let name = ArchivedName(name), Self.isReplayed(name, at: path),
+            !FetchedAhead(dataDirectory: dataDirectory).isKept()
+        else { return false }
+        return fetcher(dataDirectory).map { $0.room > 0 } ?? false
     }
 
     func fetchAhead(of name: String, dataDirectory: String) async {
-        guard ahead > 0, var next = ArchivedName(name), let identifier = try? identifier(dataDirectory),
-            let size = segmentSize(dataDirectory), let store = FetchedAhead(dataDirectory: dataDirectory).lock()
-        else { return }
-        defer { store.unlock() }
-        var wanted: [ArchivedName] = []
-        while wanted.count < ahead, let name = next.segment(size: size)?.next?.name,
-            let following = ArchivedName(name)
-        {
-            wanted.append(following)
-            next = following
+        if let name = ArchivedName(name) { await fetcher(dataDirectory)?.run(after: name) }
+    }
+
+    func fetcher(_ dataDirectory: String) -> SegmentFetcher? {
+        guard ahead > 0, let identifier = try? identifier(dataDirectory), let size = segmentSize(dataDirectory) else {
+            return nil
         }
-        store.keep(only: wanted)
-        for name in wanted where !store.has(name) {
-            guard (try? await place.fetch(name, to: store.unfinished, of: identifier)) == true, store.add(name) else {
-                return
-            }
-        }
+        return SegmentFetcher(
+            place: place, identifier: identifier, dataDirectory: dataDirectory, segmentSize: size, depth: ahead)
     }
 
     private func archived(_ name: String) throws(PluginFailure) -> ArchivedName {

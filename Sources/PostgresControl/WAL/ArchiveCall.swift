@@ -5,7 +5,9 @@ package enum ArchiveCall {
     /// One file is wanted, and no work in the background. WAL-G would leave the following segments beside it, also while pg_rewind
     /// changes `pg_wal`. pgBackRest would take a lock that stalls PostgreSQL's archiver, and would refuse a file that is not in the
     /// archiver's queue.
-    package static let environment = ["WALG_DOWNLOAD_CONCURRENCY": "1", "PGBACKREST_ARCHIVE_ASYNC": "n"]
+    package static let environment = [
+        "WALG_DOWNLOAD_CONCURRENCY": "1", "PGBACKREST_ARCHIVE_ASYNC": "n", "MATRIARCH_PUSH_AHEAD": "n",
+    ]
 
     /// The line for a shell that runs in the data directory. As in PostgreSQL, `%p` is relative to that: WAL-G's daemon puts the
     /// data directory in front of it. Blocks.

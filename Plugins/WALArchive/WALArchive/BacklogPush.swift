@@ -1,0 +1,112 @@
+import ClusterModel
+import Dispatch
+import Glibc
+import PluginInterfaces
+import Synchronization
+import SystemServices
+
+/// Pushes the segments that wait in the archiver's queue behind the one that it has asked for. Blocks.
+///
+/// They are written together under temporary names, and get their names in order. Their status stays as it is, because
+/// `archive_command` may do more than `matriarch wal push`. When the archiver asks for one, a receipt spares the comparison.
+struct BacklogPush: Sendable {
+    let directory: ArchiveDirectory
+    let dataDirectory: String
+    let identifier: UInt64
+
+    private var receipts: String { dataDirectory + "/pg_wal/matriarch_pushed" }
+    private func path(_ name: ArchivedName) -> String { "\(dataDirectory)/pg_wal/\(name.text)" }
+
+    private func isReady(_ name: ArchivedName) -> Bool {
+        access("\(dataDirectory)/pg_wal/archive_status/\(name.text).ready", F_OK) == 0
+    }
+
+    /// Whether this very file was pushed ahead, and its copy is still the one that was written.
+    func hasPushed(_ path: String, _ name: ArchivedName) -> Bool {
+        guard let source = Self.identity(of: path), let bytes = SystemFiles.read(receipts, limit: 1 << 17) else {
+            return false
+        }
+        let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n").filter { $0.hasPrefix(source) }
+        return lines.contains { String($0) == receipt(name, source: source) }
+    }
+
+    private func receipt(_ name: ArchivedName, source: String) -> String? {
+        let copy = directory.file(name, of: identifier)
+        return Self.identity(of: copy).map { "\(source) \($0) \(copy)" }
+    }
+
+    private static func identity(of path: String) -> String? {
+        var facts = stat()
+        guard stat(path, &facts) == 0 else { return nil }
+        return "\(facts.st_ino):\(facts.st_size):\(facts.st_mtim.tv_sec).\(facts.st_mtim.tv_nsec)"
+    }
+
+    /// The segments to push after a file that is in the archive now. None unless a primary's archiver has asked for that file.
+    func waiting(behind path: String, _ name: ArchivedName, atMost count: Int) -> [ArchivedName] {
+        guard getenv("MATRIARCH_PUSH_AHEAD").map({ String(cString: $0) }) != "n", isReady(name),
+            Self.identity(of: path) == Self.identity(of: self.path(name)),
+            access(dataDirectory + "/standby.signal", F_OK) != 0, let size = try? ByteSource(path)?.size
+        else { return [] }
+        return Array(WorkAhead.segments(after: name, size: size, count: count).prefix(while: isReady))
+    }
+
+    /// Ends at the first file that fails or leaves the queue. The archiver's own call for that file reports the cause.
+    func push(_ names: [ArchivedName], during server: ServerRun, until deadline: ContinuousClock.Instant) {
+        func goesOn() -> Bool { ContinuousClock.now < deadline && server.goesOn }
+        guard goesOn() else { return }
+        let batch = Batch()
+        let copies = names.map { (name: $0, source: Self.identity(of: path($0)), written: start($0, in: batch)) }
+        var lines = ""
+        for (name, source, written) in copies {
+            while written.wait(timeout: .now() + .milliseconds(20)) == .timedOut, goesOn() {}
+            guard let source, case .success(let copy)? = batch.take(name), goesOn(), isReady(name),
+                Self.identity(of: path(name)) == source,
+                (try? directory.finish(copy, from: path(name), name, of: identifier)) != nil
+            else { break }
+            lines += receipt(name, source: source).map { $0 + "\n" } ?? ""
+        }
+        batch.end()
+        // Without the receipts, each file is compared with its copy.
+        guard let target = try? ByteTarget(receipts, .replacing), (try? target.write(Array(lines.utf8))) != nil else {
+            return
+        }
+        _ = try? target.finish()
+    }
+
+    private func start(_ name: ArchivedName, in batch: Batch) -> DispatchSemaphore {
+        let written = DispatchSemaphore(value: 0)
+        batch.threads.enter()
+        startBlocking {
+            batch.put(name) { () throws(PluginFailure) in
+                try directory.write(path(name), name, of: identifier) { batch.isOver }
+            }
+            written.signal()
+            batch.threads.leave()
+        }
+        return written
+    }
+
+    /// The copies that are written, and wait for their names.
+    private final class Batch: Sendable {
+        typealias Copy = Result<UnnamedFile?, PluginFailure>
+
+        let threads = DispatchGroup()
+        /// Nil after the end.
+        private let copies = Mutex<[ArchivedName: Copy]?>([:])
+
+        var isOver: Bool { copies.withLock { $0 == nil } }
+
+        func put(_ name: ArchivedName, _ write: () throws(PluginFailure) -> UnnamedFile?) {
+            let copy = Result(catching: write)
+            copies.withLock { $0?[name] = copy }
+        }
+
+        func take(_ name: ArchivedName) -> Copy? { copies.withLock { $0?.removeValue(forKey: name) } }
+
+        /// Removes the copies without a name, and gives the threads a moment to remove theirs.
+        func end() {
+            _ = copies.withLock { $0.take() }
+            _ = threads.wait(timeout: .now() + .seconds(1))
+        }
+    }
+}
