@@ -1,6 +1,7 @@
 import ClusterModel
 import Foundation
 import Synchronization
+import SystemServices
 import Testing
 
 @testable import PostgresControl
@@ -209,5 +210,12 @@ import Testing
 
     @Test func theChecksumIsCastagnolis() {
         #expect(CRC32C.checksum(Array("123456789".utf8)) == 0xE306_9283)
+        // From RFC 3720, in two pieces.
+        for split in 0...32 {
+            var sum = CRC32C()
+            sum.add([UInt8](0..<32)[..<split])
+            sum.add([UInt8](0..<32)[split...])
+            #expect(sum.value == 0x46DD_794E)
+        }
     }
 }

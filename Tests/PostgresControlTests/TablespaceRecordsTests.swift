@@ -1,4 +1,5 @@
 import ClusterModel
+import SystemServices
 import Testing
 
 @testable import PostgresControl

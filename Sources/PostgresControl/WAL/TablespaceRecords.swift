@@ -1,4 +1,5 @@
 package import ClusterModel
+import SystemServices
 
 /// Finds the `CREATE TABLESPACE` records in WAL segments, one segment at a time.
 ///
