@@ -63,6 +63,8 @@ struct AuditTests {
         #expect(await ask("POST", "/expired-backups", ["backups": ["b3"]], from: "203.0.113.9") == 403)
         #expect(kept.map(\.rule) == ["backup.expired", "operator.request", "operator.request"])
         #expect(kept.first?.text == "removed the backups b1, b2, and 7 WAL files" && kept.first?["operator"] == "ann")
+        #expect(await ask("POST", "/expired-backups", ExpiredBackups(names: [], walFiles: 9).body) == 200)
+        #expect(kept.last?.text == "removed 9 WAL files that no backup needs")
     }
 
     @Test func `a stranger cannot fill the record, which says so`() async {

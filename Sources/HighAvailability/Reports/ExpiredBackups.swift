@@ -13,11 +13,14 @@ package struct ExpiredBackups: Hashable, Sendable {
         self.walFiles = walFiles
     }
 
-    /// Nil unless the body names a backup.
+    /// Nil unless the body names a backup or counts WAL files.
     package init?(_ body: JSONObject?) {
-        guard let names = body?["backups"]?.array?.compactMap(\.string), !names.isEmpty else { return nil }
+        guard let names = body?["backups"]?.array?.compactMap(\.string) else { return nil }
         self.init(names: names, walFiles: body?["wal_files"]?.integer.map { Int(clamping: $0) })
+        if isEmpty { return nil }
     }
+
+    package var isEmpty: Bool { names.isEmpty && walFiles ?? 0 <= 0 }
 
     package var body: JSONValue {
         ["backups": .array(names.map(JSONValue.string)), "wal_files": walFiles.map { .integer(Int64($0)) } ?? .null]
@@ -29,6 +32,7 @@ package struct ExpiredBackups: Hashable, Sendable {
             (names.count == 1 ? "the backup " : "the backups ") + shown.joined(separator: ", ")
             + (names.count > shown.count ? " and \(names.count - shown.count) more" : "")
         guard let walFiles else { return "began to remove \(list), and failed" }
+        if names.isEmpty { return "removed \(walFiles) WAL files that no backup needs" }
         return "removed \(list)" + (walFiles > 0 ? ", and \(walFiles) WAL files" : "")
     }
 }
