@@ -16,7 +16,7 @@ public struct BaseBackup: Hashable, Sendable {
     public var isRunning = false
     /// Whether a recovery is reading it, or the WAL after it. Then it stays.
     public var isInUse = false
-    /// Whether its description is damaged, so that nothing is known of it. Then it stays.
+    /// Whether its description is damaged or from a later release, so that nothing is known of it. Then it stays.
     public var isUnreadable = false
     /// Whether the cluster cannot be recovered from it up to now: it left this timeline before, as in a recovery to an earlier
     /// moment, or the backup on which this one is based no longer exists.
@@ -26,10 +26,15 @@ public struct BaseBackup: Hashable, Sendable {
     public var start = LSN.zero
     /// It can be recovered to any position from here on.
     public var end = LSN.zero
+    /// The size of the data, as it is restored.
     public var bytes: UInt64 = 0
+    /// The size in the archive, if the backup is compressed and that is known.
+    public var storedBytes: UInt64?
     /// The backup that this one adds to; nil if it needs no other.
     public var base: String?
     public var isEncrypted = false
+    /// Whether it is one file, as an encrypted or compressed backup is, and not a data directory.
+    public var isPacked = false
     /// The directories of the tablespaces on the member that was copied.
     public var tablespaces: [String] = []
     /// The OID of each tablespace, by its directory, as far as it is known.

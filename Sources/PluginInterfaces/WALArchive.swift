@@ -40,6 +40,11 @@ public protocol WALArchive: Sendable {
     func protect(_ backup: BaseBackup) async
     /// Removes these backups of one cluster, and the WAL that those which stay do not need. Returns how many WAL files went.
     func remove(_ backups: [BaseBackup], _ context: JobContext) async throws(PluginFailure) -> Int
+    /// Removes the WAL of a cluster that none of its backups needs, as an interrupted removal leaves it. Returns how many files
+    /// went, or would go if `isDry`. By default, none.
+    func removeUnneededWAL(
+        of systemIdentifier: String, isDry: Bool, _ context: JobContext
+    ) async throws(PluginFailure) -> Int
 }
 
 /// How to make a base backup.
@@ -51,8 +56,12 @@ public struct BackupOrder: Hashable, Sendable {
     public var tablespaces: [String] = []
     /// The size of the server's data; nil if it is not known.
     public var bytes: UInt64?
+    /// The server's major version; nil: that of the programs on this host.
+    public var version: Int?
     /// Whether the copy is checked before it counts as complete.
     public var isChecked = true
+    /// Whether the backup may be compressed. Release 0.5.0 cannot read it then, and no incremental backup can be based on it.
+    public var mayCompress = false
     /// The data directory of the member on this host, if there is one.
     public var dataDirectory: String?
 
@@ -99,6 +108,11 @@ extension WALArchive {
     }
     public func lastCommit(of backup: BaseBackup, _ context: JobContext) async throws(PluginFailure) -> WallTime? {
         nil
+    }
+    public func removeUnneededWAL(
+        of systemIdentifier: String, isDry: Bool, _ context: JobContext
+    ) async throws(PluginFailure) -> Int {
+        0
     }
     public func protect(_ backup: BaseBackup) async {}
     public func fetchAhead(of name: String, dataDirectory: String) async {}

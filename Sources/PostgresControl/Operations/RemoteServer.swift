@@ -103,12 +103,16 @@ package struct RemoteServer: Hashable, Sendable {
 
     /// The REST API of the server's agent; nil if it has none that reports it.
     package func apiURL(within time: Duration) async throws(PostgresError) -> String? {
+        try await setting(PostgresLayout.apiSetting, within: time)
+    }
+
+    /// Nil if the server has no such setting, or does not show it to the replication user.
+    package func setting(_ name: String, within time: Duration) async throws(PostgresError) -> String? {
         let until = SystemClock.now() + time
         let target = ConnectionTarget(endpoint, of: layout, isReplication: true)
         return try await PostgresConnection.with(target, within: time) { connection throws(PostgresError) in
             do throws(PostgresError) {
-                let statement = "SHOW \(PostgresLayout.apiSetting)"
-                return try await connection.simpleQuery(statement, within: until - SystemClock.now()).value
+                return try await connection.simpleQuery("SHOW \(name)", within: until - SystemClock.now()).value
             } catch {
                 if error.kind == .statementFailed { return nil }
                 throw error
