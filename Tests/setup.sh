@@ -166,7 +166,7 @@ NEEDS_ZOOKEEPER=(
 )
 NEEDS_ETCD=('etcd-server|[[ -x /usr/bin/etcd ]]')
 NEEDS_CONSUL=('consul|command -v consul')
-NEEDS_TO_AUDIT=('python3|[[ -x /usr/bin/python3 ]]')
+NEEDS_TO_AUDIT=('python3|[[ -x /usr/bin/python3 ]]' 'zstd|command -v zstd')
 NEEDS_TO_TEST=(
     "${NEEDS_TO_AUDIT[@]}"
     "${NEEDS_ETCD[@]}"

@@ -361,9 +361,10 @@ import Testing
             ],
             "Manifest-Checksum": "cd"}
             """
-        let found = BackupRecord.ranges(inEndOf: end)
-        #expect(found?.timeline == Timeline(2) && found?.start == LSN(0x2_000_028) && found?.end == LSN(0x5_000_100))
-        #expect(BackupRecord.ranges(inEndOf: "") == nil)
+        let found = BackupManifest.ranges(inEnd: end)
+        #expect(found?.map(\.timeline) == [Timeline(2), Timeline(1)])
+        #expect(found?.last?.start == LSN(0x2_000_028) && found?.first?.end == LSN(0x5_000_100))
+        #expect(BackupManifest.ranges(inEnd: "") == nil)
     }
 
     /// Complete backups that ended at these hours.

@@ -44,6 +44,7 @@ import Testing
             _ = try sql("create table orders as select generate_series(1, 1000) as number; create table kept()")
             let made = try backup("create")
             try check(made.contains("of \(standby.name) is complete") && made.contains("checked"), made)
+            try check(made.contains("compressed to"), made)
             // More segments than are fetched ahead.
             for _ in 0..<6 { _ = try sql("insert into orders select 1; select pg_switch_wal()") }
             _ = try sql("create database shop")
@@ -81,12 +82,17 @@ import Testing
             func shell(_ script: String) throws -> String {
                 try Self.succeed(try CommandResult.run(["/bin/sh", "-ec", script], directory: archive, within: 60))
             }
-            let damaged = "$(ls -d demo/*/backups/*)/data/global/pg_filenode.map"
-            _ = try shell("cp -p \(damaged) whole; truncate -s 100 \(damaged)")
-            let verified = try cluster.matriarchWithoutURL(["backup", "verify", "-c", leader.configuration])
-            try check(verified.status == 1 && verified.output.contains("pg_filenode.map"), verified.output)
-            _ = try shell("mv whole \(damaged)")
-            _ = try backup("verify")
+            func damage(_ name: String, shows words: String) throws {
+                let damaged = "$(ls -d demo/*/backups/* | tail -n 1)/\(name)"
+                _ = try shell("cp -p \(damaged) whole; truncate -s 100 \(damaged)")
+                let verified = try cluster.matriarchWithoutURL(["backup", "verify", "-c", leader.configuration])
+                try check(verified.status == 1 && verified.output.contains(words), verified.output)
+                _ = try shell("mv whole \(damaged)")
+                _ = try backup("verify")
+            }
+            try damage("data.tar.zst", shows: "is truncated")
+            _ = try backup("create", "--no-compress", "--member", new.name)
+            try damage("data/global/pg_filenode.map", shows: "pg_filenode.map")
             try cluster.auditWithArchive(backups: archive)
         }
         var restored = ClusterPlan(.embedded)

@@ -2,7 +2,7 @@
 
 wal_archive:
   directory: /mnt/wal                           # shared by all members; must exist and be writable by PostgreSQL's user
-  # compression: zstd                           # WAL compression: zstd or none
+  # compression: zstd                           # of WAL and backups: zstd or none
   # compression_level: 1                        # 1 to 19
   # encryption_key_file: /var/lib/postgresql/archive.key     # encrypts WAL and backups; 64 hex digits from `openssl rand -hex 32`
   # timeout: 60                                 # seconds per file. A standby cannot be promoted while it waits for the archive

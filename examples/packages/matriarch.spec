@@ -15,7 +15,7 @@ Summary: High availability for PostgreSQL
 License: Apache-2.0
 Packager: %{maintainer}
 # For the unit's ExecReload. rpmbuild adds the libraries by their sonames, so the libpq of PGDG suffices as Red Hat's does.
-Requires: /usr/bin/kill /usr/bin/sed /usr/bin/xargs
+Requires: /usr/bin/kill /usr/bin/sed /usr/bin/tar /usr/bin/xargs
 Requires(pre): /usr/sbin/useradd
 
 %description

@@ -17,13 +17,12 @@ extension Archive {
 
     func verify(_ backup: BaseBackup, _ context: JobContext) async throws(PluginFailure) {
         let place = try cluster(of: backup).place(of: backup.name)
-        guard backup.isEncrypted else { return try await BackupRestore.verify(place + "/data", context) }
-        try await SealedBackup(place: place, form: roots.form).check()
+        try await BackupMaker.check(backup, at: place, roots.form, context)
     }
 
     func restore(_ backup: BaseBackup, _ context: JobContext) async throws(PluginFailure) {
         let cluster = try cluster(of: backup)
-        let all = try await onDisk { _ throws(PluginFailure) in try cluster.content().backups }
+        let all = try await onDisk { _ throws(PluginFailure) in try cluster.listBackups() }
         try await BackupRestore(backup, cluster, among: all).run(context)
     }
 
@@ -51,11 +50,24 @@ extension Archive {
         let cluster = try cluster(of: first)
         let places = backups.map { cluster.place(of: $0.name) }
         // From here on they are not complete, even if the rest is interrupted.
-        try await onDisk { _ throws(PluginFailure) in
-            for place in places { try removeFile("\(place)/\(BackupRecord.file)") }
+        for place in places {
+            try await onDisk { _ throws(PluginFailure) in try removeFile("\(place)/\(BackupRecord.file)") }
         }
-        await BackupMaker.remove(places, context)
-        return try await onDisk { _ throws(PluginFailure) in try cluster.removeUnneededWAL() }
+        let areGone = await BackupMaker.remove(places, context)
+        let count = try await removeUnneededWAL(of: first.systemIdentifier, isDry: false, context)
+        guard areGone else { throw PluginFailure("some files of the expired backups are left in \(cluster.backups)") }
+        return count
+    }
+
+    func removeUnneededWAL(
+        of systemIdentifier: String, isDry: Bool, _ context: JobContext
+    ) async throws(PluginFailure) -> Int {
+        guard let root = roots.wal else { return 0 }
+        let cluster = try roots.cluster(systemIdentifier)
+        let flow = ArchiveFlow()
+        return try await flow.watch(root) { isCancelled throws(PluginFailure) in
+            try cluster.removeUnneededWAL(isDry: isDry, flow, context, isCancelled)
+        }
     }
 
     /// Throws if recovery from this backup would end before the target because WAL is missing.

@@ -6,7 +6,7 @@ import PluginInterfaces
 /// ```yaml
 /// wal_archive:
 ///   directory: /mnt/wal          # all members reach it; or the two commands below instead
-///   compression: zstd            # or none
+///   compression: zstd            # or none; of WAL and of base backups
 ///   compression_level: 1         # 1 to 19
 ///   push_command: rclone copyto %p s3:wal/demo/%f
 ///   fetch_command: rclone copyto s3:wal/demo/%f %p
@@ -74,7 +74,7 @@ struct ArchiveSettings: Hashable, Sendable {
                 reader.complain(
                     key, "expected a command with %p for the local file, and %f for its name in the archive")
             }
-            for key in ["compression", "compression_level"] where reader.has(key) {
+            for key in ["compression", "compression_level"] where reader.has(key) && settings.backupDirectory == nil {
                 reader.warn(key, "ignored, because the commands decide how files are kept")
             }
             if !settings.form.keys.isEmpty {

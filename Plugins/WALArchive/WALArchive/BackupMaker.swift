@@ -31,28 +31,64 @@ struct BackupMaker: Sendable {
         new.tablespaces = order.tablespaces
         new.isEncrypted = isEncrypted
         let known = try await onDisk { () throws(PluginFailure) in
-            try cluster.content(on: context.clusterTimeline).backups
+            order.isIncremental ? try cluster.content(on: context.clusterTimeline).backups : try cluster.listBackups()
         }
-        if order.isIncremental {
-            guard let base = known.newest else {
-                throw PluginFailure(
-                    "there is no backup yet on which an incremental backup could be based: make a full one first")
-            }
-            guard base.version >= 17 else {
-                throw PluginFailure("incremental backups need PostgreSQL 17 or later; this cluster has \(base.version)")
-            }
-            if isEncrypted || base.isEncrypted {
-                throw PluginFailure(
-                    "PostgreSQL cannot base an incremental backup on an encrypted backup: make a full one")
-            }
-            new.base = base.name
-        }
+        if order.isIncremental { new.base = try base(among: known).name }
+        new.isPacked = isEncrypted || compresses(order, beside: known)
         // Left by processes that were killed. They may fill the disk.
         let dead = known.filter { !$0.isComplete && !$0.isRunning && !$0.isUnreadable }.map {
             cluster.place(of: $0.name)
         }
         if !dead.isEmpty { await Self.remove(dead, context) }
-        let backup = try await onDisk { [new] () throws(PluginFailure) in try begin(new, order, cluster) }
+        do throws(PluginFailure) {
+            return try await take(new, order, from: upstream, cluster, context)
+        } catch {
+            guard new.isPacked, !isEncrypted, Self.lostWAL.contains(where: error.description.contains) else {
+                throw error
+            }
+            context.logger.warning("taking the backup again without compression, which streams its WAL: \(error)")
+            new.isPacked = false
+            new.startedAt = SystemClock.wallTime()
+            return try await take(new, order, from: upstream, cluster, context)
+        }
+    }
+
+    /// What a server says if it has not kept the WAL until the end of a tar stream, as with `max_slot_wal_keep_size`.
+    private static let lostWAL = [
+        "has already been removed", "could not find WAL file", "could not find any WAL files",
+    ]
+
+    /// PostgreSQL writes only one tablespace to a pipe, and combines only directories.
+    func compresses(_ order: BackupOrder, beside known: [BaseBackup]) -> Bool {
+        let hasChains = order.isIncremental || known.contains { $0.base != nil }
+        return order.mayCompress && roots.form.level != nil && order.tablespaces.isEmpty && !hasChains
+    }
+
+    /// The backup that an incremental one adds to.
+    func base(among known: [BaseBackup]) throws(PluginFailure) -> BaseBackup {
+        guard let base = known.newest else {
+            throw PluginFailure(
+                "there is no backup yet on which an incremental backup could be based: make a full one first")
+        }
+        guard base.version >= 17 else {
+            throw PluginFailure("incremental backups need PostgreSQL 17 or later; this cluster has \(base.version)")
+        }
+        if !roots.form.keys.isEmpty || base.isEncrypted {
+            throw PluginFailure("PostgreSQL cannot base an incremental backup on an encrypted backup: make a full one")
+        }
+        if base.isPacked {
+            throw PluginFailure(
+                "an incremental backup cannot be based on the compressed backup \(base.name): set summarize_wal = on, and "
+                    + "make a full one, which is then not compressed")
+        }
+        return base
+    }
+
+    private func take(
+        _ new: BaseBackup, _ order: BackupOrder, from upstream: Upstream, _ cluster: ClusterDirectory,
+        _ context: JobContext
+    ) async throws(PluginFailure) -> BaseBackup {
+        let backup = try await onDisk { () throws(PluginFailure) in try begin(new, order, cluster) }
         let place = cluster.place(of: backup.name)
         let life = Task {
             while (try? await Task.sleep(for: .seconds(20), tolerance: .seconds(5))) != nil {
@@ -65,23 +101,31 @@ struct BackupMaker: Sendable {
         }
         defer { life.cancel() }
         do throws(PluginFailure) {
-            let (size, manifest) = try await copy(upstream, backup, cluster, context)
+            let written = try await copy(upstream, backup, cluster, context)
             var made = backup
-            made.bytes = size
-            if backup.isEncrypted { made.version = try await BackupRestore.serverVersion(context) }
-            if order.isChecked {
-                context.progress(JobProgress(step: "checking the backup \(backup.name)"))
-                if backup.isEncrypted {
-                    try await SealedBackup(place: place, form: roots.form).check()
-                } else {
-                    try await BackupRestore.verify(place + "/data", context)
-                }
+            made.bytes = written.bytes
+            made.storedBytes = written.storedBytes
+            if backup.isPacked {
+                made.version =
+                    if let known = order.version { known } else { try await BackupRestore.serverVersion(context) }
             }
-            return try await onDisk { [made] () throws(PluginFailure) in try finish(made, manifest, cluster) }
+            if order.isChecked { try await Self.check(made, at: place, roots.form, context) }
+            return try await onDisk { [made] () throws(PluginFailure) in
+                try finish(made, written.endOfManifest, cluster)
+            }
         } catch {
             await Self.remove([place], context)
             throw error
         }
+    }
+
+    /// Checks the files of a backup in the archive.
+    static func check(_ backup: BaseBackup, at place: String, _ form: FileForm, _ context: JobContext)
+        async throws(PluginFailure)
+    {
+        if backup.isPacked { return try await PackedBackup(backup: backup, place: place, form: form).check(context) }
+        try await BackupRestore.verify(
+            place + "/data", step: "checking the backup \(backup.name)", of: backup.bytes, context)
     }
 
     private func onDisk<Value: Sendable>(
@@ -96,10 +140,10 @@ struct BackupMaker: Sendable {
     ) throws(PluginFailure) -> BaseBackup {
         guard let root = roots.backups else { return new }
         try ArchiveRoots.require(root)
-        let known = order.dataDirectory.map(KnownDirectories.init)
+        let seen = order.dataDirectory.map(KnownDirectories.init)
         let directory = "\(root)/\(roots.scope)/\(cluster.identifier)"
-        try known?.require(directory)
-        defer { known?.note(directory) }
+        try seen?.require(directory)
+        defer { seen?.note(directory) }
         var backup = new
         var place = ""
         // Another member may have begun one in the same second.
@@ -117,10 +161,15 @@ struct BackupMaker: Sendable {
         guard !place.isEmpty else { throw PluginFailure("\(cluster.backups) has ten backups that were begun just now") }
         try Self.showLife(backup, place)
         // After our own sign: of two that begin at once, at least one sees the other.
-        let running = try cluster.content().backups.first { $0.isRunning && $0.name < backup.name }
+        let known = try cluster.listBackups()
+        let running = known.first { $0.isRunning && $0.name < backup.name }
         var problem = running.map { "the backup \($0.name) of \($0.member) is being made" }
-        if problem == nil, !order.isIncremental, let size = order.bytes, let free = freeSpace(of: place), free < size {
-            problem = "the backup needs \(FreeSpace.size(size)), but \(root) has only \(FreeSpace.size(free)) left"
+        if problem == nil, !order.isIncremental,
+            let size = order.bytes.map({ Self.room(for: $0, backup, after: known) }), let free = freeSpace(of: place),
+            free < size
+        {
+            problem =
+                "the backup needs \(backup.isPacked ? "up to " : "")\(FreeSpace.size(size)), but \(root) has only \(FreeSpace.size(free)) left"
         }
         if let problem {
             unlink("\(place)/\(BackupRecord.alive)")
@@ -130,23 +179,31 @@ struct BackupMaker: Sendable {
         return backup
     }
 
+    /// The space that data of this size will take: as the last compressed backup suggests, with a quarter to spare.
+    static func room(for size: UInt64, _ new: BaseBackup, after known: [BaseBackup]) -> UInt64 {
+        guard new.isPacked, let last = known.last(where: \.isComplete), let stored = last.storedBytes else {
+            return size
+        }
+        let share = 1.25 * Double(stored) / Double(max(1, last.bytes))
+        return share < 1 ? UInt64(Double(size) * share) : size
+    }
+
     private static func showLife(_ backup: BaseBackup, _ place: String) throws(PluginFailure) {
         let file = try ByteTarget("\(place)/\(BackupRecord.alive)", .replacing)
         try file.write(Array(BackupRecord.sign(backup).utf8))
         _ = try file.finish()
     }
 
-    /// Returns the size, and the end of the manifest if only now it can be read.
     private func copy(
         _ upstream: Upstream, _ backup: BaseBackup, _ cluster: ClusterDirectory, _ context: JobContext
-    ) async throws(PluginFailure) -> (size: UInt64, manifest: String?) {
+    ) async throws(PluginFailure) -> PackedBackup.Written {
         let place = cluster.place(of: backup.name)
         var arguments = [
             "--dbname=\(upstream.connectionString)", "--checkpoint=fast", "--progress", "--verbose", "--no-password",
             "--label=matriarch \(backup.name)",
         ]
         arguments +=
-            backup.isEncrypted
+            backup.isPacked
             ? ["--pgdata=-", "--format=tar", "--wal-method=fetch"] : ["--pgdata=\(place)/data", "--wal-method=stream"]
         if let maximumRate { arguments.append("--max-rate=\(maximumRate)") }
         if let base = backup.base { arguments.append("--incremental=\(cluster.place(of: base))/data/backup_manifest") }
@@ -168,35 +225,35 @@ struct BackupMaker: Sendable {
             context.progress(JobProgress(step: step, doneBytes: seen.doneBytes, totalBytes: seen.totalBytes))
         }
         let end: CommandEnd
-        var manifest: String?
-        if backup.isEncrypted {
-            (end, manifest) = try await SealedBackup(place: place, form: roots.form)
+        var written = PackedBackup.Written()
+        if backup.isPacked {
+            (end, written) = try await PackedBackup(backup: backup, place: place, form: roots.form)
                 .make(command, upstream.connectionString, context, note)
         } else {
             end = await context.run(command, note)
+            written.bytes = size.withLock { $0 }
         }
         guard end.isSuccess else {
             // As after an in-place restore: the restored data may lack summaries of the WAL that it has replayed.
             let remedy = tail.suffix.contains("WAL summaries are required") ? "; make a full backup first" : ""
             throw PluginFailure("pg_basebackup from \(upstream.name) \(end.explanation)\(tail.suffix)\(remedy)")
         }
-        return (size.withLock { $0 }, manifest)
+        return written
     }
 
     /// Describes the backup, which makes it complete.
     private func finish(
-        _ made: BaseBackup, _ manifest: String?, _ cluster: ClusterDirectory
+        _ made: BaseBackup, _ endOfManifest: String, _ cluster: ClusterDirectory
     ) throws(PluginFailure) -> BaseBackup {
         var backup = made
         let place = cluster.place(of: backup.name)
         let data = place + "/data"
-        if let base = backup.base, try !cluster.content().backups.contains(where: { $0.name == base && $0.isComplete })
-        {
+        if let base = backup.base, try !cluster.listBackups().contains(where: { $0.name == base && $0.isComplete }) {
             throw PluginFailure(
                 "the backup \(base), on which this incremental backup is based, was removed in the meantime")
         }
-        var end = manifest
-        if !backup.isEncrypted {
+        var end: String? = endOfManifest
+        if !backup.isPacked {
             guard let version = try ByteSource(data + "/PG_VERSION")?.read(8) else {
                 throw PluginFailure("there is no \(data)/PG_VERSION")
             }
@@ -205,10 +262,14 @@ struct BackupMaker: Sendable {
                 String(decoding: try source.readLast(4096), as: UTF8.self)
             }
         }
-        guard let ranges = end.flatMap(BackupRecord.ranges(inEndOf:)) else {
+        guard let ranges = end.flatMap(BackupManifest.ranges(inEnd:)), let newest = ranges.first,
+            let oldest = ranges.last
+        else {
             throw PluginFailure("the manifest of \(place) does not specify which WAL the backup needs")
         }
-        (backup.timeline, backup.start, backup.end) = ranges
+        backup.timeline = newest.timeline
+        backup.start = oldest.start
+        backup.end = newest.end
         for name in try fileNames(in: data + "/pg_tblspc") ?? [] {
             let link = "\(data)/pg_tblspc/\(name)"
             guard let number = SystemFiles.linkTarget(link).flatMap({ Tablespace.number($0, place) }) else {
@@ -227,12 +288,14 @@ struct BackupMaker: Sendable {
         return backup
     }
 
-    /// Not in this task, which may be cancelled.
-    static func remove(_ places: [String], _ context: JobContext) async {
+    /// Not in this task, which may be cancelled. Returns whether all are gone.
+    @discardableResult
+    static func remove(_ places: [String], _ context: JobContext) async -> Bool {
         let end = await Task { await context.run(PluginCommand("rm", ["-rf", "--"] + places), nil) }.value
         if !end.isSuccess {
             context.logger.warning("cannot remove \(places.joined(separator: ", ")): rm \(end.explanation)")
         }
+        return end.isSuccess
     }
 }
 

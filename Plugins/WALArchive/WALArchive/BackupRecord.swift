@@ -19,12 +19,17 @@ enum BackupRecord {
         ]
         if let time = backup.finishedAt { object["finished"] = .string(time.iso8601()) }
         if let base = backup.base { object["base"] = .string(base) }
+        if let bytes = backup.storedBytes { object["stored_bytes"] = .integer(Int64(clamping: bytes)) }
         if backup.isEncrypted { object["encrypted"] = true }
+        // Release 0.5.0 would take it for a directory. This way, it finds the backup unreadable, and keeps it and all WAL.
+        if backup.isPacked, !backup.isEncrypted { object = ["compressed": .object(object)] }
         return JSONValue.object(object).serialized() + "\n"
     }
 
     static func decode(_ text: String, name: String, identifier: String) -> BaseBackup? {
-        guard let value = try? JSONValue.parse(text), value["system_identifier"]?.string == identifier,
+        guard let whole = try? JSONValue.parse(text) else { return nil }
+        let value = whole["compressed"] ?? whole
+        guard value["system_identifier"]?.string == identifier,
             let started = value["started"]?.string.flatMap(WallTime.parse)?.time,
             let finished = value["finished"]?.string.flatMap(WallTime.parse)?.time,
             let timeline = Timeline(stored: value["timeline"]),
@@ -42,6 +47,8 @@ enum BackupRecord {
         backup.bytes = UInt64(clamping: value["bytes"]?.integer ?? 0)
         backup.base = value["base"]?.string.flatMap { BackupName.time(of: $0) == nil ? nil : $0 }
         backup.isEncrypted = value["encrypted"]?.bool ?? false
+        backup.isPacked = backup.isEncrypted || whole["compressed"] != nil
+        backup.storedBytes = value["stored_bytes"]?.integer.map { UInt64(clamping: $0) }
         backup.tablespaces = value["tablespaces"]?.array?.compactMap(\.string) ?? []
         return backup
     }
@@ -51,19 +58,5 @@ enum BackupRecord {
         var object: JSONObject = ["member": .string(backup.member)]
         if let base = backup.base { object["base"] = .string(base) }
         return JSONValue.object(object).serialized()
-    }
-
-    /// The WAL that a backup needs, from the end of its manifest: `"WAL-Ranges": [{ "Timeline": 1, "Start-LSN": ..., ...`
-    static func ranges(inEndOf manifest: String) -> (timeline: Timeline, start: LSN, end: LSN)? {
-        guard let key = manifest.firstRange(of: "\"WAL-Ranges\":"),
-            let open = manifest[key.upperBound...].firstIndex(of: "["),
-            let close = manifest[open...].firstIndex(of: "]"),
-            let ranges = (try? JSONValue.parse(String(manifest[open...close])))?.array,
-            // The newest timeline comes first.
-            let first = ranges.last, let last = ranges.first, let timeline = Timeline(stored: last["Timeline"]),
-            let start = first["Start-LSN"]?.string.flatMap({ LSN(text: $0) }),
-            let end = last["End-LSN"]?.string.flatMap({ LSN(text: $0) })
-        else { return nil }
-        return (timeline, start, end)
     }
 }

@@ -26,6 +26,8 @@ struct BackupRestore: Sendable {
         self.chain = chain
     }
 
+    private var step: String { "restoring the backup \(backup.name)" }
+
     func run(_ context: JobContext) async throws(PluginFailure) {
         try await checkVersion(context)
         let target = context.dataDirectory
@@ -35,7 +37,7 @@ struct BackupRestore: Sendable {
             return try tablespaces(data, context.outside.tablespaces)
         }
         context.logger.info("restoring the backup \(backup.name) of \(backup.member) to \(target)")
-        context.progress(JobProgress(step: "restoring the backup \(backup.name)", totalBytes: backup.bytes))
+        context.progress(JobProgress(step: step, totalBytes: backup.bytes))
         do throws(PluginFailure) {
             try await copyAll(data, target, places, context)
         } catch {
@@ -48,9 +50,11 @@ struct BackupRestore: Sendable {
     private func copyAll(
         _ data: String, _ target: String, _ places: [Place], _ context: JobContext
     ) async throws(PluginFailure) {
-        if backup.isEncrypted {
-            let place = cluster.place(of: backup.name)
-            try await SealedBackup(place: place, form: FileForm(keys: cluster.keys)).restore(to: target, context)
+        if backup.isPacked {
+            try await PackedBackup(
+                backup: backup, place: cluster.place(of: backup.name), form: FileForm(keys: cluster.keys)
+            )
+            .restore(to: target, step: step, context)
         } else if chain.count == 1 {
             try await copy(data, target, context)
         } else {
@@ -64,17 +68,20 @@ struct BackupRestore: Sendable {
                 guard symlink(place.target, link) == 0 else { throw .file("write", link) }
             }
         }
-        context.progress(JobProgress(step: "checking the restored backup \(backup.name)"))
-        try await Self.verify(target, context)
+        try await Self.verify(target, step: "checking the restored backup \(backup.name)", of: total, context)
     }
 
+    /// The size of the copy, if it is known and in one place.
+    private var total: UInt64? { chain.count == 1 && backup.tablespaces.isEmpty ? backup.bytes : nil }
+
     /// Compares all files with the manifest.
-    static func verify(_ data: String, _ context: JobContext) async throws(PluginFailure) {
-        let tail = LineTail()
-        let end = await context.run(PluginCommand(context.binary("pg_verifybackup"), ["--quiet", "--", data])) {
-            tail.add($0)
+    static func verify(_ data: String, step: String, of total: UInt64?, _ context: JobContext)
+        async throws(PluginFailure)
+    {
+        let program = context.binary("pg_verifybackup")
+        if let failure = await context.runReading(program, ["--quiet", "--", data], step: step, of: total) {
+            throw PluginFailure("pg_verifybackup \(failure)")
         }
-        guard end.isSuccess else { throw PluginFailure("pg_verifybackup \(end.explanation)\(tail.suffix)") }
     }
 
     private func checkVersion(_ context: JobContext) async throws(PluginFailure) {
@@ -139,11 +146,11 @@ struct BackupRestore: Sendable {
     }
 
     private func copy(_ source: String, _ target: String, _ context: JobContext) async throws(PluginFailure) {
-        let tail = LineTail()
         let script = #"umask 077 && mkdir -p -- "$2" && chmod 700 -- "$2" && exec cp -RPp -- "$1/." "$2/""#
-        let end = await context.run(PluginCommand("/bin/sh", ["-c", script, "sh", source, target])) { tail.add($0) }
-        guard end.isSuccess else {
-            throw PluginFailure("copying \(source) to \(target): cp \(end.explanation)\(tail.suffix)")
+        if let failure = await context.runReading(
+            "/bin/sh", ["-c", script, "sh", source, target], step: step, of: total)
+        {
+            throw PluginFailure("copying \(source) to \(target): cp \(failure)")
         }
     }
 
@@ -152,12 +159,9 @@ struct BackupRestore: Sendable {
             throw PluginFailure(
                 "\(backup.name) is incremental and has tablespaces, which is not supported: restore a full backup")
         }
-        let tail = LineTail()
-        let end = await context.run(
-            PluginCommand(
-                context.binary("pg_combinebackup"),
-                ["--output=\(target)"] + chain.map { cluster.place(of: $0.name) + "/data" })
-        ) { tail.add($0) }
-        guard end.isSuccess else { throw PluginFailure("pg_combinebackup \(end.explanation)\(tail.suffix)") }
+        let arguments = ["--output=\(target)"] + chain.map { cluster.place(of: $0.name) + "/data" }
+        if let failure = await context.runReading(context.binary("pg_combinebackup"), arguments, step: step, of: nil) {
+            throw PluginFailure("pg_combinebackup \(failure)")
+        }
     }
 }

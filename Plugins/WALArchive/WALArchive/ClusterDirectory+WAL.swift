@@ -26,7 +26,7 @@ extension ClusterDirectory {
     }
 
     /// All segments of a cluster have one size. A damaged one does not keep the others from being seen.
-    private func segmentSize(_ names: [ArchivedName], in path: String) -> UInt64? {
+    func segmentSize(_ names: [ArchivedName], in path: String) -> UInt64? {
         for name in names.prefix(100) {
             let place = "\(path)/\(name.directory)/\(name.text)"
             let source = (try? ByteSource.any(place, keys: keys)) ?? nil

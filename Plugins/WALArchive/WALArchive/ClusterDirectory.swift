@@ -9,7 +9,7 @@ import SystemServices
 /// DIRECTORY/SCOPE/SYSTEM-IDENTIFIER/000000010000000A/   WAL
 ///                                   history/
 ///                                   backups/20260131T030000Z/data/          an ordinary data directory
-///                                                            data.tar.zst.enc    instead, if the archive is encrypted
+///                                                            data.tar.zst   instead, if it is compressed; with .enc if encrypted
 ///                                                            tablespaces/1/
 ///                                                            backup.json    written last: without it, the backup is not complete
 ///                                                            alive          while it is being made
@@ -26,11 +26,7 @@ struct ClusterDirectory: Sendable {
 
     /// Those that do not lie on the way to this timeline are marked; nil: the newest timeline.
     func content(on timeline: Timeline? = nil) throws(PluginFailure) -> (backups: [BaseBackup], wal: ArchivedWAL?) {
-        var found: [BaseBackup] = []
-        for name in try fileNames(in: backups) ?? [] where BackupName.time(of: name) != nil {
-            found.append(try backup(name))
-        }
-        found.sort { $0.name < $1.name }
+        var found = try listBackups()
         let archived = try archivedWAL()
         for index in found.indices where found[index].isComplete {
             // A backup is of no use without the one that it adds to.
@@ -39,6 +35,12 @@ struct ClusterDirectory: Sendable {
             found[index].isLeftBehind = isAlone || archived?.reaches(found[index], on: timeline) == false
         }
         return (found, archived)
+    }
+
+    /// The oldest first, and without a look at the WAL, so none is marked as left behind.
+    func listBackups() throws(PluginFailure) -> [BaseBackup] {
+        let names = (try fileNames(in: backups) ?? []).filter { BackupName.time(of: $0) != nil }
+        return try names.sorted().map(backup)
     }
 
     private func backup(_ name: String) throws(PluginFailure) -> BaseBackup {
@@ -79,29 +81,6 @@ struct ClusterDirectory: Sendable {
     func read(_ path: String) throws(PluginFailure) -> String? {
         guard let bytes = try ByteSource(path, keys: keys)?.read(1 << 20) else { return nil }
         return String(decoding: bytes, as: UTF8.self)
-    }
-
-    /// Removes the WAL that no backup needs. Returns how many files went.
-    func removeUnneededWAL() throws(PluginFailure) -> Int {
-        let (backups, archived) = try content()
-        // Where one that is being made begins is not known yet. Without any, nothing says which WAL is wanted.
-        guard let path = wal, let size = archived?.segments.first?.size,
-            !backups.contains(where: { $0.isRunning || $0.isUnreadable }),
-            let oldest = backups.filter(\.isComplete).min(by: { $0.start < $1.start })
-        else { return 0 }
-        var count = 0
-        for directory in try fileNames(in: path) ?? [] where directory.utf8.count == 16 {
-            for file in try fileNames(in: "\(path)/\(directory)") ?? [] {
-                guard ArchivedName(file: file) != nil, let segment = WALSegment(named: file.prefix(24), size: size),
-                    segment.timeline <= oldest.timeline, let next = segment.next, next.start <= oldest.start
-                else { continue }
-                try removeFile("\(path)/\(directory)/\(file)")
-                count += 1
-            }
-            // Only if it is empty.
-            rmdir("\(path)/\(directory)")
-        }
-        return count
     }
 }
 

@@ -24,3 +24,13 @@ func freeSpace(of path: String) -> UInt64? {
     let (free, isBeyond) = UInt64(facts.f_bavail).multipliedReportingOverflow(by: UInt64(facts.f_frsize))
     return isBeyond ? .max : free
 }
+
+/// Makes a directory that only this account can read.
+///
+/// - Parameter parent: nil: `TMPDIR`, or else `/tmp`.
+func makeTemporaryDirectory(in parent: String? = nil) throws(PluginFailure) -> String {
+    let parent = parent ?? getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+    var name = Array("\(parent)/matriarch-backup.XXXXXX".utf8CString)
+    guard mkdtemp(&name) != nil else { throw .file("create a directory in", parent) }
+    return String(decoding: name.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+}

@@ -16,7 +16,7 @@ extension RuleTable {
         This member has started or completed a scheduled backup or rehearsal.
 
         backup.expired
-        A command or a scheduled backup has removed old base backups. The line says who ran it.
+        A command or a scheduled backup has removed old base backups or WAL. The line says who ran it.
 
         backup.failed
         A scheduled backup or rehearsal has failed. It is tried again later.

@@ -14,9 +14,9 @@ package struct BackupCommand: AsyncParsableCommand {
         commandName: "backup",
         abstract: "Make, list, check and remove base backups in the WAL archive.",
         discussion: """
-            The section `wal_archive` of the configuration file specifies the archive. Each backup is an ordinary data \
-            directory in the archive. A backup and the WAL after it allow point-in-time recovery (PITR) into a new \
-            cluster (bootstrap.method: wal_archive).
+            The section `wal_archive` of the configuration file specifies the archive. Each backup is a compressed tar file \
+            or an ordinary data directory in the archive. A backup and the WAL after it allow point-in-time recovery (PITR) \
+            into a new cluster (bootstrap.method: wal_archive).
 
             To have backups made by the members themselves, every night at three o'clock (UTC):
 
@@ -60,7 +60,7 @@ struct BackupCreateCommand: AsyncParsableCommand {
         commandName: "create", _superCommandName: "matriarch backup",
         abstract: "Make a base backup, from a standby if there is one.",
         discussion: """
-            Copies a member with pg_basebackup into the archive and checks the copy with pg_verifybackup. Run it as \
+            Copies a member with pg_basebackup into the archive and checks the copy against its manifest. Run it as \
             PostgreSQL's own user, on a host that can access the archive.
 
             Example: sudo -u postgres matriarch backup create -c /etc/matriarch/pg1.yml --keep 7
@@ -76,6 +76,9 @@ struct BackupCreateCommand: AsyncParsableCommand {
 
     @Flag(name: .customLong("no-verify"), help: "Do not check the copy.") var isUnchecked = false
 
+    @Flag(name: .customLong("no-compress"), help: "Make a data directory, unless the archive is encrypted.")
+    var isUncompressed = false
+
     @OptionGroup(title: "Then remove old backups") var retention: RetentionOptions
 
     func run() async throws {
@@ -85,7 +88,8 @@ struct BackupCreateCommand: AsyncParsableCommand {
     private func make() async throws {
         let terminal = CommandEnvironment.current
         let site = try BackupSite(try file.path(), writes: true)
-        let (member, leader) = try await source()
+        let report = try await site.report()
+        let member = try source(report)
         guard let host = member.host else { throw CommandFailure("\(member.name) has not published its address") }
         // Beside the agent's own one, with the same content.
         let passfile = site.settings.stateDirectory + "/backup.pgpass"
@@ -102,6 +106,8 @@ struct BackupCreateCommand: AsyncParsableCommand {
         var order = BackupOrder(systemIdentifier: facts.systemIdentifier)
         order.isIncremental = incremental
         order.isChecked = !isUnchecked
+        order.version = facts.majorVersion
+        if !isUncompressed, !incremental { order.mayCompress = try await Self.mayCompress(server, facts, report) }
         order.dataDirectory = site.layout.dataDirectory
         if incremental, let version = facts.serverVersion, Self.combinesStaleData(version) {
             terminal.complain(
@@ -113,9 +119,9 @@ struct BackupCreateCommand: AsyncParsableCommand {
         if size == nil { size = try await server.beginBackup(isFast: true, within: .seconds(3600)) }
         order.tablespaces = (size?.tablespaces.keys).map { $0.sorted() } ?? []
         order.bytes = size?.total
-        if incremental, !member.isLeader, let host = leader?.host {
+        if incremental, !member.isLeader, let leader = report.leader, let host = leader.host {
             try await RemoteServer(
-                endpoint: ServerEndpoint(host: host, port: leader?.port ?? 5432), layout: site.layout
+                endpoint: ServerEndpoint(host: host, port: leader.port ?? 5432), layout: site.layout
             )
             .checkpoint(replayedBy: server, within: .seconds(3600))
         }
@@ -128,8 +134,18 @@ struct BackupCreateCommand: AsyncParsableCommand {
         let time = max(1, (SystemClock.now() - began).components.seconds)
         terminal.writeLine(
             "the backup \(backup.name) of \(member.name) is complete: \(FreeSpace.size(backup.bytes)) in \(time) s"
+                + (backup.storedBytes.map { ", compressed to \(FreeSpace.size($0))" } ?? "")
                 + (isUnchecked ? "" : ", checked"))
         if let retention = retention.retention { try await site.expire(retention, reason: nil) }
+    }
+
+    /// Not if the server prepares for incremental backups, which need a directory as their base.
+    private static func mayCompress(_ server: RemoteServer, _ facts: RemoteServer.Facts, _ report: ClusterReport)
+        async throws -> Bool
+    {
+        guard report.readsCompressedBackups else { return false }
+        if let version = facts.majorVersion, version < 17 { return true }
+        return try await server.setting("summarize_wal", within: .seconds(15)) == "off"
     }
 
     /// The minor releases before 17.12 and 18.6.
@@ -137,22 +153,26 @@ struct BackupCreateCommand: AsyncParsableCommand {
         (170_000..<170_012).contains(version) || (180_000..<180_006).contains(version)
     }
 
-    /// The member to copy, and the leader.
-    private func source() async throws -> (ClusterReport.Member, leader: ClusterReport.Member?) {
-        try await ClusterAccess.with(try ConnectionOptions.parse(["-c", try file.path()])) { access in
-            let report = try await access.report()
-            if let member {
-                guard let found = report.member(member) else { throw report.unknown(member) }
-                return (found, report.leader)
-            }
-            let able = report.members.compactMap { member in
-                BackupSource.rank(role: member.role.rawValue, state: member.state).map { (rank: $0, member: member) }
-            }
-            guard let best = able.min(by: { ($0.rank, $0.member.name) < ($1.rank, $1.member.name) }) else {
-                throw CommandFailure("no member is running that could be copied: see matriarch list")
-            }
-            return (best.member, report.leader)
+    /// The member to copy.
+    private func source(_ report: ClusterReport) throws -> ClusterReport.Member {
+        if let member {
+            guard let found = report.member(member) else { throw report.unknown(member) }
+            return found
         }
+        let able = report.members.compactMap { member in
+            BackupSource.rank(role: member.role.rawValue, state: member.state).map { (rank: $0, member: member) }
+        }
+        guard let best = able.min(by: { ($0.rank, $0.member.name) < ($1.rank, $1.member.name) }) else {
+            throw CommandFailure("no member is running that could be copied: see matriarch list")
+        }
+        return best.member
+    }
+}
+
+extension ClusterReport {
+    /// Whether every member is known to run a release after 0.5.0. The default mode came with the same release.
+    var readsCompressedBackups: Bool {
+        !members.isEmpty && missingMembers.isEmpty && members.allSatisfy(\.key.knowsDefaultMode)
     }
 }
 
@@ -172,6 +192,9 @@ struct BackupListCommand: AsyncParsableCommand {
         let content = try await site.content()
         let isTable = format.isTable
         let showsCluster = Set(content.backups.map(\.systemIdentifier)).count > 1
+        func size(_ bytes: UInt64?) -> JSONValue {
+            bytes.map { isTable ? .string(FreeSpace.size($0)) : .integer(Int64(clamping: $0)) } ?? .null
+        }
         var columns: [(Listing.Column, (BaseBackup) -> JSONValue)] = [
             (.init(name: "backup", title: "Backup"), { .string($0.name) }),
             (.init(name: "member", title: "Member"), { .string($0.member) }),
@@ -191,10 +214,7 @@ struct BackupListCommand: AsyncParsableCommand {
             ),
             (
                 .init(name: "bytes", title: "Size", alignment: .right),
-                { backup in
-                    guard backup.isComplete else { return .null }
-                    return isTable ? .string(FreeSpace.size(backup.bytes)) : .integer(Int64(clamping: backup.bytes))
-                }
+                { size($0.isComplete ? $0.bytes : nil) }
             ),
             (
                 .init(name: "timeline", title: "TL", alignment: .right),
@@ -210,6 +230,12 @@ struct BackupListCommand: AsyncParsableCommand {
             columns.insert((.init(name: "system_identifier", title: "System"), { .string($0.systemIdentifier) }), at: 0)
         }
         if !content.backups.contains(where: { $0.base != nil }), isTable { columns.removeLast() }
+        if !isTable || content.backups.contains(where: { $0.storedBytes != nil }) {
+            let column = Listing.Column(name: "compressed_bytes", title: "Compressed", alignment: .right)
+            // Scripts count on the places of the other columns.
+            let place = isTable ? columns.firstIndex { $0.0.name == "timeline" } : nil
+            columns.insert((column, { size($0.storedBytes) }), at: place ?? columns.endIndex)
+        }
         let listing = Listing(
             heading: "Backups of \(site.settings.scope)", columns: columns.map(\.0),
             rows: content.backups.map { backup in columns.map { $0.1(backup) } })
@@ -243,7 +269,7 @@ private func state(_ backup: BaseBackup) -> String {
 struct BackupVerifyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "verify", _superCommandName: "matriarch backup",
-        abstract: "Check all files of a backup with pg_verifybackup, or an encrypted one by decrypting it.")
+        abstract: "Check all files of a backup against its manifest.")
 
     @OptionGroup var file: AgentFileOptions
 
@@ -268,7 +294,8 @@ struct BackupExpireCommand: AsyncParsableCommand {
         abstract: "Remove old backups, and the WAL that no backup needs.",
         discussion: """
             Without options, the command uses `backup.keep` and `backup.keep_for` from the dynamic configuration. It \
-            always keeps the newest backup, and every backup that a kept backup depends on.
+            always keeps the newest backup, and every backup that a kept backup depends on. If a removal was \
+            interrupted, the command completes it.
             """)
 
     @OptionGroup var file: AgentFileOptions
@@ -306,10 +333,22 @@ struct BackupExpireCommand: AsyncParsableCommand {
         for backup in all where backup.isInUse {
             terminal.writeLine("a recovery is reading \(backup.name), so it stays")
         }
-        if old.isEmpty { return terminal.writeLine("all \(all.count) backups stay") }
-        terminal.writeLine("these backups are not needed any more: \(old.map(\.name).sorted().joined(separator: ", "))")
+        var question = "Remove them, and the WAL that only they need?"
+        if old.isEmpty {
+            terminal.writeLine("all \(all.count) backups stay")
+            var count = 0
+            for backups in Dictionary(grouping: all, by: \.systemIdentifier).values {
+                count += try await site.removeUnneededWAL(of: backups, isDry: true)
+            }
+            if count == 0 { return }
+            terminal.writeLine("no backup needs \(count) of the WAL files")
+            question = "Remove those WAL files?"
+        } else {
+            terminal.writeLine(
+                "these backups are not needed any more: \(old.map(\.name).sorted().joined(separator: ", "))")
+        }
         if isDry { return }
-        if !force { try Prompt.confirm("Remove them, and the WAL that only they need?") }
-        try await site.expire(rules, reason: reason)
+        if !force { try Prompt.confirm(question) }
+        try await site.expire(rules, only: Set(old.map(\.name)), reason: reason)
     }
 }

@@ -111,13 +111,22 @@ struct BackupSite: Sendable {
                 ?? "there is no complete backup yet: make one with matriarch backup create")
     }
 
-    /// Removes the backups that the rules do not keep, and has a member record that.
-    func expire(_ retention: BackupRetention, reason: String?) async throws {
+    /// Removes the backups that the rules do not keep and the WAL that no backup needs, and has a member record that.
+    ///
+    /// - Parameter confirmed: the backups that the operator was shown. Others may have expired since, and stay.
+    func expire(_ retention: BackupRetention, only confirmed: Set<String>? = nil, reason: String?) async throws {
         for (_, backups) in Dictionary(grouping: try await content().backups, by: \.systemIdentifier) {
+            var backups = backups
+            // This way, their bases stay too.
+            for index in backups.indices where confirmed?.contains(backups[index].name) == false {
+                backups[index].isInUse = true
+            }
             let old = retention.expired(backups, at: SystemClock.wallTime())
             var expired = ExpiredBackups(names: old.map(\.name).sorted(), walFiles: nil)
             do {
-                expired.walFiles = try await archive.remove(old, context())
+                expired.walFiles =
+                    try await old.isEmpty
+                    ? removeUnneededWAL(of: backups, isDry: false) : archive.remove(old, context())
             } catch {
                 await Self.record(expired, file: file, reason: reason)
                 throw error
@@ -130,9 +139,27 @@ struct BackupSite: Sendable {
         }
     }
 
+    /// Removes or counts the WAL from before the oldest of a cluster's backups, none of which expires.
+    ///
+    /// After the first backup, that is all WAL up to a moment ago, which a standby may still have to restore. It stays then, but
+    /// only until a backup expires, so that no standby can make the archive grow without a bound.
+    func removeUnneededWAL(of backups: [BaseBackup], isDry: Bool) async throws -> Int {
+        guard let oldest = backups.filter(\.isComplete).min(by: { $0.start < $1.start }) else { return 0 }
+        if let standby = try? await report().standby(before: oldest) {
+            CommandEnvironment.current.writeLine(
+                "no WAL is removed, because \(standby) has not replayed up to the backup \(oldest.name) yet")
+            return 0
+        }
+        return try await archive.removeUnneededWAL(of: oldest.systemIdentifier, isDry: isDry, context())
+    }
+
+    func report() async throws -> ClusterReport {
+        try await ClusterAccess.with(ConnectionOptions.parse(["-c", file])) { try await $0.report() }
+    }
+
     /// Tells the first member that accepts it. A failure is only a warning: old backups must go even if the cluster is down.
     static func record(_ expired: ExpiredBackups, file: String, reason: String?) async {
-        if expired.names.isEmpty { return }
+        if expired.isEmpty { return }
         let environment = CommandEnvironment.current
         let reason = reason ?? environment.nonEmptyVariable("MATRIARCH_SCHEDULED").map { _ in "scheduled job" }
         do {
@@ -157,6 +184,17 @@ struct BackupSite: Sendable {
         } catch {
             environment.complain("warning: no member has recorded the removal for `matriarch explain`: \(error)")
         }
+    }
+}
+
+extension ClusterReport {
+    /// A standby whose published position is before the start of a backup.
+    func standby(before backup: BaseBackup) -> String? {
+        guard systemIdentifier ?? backup.systemIdentifier == backup.systemIdentifier else { return nil }
+        return members.first { member in
+            let position = (member.replayed.text ?? member.position.text).flatMap { LSN(text: $0) }
+            return !member.isLeader && position ?? backup.start < backup.start
+        }?.name
     }
 }
 

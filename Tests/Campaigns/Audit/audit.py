@@ -2,7 +2,8 @@
 """Checks that the members of a cluster, its WAL archive and its oldest backup have the same, undamaged data.
 
 Run it as an unprivileged user while no client writes. It connects as a superuser, and uses libpq's environment
-variables. It needs only Python's standard library, so it can be copied to a host or be read from standard input.
+variables. It needs only Python's standard library, so it can be copied to a host or be read from standard input. A
+compressed backup also needs tar and zstd.
 
 Exit status: 0 if all checks pass, 1 if one fails, 2 if the arguments are wrong.
 """
@@ -334,6 +335,11 @@ class Audit:
             return None, None
         ends, usable = dict(self.ancestors) | {self.timeline: self.end}, []
         for place, below, files in os.walk(self.work / "backup" if self.backup_command else self.backups):
+            if "data.tar.zst" in files and "backup.json" in files:
+                record = json.loads(pathlib.Path(place, "backup.json").read_text())["compressed"]
+                is_ours = int(record["system_identifier"]) == self.identifier
+                if is_ours and position(record["end_lsn"]) <= ends.get(record["timeline"], 0):
+                    usable.append((position(record["start_lsn"]), pathlib.Path(place, "data.tar.zst")))
             if "backup_label" not in files:
                 continue
             below.clear()
@@ -351,7 +357,12 @@ class Audit:
                 usable.append((position(start), backup))
         if not usable:
             raise Failure("none of the backups is a full backup of this cluster's current history")
-        return min(usable)
+        start, backup = min(usable)
+        if backup.is_file():
+            (unpacked := self.work / backup.parent.name).mkdir(0o700)
+            require("tar", "--zstd", "-xf", backup, "-C", unpacked)
+            return start, unpacked
+        return start, backup
 
     def isolation(self, locations):
         """The beginning of a command that hides these directories, which may be a member's, behind empty ones."""
@@ -417,7 +428,7 @@ def main():
     add("--pg-bin", required=True, metavar="DIR", help="the directory with PostgreSQL's programs")
     add("--restore-command", metavar="COMMAND",
         help="fetches the WAL file %%f to %%p (default: the members' setting; empty: there is no archive)")
-    add("--backups", metavar="DIR", help="a directory with base backups in plain format, at any depth")
+    add("--backups", metavar="DIR", help="a directory with base backups in plain format or of wal_archive, at any depth")
     add("--backup-command", metavar="COMMAND", help="instead: restores the oldest backup into the directory %%d")
     add("--dir", help="where the WAL and the recovered data are kept meanwhile (default: TMPDIR)")
     add("--timeout", type=float, default=60, metavar="SECONDS", help="for replay, archiving and the recovery (60)")

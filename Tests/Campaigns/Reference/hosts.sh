@@ -48,7 +48,7 @@ build() {
     # No package may start its service on this machine.
     printf '#!/bin/sh\nexit 101\n' >"$policy"
     chmod +x "$policy"
-    unshare --mount --pid --fork bash "$SELF" "$WORK" _install sudo procps "$@"
+    unshare --mount --pid --fork bash "$SELF" "$WORK" _install sudo procps zstd "$@"
     rm -f "$policy" "$WORK/root/var/lib/dbus/machine-id"
     : >"$WORK/root/etc/machine-id"
 }

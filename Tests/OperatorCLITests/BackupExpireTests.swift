@@ -1,0 +1,89 @@
+import AgentConfiguration
+import ClusterModel
+import ConfigurationTree
+import Foundation
+import HighAvailability
+import Testing
+import WALArchive
+
+@testable import OperatorCLI
+
+/// `matriarch backup expire` when no backup expires, and which clusters get compressed backups.
+@Suite struct BackupExpireTests {
+    /// An archive with the segments 1 to 6 and one backup. The standbys have replayed up to segment 4.
+    private final class Site {
+        let root = NSTemporaryDirectory() + "matriarch-expire-\(UUID())"
+        let fake = FakeCluster.three()
+        private var wal: String { root + "/demo/7277/0000000100000000" }
+
+        init(backupIn segment: Int) throws {
+            let backup = root + "/demo/7277/backups/20260131T030000Z"
+            for directory in [wal, backup, root + "/data"] {
+                try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+            }
+            var header = [UInt8](repeating: 0, count: 40)
+            header.replaceSubrange(0..<5, with: [0x10, 0xD1, 2, 0, 1])
+            header[35] = 1
+            for number in 1...6 { try Data(header).write(to: URL(filePath: "\(wal)/00000001000000000000000\(number)")) }
+            try """
+            {"system_identifier":"7277","postgresql":15,"started":"2026-01-31T03:00:00Z","finished":"2026-01-31T03:01:00Z",\
+            "timeline":1,"start_lsn":"0/\(segment)000028","end_lsn":"0/\(segment)000100"}
+            """.write(toFile: backup + "/backup.json", atomically: false, encoding: .utf8)
+            let mark = SourceMark(source: "pg1.yml")
+            var settings = Settings(
+                scope: "demo", name: "pg1",
+                store: StoreSection(name: "etcd3", node: ConfigurationNode(.map([]), at: mark)))
+            settings.tree = ConfigurationNode(["wal_archive": ["directory": .string(root)]], at: mark)
+            settings.postgresql.dataDirectory = root + "/data"
+            fake.settings = settings
+            fake.answer("POST /expired-backups", "recorded")
+        }
+
+        deinit { try? FileManager.default.removeItem(atPath: root) }
+
+        /// Returns how many segments are left.
+        func expire(_ options: String...) async throws -> Int {
+            var environment = fake.environment
+            environment.archive = WALArchivePlugin()
+            environment.readConfiguration = { _ in
+                ConfigurationNode(["restapi": ["connect_address": "10.0.0.1:8008"]], at: SourceMark(source: "pg1.yml"))
+            }
+            _ = await CommandEnvironment.$current.withValue(environment) {
+                await CommandLineTool.run(
+                    Root.self, arguments: ["backup", "expire", "-c", "pg1.yml", "--keep=1"] + options)
+            }
+            return try FileManager.default.contentsOfDirectory(atPath: wal).count
+        }
+    }
+
+    @Test func `WAL that an earlier call has left goes, once that is confirmed`() async throws {
+        let site = try Site(backupIn: 4)
+        #expect(try await site.expire("--dry-run") == 6)
+        #expect(site.fake.output == "all 1 backups stay\nno backup needs 3 of the WAL files\n")
+        site.fake.reply("n", "y")
+        #expect(try await site.expire() == 6)
+        #expect(try await site.expire() == 3)
+        #expect(site.fake.calls.filter { $0.method == "POST" }.map(\.body) == [["backups": [], "wal_files": 3]])
+    }
+
+    @Test func `WAL that a standby has not replayed stays`() async throws {
+        let site = try Site(backupIn: 5)
+        #expect(try await site.expire("--force") == 6)
+        #expect(site.fake.output.contains("pg2 has not replayed up to the backup"))
+    }
+
+    @Test(arguments: [
+        (#"{"fence":"guarded","default_mode":true}"#, "", true), (#"{"fence":"guarded"}"#, "", false),
+        ("null", "", false),
+        (#"{"fence":"guarded","default_mode":true}"#, #"{"name":"pg3"}"#, false),
+    ])
+    func `backups are compressed only if every member is known to read them`(
+        own: String, missing: String, isCompressed: Bool
+    ) throws {
+        let text = """
+            {"members":[{"name":"pg1","x_matriarch":{"fence":"guarded","default_mode":true}},{"name":"pg2","x_matriarch":\(own)}],\
+            "x_matriarch":{"missing_members":[\(missing)]}}
+            """
+        #expect(ClusterReport(try JSONValue.parse(text))?.readsCompressedBackups == isCompressed)
+    }
+}
