@@ -94,7 +94,7 @@ final class PeerBeat: Sendable {
     /// Called once per interval. Returns true if the line must be written.
     func beat() -> Bool {
         let now = now()
-        let action = rules.withLock { $0.beat(now: now, interval: interval) }
+        let action = rules.withLock { $0.beat(now: now) }
         if action.looks { look() }
         return action.saysSo
     }

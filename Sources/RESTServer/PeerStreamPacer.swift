@@ -73,26 +73,22 @@ struct PeerBeatRules {
 
     static let lookInterval: Duration = .seconds(5)
 
-    private var lastWordAt: Instant?
+    private var hasSpoken = false
     private var lastLookAt = Instant.distantPast
 
     mutating func statusWasLookedAt(isSent: Bool, now: Instant) {
         lastLookAt = now
-        if isSent { lastWordAt = now }
+        if isSent { hasSpoken = true }
     }
 
     /// No line is sent after this.
-    mutating func end() { lastWordAt = nil }
+    mutating func end() { hasSpoken = false }
 
-    mutating func beat(now: Instant, interval: Duration) -> Action {
+    mutating func beat(now: Instant) -> Action {
         // A heartbeat makes no sense before the first status.
-        guard let lastWordAt else { return Action() }
-        var action = Action()
-        // Rather too early than half an interval late, because a late heartbeat makes others suspect this member.
-        if now - lastWordAt >= interval / 4 {
-            self.lastWordAt = now
-            action.saysSo = true
-        }
+        guard hasSpoken else { return Action() }
+        // Also just after a status: a takeover assumes that this member was cut off within one interval of its last line.
+        var action = Action(saysSo: true)
         if now - lastLookAt >= Self.lookInterval - .milliseconds(100) {
             lastLookAt = now
             action.looks = true

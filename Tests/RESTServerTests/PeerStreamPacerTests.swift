@@ -55,15 +55,12 @@ import Testing
         #expect(!pacer.isBehind)
     }
 
-    @Test func anIntervalWithoutAWordIsAHeartbeat() {
+    @Test func noHeartbeatIsLeftOutAfterTheFirstStatus() {
         let rules = Rules()
         #expect(rules.beat(now: at(0)) == .init())
         rules.statusWasLookedAt(isSent: true, now: at(100))
-        #expect(rules.beat(now: at(300)) == .init())
-        // Early: late would be worse.
-        #expect(rules.beat(now: at(900)) == .init(saysSo: true))
-        #expect(rules.beat(now: at(1900)) == .init(saysSo: true))
-        #expect(rules.beat(now: at(2900)) == .init(saysSo: true))
+        #expect(rules.beat(now: at(300)) == .init(saysSo: true))
+        #expect(rules.beat(now: at(1300)) == .init(saysSo: true))
         rules.end()
         #expect(rules.beat(now: at(3900)) == .init())
     }
@@ -96,7 +93,7 @@ private final class Pacer {
 private final class Rules {
     private var value = PeerBeatRules()
 
-    func beat(now: Instant) -> PeerBeatRules.Action { value.beat(now: now, interval: .seconds(1)) }
+    func beat(now: Instant) -> PeerBeatRules.Action { value.beat(now: now) }
 
     func end() { value.end() }
 
