@@ -412,7 +412,7 @@ extension Agent {
                     if Task.isCancelled { break }
                     switch word {
                     case .status(let status): yield(.peer(status))
-                    case .late: yield(.peerLate(address.name))
+                    case .late(let silence): yield(.peerLate(address.name, silence: silence))
                     case .punctual: yield(.peerPunctual(address.name))
                     case .ended(let why): yield(.peerEnded(address.name, why))
                     case .unsupported: yield(.peerAnswers(address.name))

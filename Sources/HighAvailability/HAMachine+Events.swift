@@ -94,7 +94,7 @@ extension HAMachine {
         case .replayAdvanced: world.server.noteReplay(at: world.now)
         case .exitExplained(let cause): exitExplained(cause)
         case .peer(let status): handle(status)
-        case .peerLate(let name): heartbeatLate(name)
+        case .peerLate(let name, let silence): heartbeatLate(name, lastWordAt: world.now - silence)
         case .peerPunctual(let name): heartbeatPunctual(name)
         case .peerEnded(let name, let why):
             connectionEnded(name)

@@ -80,7 +80,7 @@ struct PeerFollower: Sendable {
                 }
             }
             group.addTask {
-                await lastWord.silence(on: loop) { say(.late) }
+                await lastWord.silence(on: loop) { say(.late(silence: $0)) }
                 return .ended("no heartbeat for \(lastWord.limit.milliseconds) ms")
             }
             let first = await group.next() ?? .ended("cancelled")
@@ -152,12 +152,12 @@ private final class LastWord: Sendable {
         return wasLate
     }
 
-    /// Notes that a heartbeat is late. Returns whether that is news.
-    private func noteLate(at now: Instant) -> Bool {
+    /// Notes that a heartbeat is late. If that is news, returns how long nothing has arrived.
+    private func noteLate(at now: Instant) -> Duration? {
         state.withLock { state in
-            guard !state.isLate, let lateAfter = state.lateAfter, now >= state.at + lateAfter else { return false }
+            guard !state.isLate, let lateAfter = state.lateAfter, now >= state.at + lateAfter else { return nil }
             state.isLate = true
-            return true
+            return now - state.at
         }
     }
 
@@ -174,7 +174,7 @@ private final class LastWord: Sendable {
     /// Returns when no event arrived in time, or when cancelled.
     ///
     /// Timed by the event loop, which checks all members every few seconds and wakes no other thread.
-    func silence(on loop: any EventLoop, late: @escaping @Sendable () -> Void) async {
+    func silence(on loop: any EventLoop, late: @escaping @Sendable (Duration) -> Void) async {
         let over = loop.makePromise(of: Void.self)
         let isOver = Mutex(false)
         let finish: @Sendable () -> Void = {
@@ -198,11 +198,11 @@ private final class LastWord: Sendable {
     }
 
     private func look(
-        on loop: any EventLoop, late: @escaping @Sendable () -> Void, finish: @escaping @Sendable () -> Void,
+        on loop: any EventLoop, late: @escaping @Sendable (Duration) -> Void, finish: @escaping @Sendable () -> Void,
         isOver: @escaping @Sendable () -> Bool
     ) {
         let now = SystemClock.now()
-        if noteLate(at: now) { late() }
+        if let silence = noteLate(at: now) { late(silence) }
         let due = self.due
         if due.silent <= now { return finish() }
         let number = state.withLock { state in

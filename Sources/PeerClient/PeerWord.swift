@@ -6,8 +6,9 @@ package enum PeerWord: Hashable, Sendable {
     case status(PeerStatus)
     /// A heartbeat without changes. Sent only if requested.
     case heartbeat
-    /// A heartbeat is late. Reported once, and followed by ``ended(reason:)`` if none arrives for longer.
-    case late
+    /// A heartbeat is late, and nothing has arrived for this time. Reported once, and followed by ``ended(reason:)`` if none
+    /// arrives for longer.
+    case late(silence: Duration)
     /// After a late heartbeat, another has arrived.
     case punctual
     /// The member does not answer, cannot be reached, or closed the connection. Reported once, while the client keeps

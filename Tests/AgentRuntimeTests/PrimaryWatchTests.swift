@@ -17,7 +17,8 @@ import Testing
             status.isInRecovery = false
             status.timeline = Timeline(text: words.last ?? "")
             let others: [String: PeerWord] = [
-                "beat": .heartbeat, "late": .late, "punctual": .punctual, "ended": .ended(reason: ""),
+                "beat": .heartbeat, "late": .late(silence: .seconds(1)), "punctual": .punctual,
+                "ended": .ended(reason: ""),
             ]
             return watch.hear(others[words[2]] ?? .status(status), from: words[1], at: now)?.gap
         }

@@ -51,6 +51,21 @@ struct IsolationStories {
         #expect(scene.cluster.isHealthy(3) && scene.cluster.violations.isEmpty, "\(scene.cluster.story())")
     }
 
+    @Test(arguments: [(2, 1), (3, 1), (4, 1), (8, 1), (12, 1), (12, 3), (12, 4)])
+    func `both sides wait for the whole delay, however frequent the heartbeats are`(delay: Int, beat: Int) throws {
+        let scene = try Scene(takeoverAfter: .seconds(delay))
+        let cluster = scene.cluster
+        cluster.silenceTakes = .seconds(beat * 3)
+        cluster.cutStore(scene.leader)
+        scene.loseStandbys()
+        cluster.run(for: .seconds(delay) - .milliseconds(10))
+        #expect(cluster.store.sync?.value.ended == nil && scene.leader.postgres.isWritable, "\(cluster.story())")
+        let promoted = cluster.run(
+            until: { _ in scene.standbys.contains { $0.postgres.run?.isPrimary == true } }, within: .seconds(7))
+        #expect(promoted != nil && !scene.leader.servesNewClients, "\(cluster.story())")
+        #expect(cluster.violations.isEmpty, "\(cluster.story())")
+    }
+
     @Test(arguments: [true, false])
     func `it serves again in the same term if the store or the grants show that nobody has taken over`(byGrants: Bool)
         throws

@@ -32,6 +32,22 @@ import Testing
         await client.shutdown()
     }
 
+    @Test func `a late heartbeat is reported with the time since the last one`() async throws {
+        let beat = #"{"heartbeat":true,"next_ms":100,"late_ms":150}"#
+        let server = try PlainServer(
+            answer: "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n\(beat)\n", holds: true)
+        defer { server.stop() }
+        let client = try PeerClient(logger: logger)
+        let begin = ContinuousClock.now
+        var words = client.follow(name: "pg1", apiURL: server.url).makeAsyncIterator()
+        if case .late(let silence)? = await words.next() {
+            #expect(silence >= .milliseconds(150) && silence <= ContinuousClock.now - begin)
+        } else {
+            Issue.record("no late heartbeat")
+        }
+        await client.shutdown()
+    }
+
     @Test func `a peer whose host drops all packets does not delay the shutdown`() async throws {
         let host = try DeafHost()
         defer { host.stop() }

@@ -345,8 +345,8 @@ public enum Event: Hashable, Sendable {
     /// What is in the data directory now; the answer to ``Effect/readData``.
     case dataRead(DataDirectoryFacts)
     case peer(PeerStatus)
-    /// A heartbeat of this member is late.
-    case peerLate(String)
+    /// A heartbeat of this member is late. It has sent nothing for at least the time `silence`.
+    case peerLate(String, silence: Duration = .zero)
     /// After a late one, another has arrived.
     case peerPunctual(String)
     /// A member answers, but reports nothing by itself: a Patroni.

@@ -154,8 +154,9 @@ extension SimulatedCluster {
         while holds: @escaping (SimulatedMember, SimulatedMember) -> Bool
     ) {
         for name in hearer.expectedNames(at: silent) {
-            after(lateTakes(silent)) { [unowned self, unowned silent, unowned hearer] in
-                if holds(silent, hearer) { self.deliver(hearer, .peerLate(name)) }
+            let silence = lateTakes(silent)
+            after(silence) { [unowned self, unowned silent, unowned hearer] in
+                if holds(silent, hearer) { self.deliver(hearer, .peerLate(name, silence: silence)) }
             }
             after(silenceTakes) { [unowned self, unowned silent, unowned hearer] in
                 if holds(silent, hearer) { self.deliver(hearer, .peerEnded(name, "no heartbeat")) }
@@ -163,7 +164,8 @@ extension SimulatedCluster {
         }
     }
 
-    /// How long a member says nothing before its heartbeat is late.
+    /// How long a member says nothing before its heartbeat is late. Its last one is taken to arrive just before it falls silent.
+    /// Like a real agent, it sends them more often than a long `takeover_after` asks for.
     private func lateTakes(_ node: SimulatedMember) -> Duration {
         min(silenceTakes, node.settings.takeoverAfter ?? silenceTakes) / 2
     }

@@ -68,9 +68,8 @@ extension SimulatedCluster {
     package convenience init(_ picture: ClusterPicture, seed: UInt64) {
         self.init(ttl: picture.settings.ttl, seed: seed)
         jitter = .milliseconds(3)
-        // Real agents give up a silent connection after 2.5 s at the earliest. The rules take a late heartbeat to mean that half
-        // of `takeover_after` has passed.
-        silenceTakes = max(.milliseconds(2500), picture.settings.takeoverAfter ?? .zero)
+        // Real agents give up a silent connection after 2.5 s at the earliest.
+        silenceTakes = .milliseconds(2500)
         let version = EntryVersion(created: store.revision, number: store.revision)
         store.initialize = .init(value: picture.systemIdentifier, version: version)
         store.configuration = .init(value: picture.lastingConfiguration, version: version)

@@ -13,6 +13,8 @@ package struct PeerTable: Hashable, Sendable {
     private(set) var occupants: [String: PeerStatus] = [:]
     /// Since when the heartbeat of a member has been late, or its connection gone.
     private(set) var late: [String: Instant] = [:]
+    /// The newest message that was followed by a late heartbeat.
+    private(set) var lastWordOfLateAt: Instant = .distantPast
     /// The members whose connection has ended, and is not open again. They may answer a request, but send no heartbeats.
     private var disconnected: Set<String> = []
     /// The members that this one keeps a connection to.
@@ -72,8 +74,9 @@ package struct PeerTable: Hashable, Sendable {
         return known[name]
     }
 
-    mutating func noteLate(_ name: String, at now: Instant) {
+    mutating func noteLate(_ name: String, lastWordAt: Instant = .distantPast, at now: Instant) {
         if late[name] == nil { late[name] = now }
+        lastWordOfLateAt = max(lastWordOfLateAt, lastWordAt)
     }
 
     mutating func noteDisconnected(_ name: String, at now: Instant) {

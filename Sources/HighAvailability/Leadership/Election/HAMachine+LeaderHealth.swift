@@ -80,14 +80,12 @@ extension HAMachine {
 
     // MARK: - Signs of life
 
-    /// A heartbeat is late by half of `takeover_after`.
-    mutating func heartbeatLate(_ name: String) {
-        world.peers.noteLate(name, at: world.now)
+    mutating func heartbeatLate(_ name: String, lastWordAt: Instant) {
+        world.peers.noteLate(name, lastWordAt: lastWordAt, at: world.now)
         lookAtStandbys()
         guard let leader = world.view?.leader, leader.name == name else { return }
         guard world.watchedLeader != nil else { return world.leaderHealth.expiry.isWanted = true }
-        let since = world.now - (world.settings.takeoverAfter ?? TakeoverRules.observed) / 2
-        world.leaderHealth.noteLate(leader.fence, since: since)
+        world.leaderHealth.noteLate(leader.fence, since: world.silenceBegan(lastWordAt: lastWordAt))
     }
 
     mutating func heartbeatPunctual(_ name: String) {

@@ -123,9 +123,9 @@ extension HAMachine {
             probes.append(id)
             emit(.askServer(id, UpstreamTarget(name: member.name, connURL: url), within: Isolation.askInterval * 2))
         }
-        // The end of a connection is noticed at once, and a missing heartbeat after half of `takeover_after`.
+        // The end of a connection is noticed at once, and a missing heartbeat only when it is late.
         let isSudden = world.otherMembers.allSatisfy { world.peers.isUnreachable($0.name) }
-        let lostAt = isSudden ? world.now : world.now - (world.settings.takeoverAfter ?? .zero) / 2
+        let lostAt = isSudden ? world.now : world.silenceBegan(lastWordAt: world.peers.lastWordOfLateAt)
         world.isolation.ask(probes, lostAt: lostAt, at: world.now)
         return world.isolation.search?.nextAt
     }

@@ -160,6 +160,10 @@ extension World {
 
     var heartbeatInterval: Duration { max(.milliseconds(50), (observedTimeout ?? .zero) / 3) }
 
+    /// From when the silence of a member counts. It may send heartbeats more often than ``heartbeatInterval`` asks for, so
+    /// never before its last word. If it sends them less often, it may have been cut off long after that word.
+    func silenceBegan(lastWordAt: Instant) -> Instant { max(lastWordAt, now - (observedTimeout ?? .zero) / 2) }
+
     /// Whether a leader must replace this synchronous standby: cut off from the others, it may soon depose the leader.
     func isMissed(_ name: String) -> Bool {
         guard mayTakeOver, let since = peers.lateSince(name) else { return false }

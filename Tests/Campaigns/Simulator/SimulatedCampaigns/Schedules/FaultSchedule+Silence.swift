@@ -6,7 +6,7 @@ import Simulation
 extension FaultSchedule {
     static let silences = [
         formerPrimaryFirst, revertedLeader, replacedBeforeLoss, orderWithinLease, newHostBesideData, primaryOfPause,
-        isolatedLeader,
+        isolatedLeader, longDelay,
     ]
 
     /// With placing 1, a standby that has missed the failover answers the former primary. With placing 2, the other members answer
@@ -152,13 +152,25 @@ extension FaultSchedule {
     private static let isolatedLeader = FaultSchedule(
         name: "silence: the leader reaches nobody, and stops before a standby is promoted", placings: 8
     ) { stage in
-        let cluster = stage.cluster
         stage.wait(stage.placing * 45)
-        cluster.cutStore(stage.old)
-        cluster.cut(stage.old, from: stage.others, oneWay: false)
-        stage.wait("a standby is promoted", within: .seconds(5)) { _ in
-            stage.others.contains { $0.postgres.run?.isPrimary == true }
-        }
-        if stage.old.servesNewClients { cluster.complain("\(stage.old.name) still answers beside the new primary") }
+        stage.isolateLeader(replacedWithin: .seconds(5))
+    }
+
+    /// The placing moves the cut between two renewals of the lease.
+    private static let longDelay = FaultSchedule(
+        name: "silence: heartbeats are more frequent than a long delay asks for", writeEvery: .seconds(1), placings: 4
+    ) { stage in
+        stage.configure { settings, _ in settings.takeoverAfter = .seconds(12) }
+        stage.wait(11_000 + stage.placing * 2500)
+        stage.isolateLeader(replacedWithin: .seconds(20))
+    }
+}
+
+extension FaultSchedule.Stage {
+    fileprivate func isolateLeader(replacedWithin limit: Duration) {
+        cluster.cutStore(old)
+        cluster.cut(old, from: others, oneWay: false)
+        wait("a standby is promoted", within: limit) { _ in others.contains { $0.postgres.run?.isPrimary == true } }
+        if old.servesNewClients { cluster.complain("\(old.name) still answers beside the new primary") }
     }
 }
