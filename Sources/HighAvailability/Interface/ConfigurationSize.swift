@@ -14,5 +14,5 @@ package enum ConfigurationSize {
     /// The limits in words.
     package static let limit = "\(members) settings and \(bytes >> 10) KB"
 
-    static let refusal = "The configuration would be too large: the limit is \(limit). Nothing was changed"
+    package static let refusal = "The configuration would be too large: the limit is \(limit). Nothing was changed"
 }
