@@ -82,7 +82,7 @@ extension World {
         var status = LogicalReplicationStatus()
         guard isServerUp, let sample else { return status }
         let logical = sample.slots.filter { !$0.isPhysical }
-        func isPermanent(_ slot: ReplicationSlot) -> Bool { settings.slots.permanent.contains(where: slot.matches) }
+        func isPermanent(_ slot: ReplicationSlot) -> Bool { settings.slots.describes(slot) }
         if sample.isInRecovery {
             if !settings.tags.isNoFailover { status.readyCopies = readySlots }
             return status

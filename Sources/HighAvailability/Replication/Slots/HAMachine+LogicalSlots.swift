@@ -131,7 +131,7 @@ extension HAMachine {
     /// Looks at the leader's slots until all copies are known to be complete.
     private mutating func keepProofs(_ wanted: [PermanentSlot], _ sample: PostgresSample) -> Instant? {
         if !sample.isInRecovery && world.term != nil || world.logicalSlots.areOriginals {
-            let own = wanted.filter { slot in sample.slots.contains { $0.matches(slot) && !$0.isLost } }
+            let own = wanted.isEmpty ? [] : sample.slots.filter { world.settings.slots.describes($0) && !$0.isLost }
             world.logicalSlots.own(own.map(\.name))
         }
         guard sample.isInRecovery, world.term == nil, !wanted.isEmpty else { return nil }

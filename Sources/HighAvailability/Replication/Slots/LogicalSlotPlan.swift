@@ -40,8 +40,9 @@ struct LogicalSlotPlan: Hashable, Sendable {
                 changes.append(.drop(slot.name))
             }
         }
+        let existing = Dictionary(slots.map { ($0.name, $0) }) { first, _ in first }
         for slot in wanted where !doomed.contains(slot.name) || !isPrimary {
-            let found = slots.first { $0.name == slot.name }
+            let found = existing[slot.name]
             if isPrimary {
                 lead(
                     slot, found, isKeptByServer: isKeptByServer && !hasPatroni, isPublished: published[slot.name] != nil

@@ -62,9 +62,10 @@ package struct LogicalSlots: Hashable, Sendable {
     package init() {}
 
     mutating func note(configured: Set<String>, existing: [ReplicationSlot]) {
-        names = names.filter { name in existing.contains { $0.name == name && !$0.isPhysical } }.union(configured)
-        doomed = doomed.filter { name in existing.contains { $0.name == name } }
-        proofs = proofs.filter { name, _ in existing.contains { $0.name == name } }
+        let all = Set(existing.lazy.map(\.name))
+        names = names.intersection(existing.lazy.filter { !$0.isPhysical }.map(\.name)).union(configured)
+        doomed.formIntersection(all)
+        proofs = proofs.filter { all.contains($0.key) }
     }
 
     mutating func noteCopies(_ sample: PostgresSample) {

@@ -20,11 +20,25 @@ public struct SlotSettings: Hashable, Sendable {
     /// where members stream from.
     public var memberTTL: Duration
     /// The slots under `slots`. They are never dropped, and exist on every member.
-    public var permanent: Set<PermanentSlot>
+    public var permanent: Set<PermanentSlot> {
+        didSet { index = Index(permanent) }
+    }
     /// `ignore_slots`, as written.
     public var ignored: [JSONValue]
     /// Names below `slots` that are not carried out. Such slots are left alone.
     public var reserved: Set<String> = []
+    private var index: Index
+
+    /// The rules look up each of the server's slots at every event, and there may be hundreds.
+    private struct Index: Hashable, Sendable {
+        var byName: [String: Set<PermanentSlot>] = [:]
+        var logical: [PermanentSlot]
+
+        init(_ slots: Set<PermanentSlot>) {
+            for slot in slots { byName[slot.name, default: []].insert(slot) }
+            logical = slots.filter { $0.kind == .logical }.sorted { $0.name < $1.name }
+        }
+    }
 
     public init(
         isOn: Bool = true, memberTTL: Duration = .seconds(1800), permanent: Set<PermanentSlot> = [],
@@ -34,17 +48,19 @@ public struct SlotSettings: Hashable, Sendable {
         self.memberTTL = memberTTL
         self.permanent = permanent
         self.ignored = ignored
+        index = Index(permanent)
     }
 
     /// The names of the permanent physical slots.
     var permanentPhysical: Set<String> { Set(permanent.lazy.filter { $0.kind == .physical }.map(\.name)) }
 
     /// The permanent logical slots. Standbys have copies of them, which need the slots of members.
-    var permanentLogical: [PermanentSlot] {
-        isOn ? permanent.filter { $0.kind == .logical }.sorted { $0.name < $1.name } : []
-    }
+    var permanentLogical: [PermanentSlot] { isOn ? index.logical : [] }
 
-    func isPermanent(_ name: String) -> Bool { reserved.contains(name) || permanent.contains { $0.name == name } }
+    func isPermanent(_ name: String) -> Bool { reserved.contains(name) || index.byName[name] != nil }
+
+    /// Whether this is one of the logical slots under `slots`.
+    func describes(_ slot: ReplicationSlot) -> Bool { index.byName[slot.name]?.contains(where: slot.matches) ?? false }
 
     /// Whether the configuration reserves a slot for others: then it is not dropped.
     func reserves(_ slot: ReplicationSlot) -> Bool {

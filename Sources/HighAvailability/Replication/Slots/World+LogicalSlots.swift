@@ -7,7 +7,7 @@ extension World {
     var readySlots: [String] {
         guard let sample, settings.slots.isOn, !isStandbyCluster else { return [] }
         return sample.slots.filter { slot in
-            guard slot.isUsable, slot.isLastingFailover || settings.slots.permanent.contains(where: slot.matches) else {
+            guard slot.isUsable, slot.isLastingFailover || settings.slots.describes(slot) else {
                 return false
             }
             if !sample.isInRecovery || logicalSlots.areOriginals { return !logicalSlots.doomed.contains(slot.name) }
@@ -71,7 +71,7 @@ extension World {
 
     /// Whether the agent advances and proves this copy. PostgreSQL copies only failover slots, and Patroni creates none.
     func isKeptByAgent(_ copy: ReplicationSlot, _ sample: PostgresSample) -> Bool {
-        !sample.synchronizesSlots || !copy.isFailover && settings.slots.permanent.contains(where: copy.matches)
+        !sample.synchronizesSlots || !copy.isFailover && settings.slots.describes(copy)
     }
 
     private func isProven(_ copy: ReplicationSlot, _ sample: PostgresSample) -> Bool {
