@@ -36,10 +36,12 @@ public enum ChildProcess {
     ///   - leash: The program `matriarch-guard`. With it, the whole group ends even if the agent is killed.
     ///   - waitsUntilGone: Do not return while a process of the group survives SIGKILL, however long that takes. For
     ///     callers that have a deadline of their own and must not start the command again meanwhile.
+    ///   - firstLines: For callers that keep only the beginning and the end of the output. After so many lines of a stream,
+    ///     lines may be left out, but not its last ten.
     public static func run(
         _ command: PluginCommand, workingDirectory: String? = nil,
         environment: [String: String] = ChildEnvironment.inherited(), grace: Duration = defaultGrace,
-        leash: String? = nil, waitsUntilGone: Bool = false,
+        leash: String? = nil, waitsUntilGone: Bool = false, firstLines: Int = .max,
         onLine: (@Sendable (StreamKind, String) -> Void)? = nil, logger: Logger? = nil
     ) async -> CommandEnd {
         let name = shortName(command.executable)
@@ -50,7 +52,9 @@ public enum ChildProcess {
         let splitters = Mutex<[StreamKind: LineSplitter]>([:])
         let end = await run(command, workingDirectory, environment, grace, leash, waitsUntilGone, logger) {
             kind, bytes in
-            let lines = splitters.withLock { $0[kind, default: LineSplitter()].lines(adding: bytes) }
+            let lines = splitters.withLock {
+                $0[kind, default: LineSplitter(firstLines: firstLines)].lines(adding: bytes)
+            }
             for line in lines { deliver(kind, line) }
         }
         for kind in [StreamKind.standardOutput, .standardError] {

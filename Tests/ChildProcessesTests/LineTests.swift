@@ -44,6 +44,17 @@ struct LineTests {
         #expect(splitter.lines(adding: "abö\n".utf8) == ["abö"])
     }
 
+    @Test("After the first lines, only the last ones of each piece are returned", arguments: ["\n", "\r", "\r\n"])
+    func flood(_ lineBreak: String) {
+        let all = (1...1000).map(String.init)
+        let text = all.joined(separator: lineBreak)
+        var splitter = LineSplitter(firstLines: 200)
+        #expect(splitter.lines(adding: text.utf8) == all.dropLast())
+        #expect(splitter.lines(adding: text.utf8) == all.dropLast().suffix(LineSplitter.lastLines))
+        #expect(splitter.lines(adding: "!\(lineBreak)end".utf8) == ["1000!"])
+        #expect(splitter.rest() == "end")
+    }
+
     @Test("The tail keeps the last lines that are not empty")
     func tail() {
         let tail = LineTail(limit: 2)

@@ -284,7 +284,7 @@ package final class CallbackQueue: Sendable {
         let end = await BackgroundOutput.$current.withValue(.passedOn) {
             await ChildProcess.run(
                 command, environment: state.withLock(\.environment), grace: .seconds(1),
-                onLine: { _, line in output.add(line) }, logger: logger)
+                firstLines: CallbackOutput.loggedLines, onLine: { _, line in output.add(line) }, logger: logger)
         }
         if end == .timedOut { output.timedOut() }
         switch end {
@@ -354,7 +354,7 @@ extension CallbackEvent {
 
 /// What the scripts of one event print: logged, but not without limit.
 private final class CallbackOutput: Sendable {
-    private static let loggedLines = 200
+    static let loggedLines = 200
 
     private let name: String
     private let logger: Logger

@@ -72,6 +72,7 @@ final class OwnCheckRun: Sendable {
         marked.environment[Self.mark] = value
         let end = await ChildProcess.run(
             marked, environment: environment, grace: .seconds(1), waitsUntilGone: true,
+            firstLines: onLine == nil ? 0 : .max,
             onLine: { _, line in
                 if let onLine { onLine(line) } else { self.keep(line) }
             }, logger: logger)
