@@ -48,7 +48,7 @@ package enum YAMLParser {
             throw ConfigurationComplaints(
                 ConfigurationComplaint(
                     at: SourceMark(source: source), path: "",
-                    "is \(bytes.count) bytes long; the maximum is \(maximumSize)"))
+                    "is longer than the maximum of \(maximumSize) bytes"))
         }
         // libyaml counts a byte-order mark as a column, so the first key would not be in line with the others.
         let text = try FileText.decode(bytes, source: source)

@@ -170,7 +170,7 @@ import Testing
 
     @Test func `the size is limited`() {
         let text = "a: '" + String(repeating: "x", count: YAMLParser.maximumSize) + "'"
-        #expect(complaints(text).first?.contains("bytes long") == true)
+        #expect(complaints(text).first?.contains("is longer than the maximum of 4194304 bytes") == true)
     }
 
     @Test func `lines and columns are counted from one`() throws {
