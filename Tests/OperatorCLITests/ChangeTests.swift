@@ -347,6 +347,16 @@ import Testing
         #expect(fake.changes.isEmpty)
     }
 
+    @Test(arguments: ["--apply", "--replace"])
+    func `edit-config refuses an oversized configuration before it shows or sends it`(option: String) async {
+        let fake = FakeCluster(files: ["large.yml": "own: \(Array(0...4000))"])
+        fake.answer("GET /cluster", JSONValue.object(FakeCluster.cluster()).serialized())
+        fake.answer("GET /config", #"{"ttl":30}"#)
+        #expect(await fake.run("edit-config", "--force", url, option, "large.yml") == 1)
+        #expect(fake.complaints.contains("the limit is 4000 settings"), "\(fake.complaints)")
+        #expect(fake.changes.isEmpty && fake.output.isEmpty)
+    }
+
     @Test func editConfigDoubtsAnUnknownNameOnlyIfItWasTyped() async {
         let fake = FakeCluster(files: ["own.yml": #"{"our_script":{"a":1}}"#])
         fake.answer("GET /cluster", JSONValue.object(FakeCluster.cluster()).serialized())

@@ -68,6 +68,7 @@ import Testing
                 " line 3", " line 4", " line 5", "-line 6", "+line six", " line 7", " line 8", " line 9",
             ])
         #expect(LineDifference.unified(old, old).isEmpty)
+        #expect(LineDifference.unified("x\na\nb\nc", "b\ny\nc\na") == ["-x", "-a", " b", "+y", " c", "+a"])
     }
 
     @Test(arguments: [

@@ -36,6 +36,13 @@ struct ParameterCheckTests {
 
     static let check = ParameterCheck(program: PostgresServer.programs + "/postgres", run: run)
 
+    @Test func `the server is not asked about extensions' parameters, unless it may refuse the name`() async throws {
+        let many = (1...4000).map { ServerSetting("my.p\($0)", "1") }
+        let absent = ParameterCheck(program: "postgres") { _, _ in .notStarted("not installed") }
+        #expect(try await absent.faults(in: many).isEmpty)
+        #expect(try await Self.check.faults(in: many + [ServerSetting("my.p$", "1")]).map(\.name) == ["my.p$"])
+    }
+
     @Test(arguments: [
         ("maintenance_work_mem", "64MB"), ("maintenance_work_mem", " 65536 "), ("checkpoint_timeout", "1.5h"),
         ("vacuum_cost_delay", "1500us"), ("unix_socket_permissions", "0700"), ("unix_socket_permissions", "0x1c0"),

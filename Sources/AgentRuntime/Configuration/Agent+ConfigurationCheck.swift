@@ -14,6 +14,8 @@ extension Agent {
         case .patchConfiguration(let patch), .replaceConfiguration(let patch): change = patch
         default: return nil
         }
+        // The state machine refuses it at once.
+        guard ConfigurationSize.admits(change) else { return nil }
         let new = ConfigurationChange.parameters(from: status.view?.configuration, to: change)
         guard !new.isEmpty, let catalog = await catalog, let judge = await judge else { return nil }
         let settings = new.map { ServerSetting($0.name, $0.value) }

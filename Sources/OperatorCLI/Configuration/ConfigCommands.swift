@@ -143,14 +143,14 @@ package struct EditConfigCommand: AsyncParsableCommand {
     /// The new configuration without wrong values. Members check it too, but those that run Patroni do not.
     private func checked(_ before: JSONObject, _ environment: CommandEnvironment) throws -> (JSONObject, Bool) {
         var (after, isReplacement) = try change(before, environment)
-        var judged = ConfigurationChange(from: before, to: after)
+        var judged = try Self.judge(from: before, to: after)
         while !judged.refusals.isEmpty, isEdited {
             for refusal in judged.refusals { environment.complain("error: \(refusal)") }
             try Prompt.confirm("Edit it again?")
             guard let text = try environment.edit(YAMLText.write(.object(after))) else { break }
             after = try mapping(text, "the edited configuration")
             isReplacement = before.merging(Self.patch(from: before, to: after)) != after
-            judged = ConfigurationChange(from: before, to: after)
+            judged = try Self.judge(from: before, to: after)
         }
         guard judged.refusals.isEmpty else {
             throw CommandFailure("nothing was changed:\n" + judged.refusals.joined(separator: "\n"))
@@ -162,6 +162,14 @@ package struct EditConfigCommand: AsyncParsableCommand {
         }
         if isTyped, !force { throw CommandFailure("nothing was changed; add --force to store this anyway") }
         return (after, isReplacement)
+    }
+
+    private static func judge(from before: JSONObject, to after: JSONObject) throws -> ConfigurationChange {
+        // Patroni may have stored a larger one, and accepts changes to it.
+        if ConfigurationSize.admits(before), !ConfigurationSize.admits(after) {
+            throw CommandFailure(ConfigurationSize.refusal)
+        }
+        return ConfigurationChange(from: before, to: after)
     }
 
     /// Whether the user writes the configuration in an editor.

@@ -4,16 +4,7 @@ enum LineDifference {
     static func unified(_ old: String, _ new: String, context: Int = 3) -> [String] {
         let old = lines(old)
         let new = lines(new)
-        let edits = new.difference(from: old)
-        if edits.isEmpty { return [] }
-        var removed: Set<Int> = []
-        var inserted: Set<Int> = []
-        for edit in edits {
-            switch edit {
-            case .remove(let offset, _, _): removed.insert(offset)
-            case .insert(let offset, _, _): inserted.insert(offset)
-            }
-        }
+        let (removed, inserted) = edits(old, new)
         // Both texts side by side: removed lines come before added ones.
         var lines: [(mark: Character, text: String)] = []
         var left = 0
@@ -44,6 +35,24 @@ enum LineDifference {
         }
         return output
     }
+
+    /// The numbers of the lines that differ.
+    private static func edits(_ old: [String], _ new: [String]) -> (removed: Set<Int>, inserted: Set<Int>) {
+        // The search takes the square of the number of edits, so it gets only the lines that are in both texts.
+        let common = Set(old).intersection(new)
+        let left = old.indices.filter { common.contains(old[$0]) }
+        let right = new.indices.filter { common.contains(new[$0]) }
+        var removed = Set(old.indices).subtracting(left)
+        var inserted = Set(new.indices).subtracting(right)
+        for edit in right.map({ new[$0] }).difference(from: left.map { old[$0] }) {
+            switch edit {
+            case .remove(let offset, _, _): removed.insert(left[offset])
+            case .insert(let offset, _, _): inserted.insert(right[offset])
+            }
+        }
+        return (removed, inserted)
+    }
+
     private static func lines(_ text: String) -> [String] {
         var lines = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
         // The text after the last line break is not a line.

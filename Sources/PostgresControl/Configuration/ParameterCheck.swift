@@ -55,6 +55,7 @@ package struct ParameterCheck: Sendable {
                         name: setting.name, value: setting.value, reason: "this is not a valid parameter name"))
                 continue
             }
+            if ParameterName.isPlaceholder(setting.name) { continue }
             // In one file, only the last value of a parameter is looked at.
             let layer = seen[setting.name.lowercased(), default: 0]
             seen[setting.name.lowercased()] = layer + 1
@@ -179,6 +180,12 @@ enum ParameterName {
         let words = name.split(separator: ".", omittingEmptySubsequences: false)
         return (1...2).contains(words.count) && words.allSatisfy(isWord)
             && !["include", "include_if_exists", "include_dir"].contains(name.lowercased())
+    }
+
+    /// Whether a server that loads no library accepts this valid name with any value. It sorts all parameters again for each of
+    /// them, which takes seconds for thousands. A configuration file cannot have `$` in a name.
+    static func isPlaceholder(_ name: String) -> Bool {
+        name.utf8.contains(UInt8(ascii: ".")) && !name.utf8.contains(UInt8(ascii: "$"))
     }
 
     private static func isWord(_ word: Substring) -> Bool {
