@@ -176,7 +176,7 @@ extension Agent {
     private func noteReload(failure: String?) {
         remarks.set(failure.map { [$0] } ?? [], of: .reload)
         trials.noteReload()
-        inventory.noteReload()
+        inventory.catalogs.noteReload()
         yield(.wake)
     }
 

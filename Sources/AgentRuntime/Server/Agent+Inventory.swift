@@ -12,26 +12,13 @@ struct ServerInventory {
     var isBeingTaken = false
     /// When the server had read the configuration that ``parameters`` shows.
     var configurationTime: String?
-    /// The server whose catalogs were last read, its position then, and when they are read again.
-    var catalogs: (server: String, position: LSN, nextAt: Instant)?
-    /// The databases that have refused the agent's login.
-    var closed: Set<String> = []
+    var catalogs = CatalogSchedule()
     var nextListingAt = Instant.distantPast
     var nextTryAt = Instant.distantPast
 
-    /// Most samples do not start a session in each database.
-    func wantsCatalogs(_ sample: PostgresSample, at now: Instant) -> Bool {
-        guard let catalogs, catalogs.server == sample.postmasterStartTime else { return true }
-        if now < catalogs.nextAt { return false }
-        // A package may have been installed or removed, which writes no WAL.
-        return catalogs.position != sample.position || !databases.mismatches.isEmpty
-            || now >= catalogs.nextAt + .seconds(3600)
-    }
-
-    /// After an operator's reload, all databases are examined again.
-    mutating func noteReload() {
-        catalogs = nil
-        closed = []
+    /// No part takes more than a hundredth of the time.
+    static func nextTime(after began: Instant, least: Duration, now: Instant) -> Instant {
+        now + max(least, (now - began) * 100)
     }
 }
 
@@ -44,15 +31,17 @@ extension Agent {
             return
         }
         let isReloaded = configurationTime != inventory.configurationTime && !isLoginRefused
-        let wantsCatalogs = inventory.wantsCatalogs(sample, at: now) && !isLoginRefused
-        guard isReloaded || wantsCatalogs || now >= inventory.nextListingAt else { return }
+        let round =
+            isLoginRefused
+            ? nil : inventory.catalogs.due(server: sample.postmasterStartTime, position: sample.position, at: now)
+        guard isReloaded || round != nil || now >= inventory.nextListingAt else { return }
         inventory.isBeingTaken = true
         Task {
             let before = inventory.databases
             await findUnloggedTables()
             do throws(PostgresError) {
                 if isReloaded { try await readParameters(loadedAt: configurationTime) }
-                if wantsCatalogs { try await readCatalogs(sample) }
+                if let round { try await readCatalogs(round) }
             } catch {
                 // The server may be shutting down, or have no free connection.
                 logger.debug("cannot examine the databases: \(error)")
@@ -66,12 +55,6 @@ extension Agent {
 
     private var operations: PostgresOperations { PostgresOperations(layout: inForce.layout, logger: logger) }
 
-    /// No part takes more than a hundredth of the time.
-    private func nextTime(after began: Instant, least: Duration) -> Instant {
-        let now = SystemClock.now()
-        return now + max(least, (now - began) * 100)
-    }
-
     private func findUnloggedTables() async {
         let began = SystemClock.now()
         let (unlogged, exist) = await blocking {
@@ -82,7 +65,7 @@ extension Agent {
         }
         inventory.unlogged = unlogged
         inventory.databases.hasUnloggedTables = exist
-        inventory.nextListingAt = nextTime(after: began, least: .seconds(5))
+        inventory.nextListingAt = ServerInventory.nextTime(after: began, least: .seconds(5), now: SystemClock.now())
     }
 
     private func readParameters(loadedAt time: String?) async throws(PostgresError) {
@@ -95,17 +78,13 @@ extension Agent {
         inventory.configurationTime = time
     }
 
-    private func readCatalogs(_ sample: PostgresSample) async throws(PostgresError) {
-        let began = SystemClock.now()
-        if inventory.catalogs?.server != sample.postmasterStartTime { inventory.closed = [] }
-        let found = try await operations.mismatches(except: inventory.closed, within: .seconds(600))
+    private func readCatalogs(_ round: CatalogSchedule.Round) async throws(PostgresError) {
+        let found = try await operations.mismatches(only: round.only, except: round.except, within: .seconds(60))
         let mismatches = found.texts
-        inventory.closed = found.closed
         for text in mismatches where !inventory.databases.mismatches.contains(text) {
             logger.warning("on this host, \(text)")
         }
         inventory.databases.mismatches = mismatches
-        let nextAt = nextTime(after: began, least: .seconds(mismatches.isEmpty ? 300 : 20))
-        inventory.catalogs = (sample.postmasterStartTime, sample.position, nextAt)
+        inventory.catalogs.end(round, found, at: SystemClock.now())
     }
 }

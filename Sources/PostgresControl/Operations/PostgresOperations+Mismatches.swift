@@ -3,19 +3,35 @@ import SystemServices
 
 /// What a host provides differently than the catalogs record.
 package struct HostMismatches: Hashable, Sendable {
-    /// Each is a clause.
-    package var texts: [String] = []
+    /// The databases for each mismatch.
+    package var databases: [String: [String]] = [:]
     /// The databases to which the agent is not admitted.
     package var closed: Set<String> = []
+
+    package init() {}
+
+    /// The databases in which an operator may have repaired something.
+    package var faulty: Set<String> { closed.union(databases.values.joined()) }
+
+    /// Each is a clause.
+    package var texts: [String] {
+        databases.sorted { $0.key < $1.key }.prefix(DatabaseFacts.mostMismatches).map { text, names in
+            let others = names.count > 3 ? " and \(names.count - 3) more" : ""
+            return "\(text.prefix(200)) (database \(names.prefix(3).joined(separator: ", "))\(others))".printable
+        }
+    }
 }
 
 /// What the databases need from a host. Replication copies the catalogs, but neither the C library nor the extensions' files.
 extension PostgresOperations {
     /// Examines each database. An error in one is a mismatch, unless it is temporary or the agent is not admitted there.
     ///
-    /// - Parameter closed: the databases that have refused the login. They are left out, because a site may count such failures.
+    /// - Parameters:
+    ///   - only: the databases to examine; nil: all.
+    ///   - closed: the databases that have refused the login. They are left out, because a site may count such failures.
+    ///   - time: the limit for each database.
     package func mismatches(
-        except closed: Set<String> = [], within time: Duration
+        only: Set<String>? = nil, except closed: Set<String> = [], within time: Duration
     ) async throws(PostgresError) -> HostMismatches {
         let until = SystemClock.now() + time
         // A session in a template would delay CREATE DATABASE. The limit -2 marks what an interrupted DROP DATABASE has left.
@@ -26,14 +42,15 @@ extension PostgresOperations {
         let rows = try await onConnection(until: until) { connection throws(PostgresError) in
             try await run(connection, list, until).rows
         }
-        var result = HostMismatches(closed: closed)
-        var databases: [String: [String]] = [:]
+        var result = HostMismatches()
+        result.closed = closed
+        var extensions: [[String]: [String]] = [:]
         for row in rows where row.count == 3 {
-            guard let name = row[0], !closed.contains(name) else { continue }
+            guard let name = row[0], only?.contains(name) ?? true, !closed.contains(name) else { continue }
             var found: [String] = []
             do throws(PostgresError) {
                 let libraries = LibraryPath(own: row[1] ?? "", path: row[2] ?? "")
-                found = try await mismatches(in: name, libraries, until: until)
+                found = try await mismatches(in: name, libraries, &extensions, until: SystemClock.now() + time)
             } catch {
                 guard error.kind == .notAuthorized, !error.isTemporary else { throw error }
                 if error.isRefusedLogin {
@@ -45,17 +62,14 @@ extension PostgresOperations {
                     found = ["no session can begin: \(error.reason)"]
                 }
             }
-            for mismatch in found { databases[mismatch, default: []].append(name) }
-        }
-        result.texts = databases.sorted { $0.key < $1.key }.prefix(DatabaseFacts.mostMismatches).map { text, names in
-            let others = names.count > 3 ? " and \(names.count - 3) more" : ""
-            return "\(text.prefix(200)) (database \(names.prefix(3).joined(separator: ", "))\(others))".printable
+            for mismatch in found { result.databases[mismatch, default: []].append(name) }
         }
         return result
     }
 
+    /// - Parameter extensions: the mismatches for each set of extensions so far. Finding them reads every package's control file.
     private func mismatches(
-        in database: String, _ libraries: LibraryPath, until: Instant
+        in database: String, _ libraries: LibraryPath, _ extensions: inout [[String]: [String]], until: Instant
     ) async throws(PostgresError) -> [String] {
         try await onConnection(until: until, database: database) { connection throws(PostgresError) in
             var failures: [String] = []
@@ -68,7 +82,13 @@ extension PostgresOperations {
                     return []
                 }
             }
-            var found = try await values(Self.otherExtensions, or: "the extensions cannot be listed")
+            let unlisted = "the extensions cannot be listed"
+            let used = try await values(Self.extensions, or: unlisted)
+            var found = extensions[used] ?? []
+            if extensions[used] == nil, failures.isEmpty {
+                found = try await values(Self.otherExtensions, or: unlisted)
+                if failures.isEmpty { extensions[used] = found }
+            }
             // What a missing extension lacks need not be listed as well.
             if found.isEmpty {
                 let names = try await values(Self.libraries, or: "the functions cannot be listed")
@@ -83,6 +103,9 @@ extension PostgresOperations {
             return found + failures
         }
     }
+
+    private static let extensions =
+        "SELECT extname, extversion, current_setting('extension_control_path', true) FROM pg_extension ORDER BY 1"
 
     /// A newer package need not be able to install an older version, but it can update from there.
     private static let otherExtensions = """
