@@ -18,6 +18,9 @@ package struct ConnectionTarget: Hashable, Sendable {
     var showsSQLState = false
     /// Whether the session accepts replication commands too. `pg_hba.conf` treats it like any other in its database.
     var isDatabaseReplication = false
+    /// Whether a statement that misses its deadline runs on until `statement_timeout`, instead of being cancelled. The connection
+    /// is closed.
+    var leavesLateStatement = false
 
     package init(
         endpoint: ServerEndpoint, database: String = "postgres", login: RoleLogin, applicationName: String,

@@ -321,7 +321,7 @@ package actor PostgresConnection {
         case .ready:
             if PQconsumeInput(handle) != 1 { throw lost(handle) }
         case .timedOut:
-            cancelAndDrain(handle)
+            if target.leavesLateStatement { close() } else { cancelAndDrain(handle) }
             throw PostgresError(.timedOut, "\(place): timed out waiting for a response")
         case .cancelled:
             cancelAndDrain(handle)
