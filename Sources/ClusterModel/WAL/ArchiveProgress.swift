@@ -58,7 +58,7 @@ public struct ArchiveProgress: Hashable, Sendable {
     }
 
     private static func number(ofHistory name: String) -> UInt32? {
-        name.hasSuffix(".history") ? UInt32(name.prefix(8), radix: 16).flatMap { $0 < .max ? $0 : nil } : nil
+        TimelineAncestry.timeline(ofFile: name)?.number
     }
 
     /// Where the last archived segment ends.
