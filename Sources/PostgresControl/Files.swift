@@ -173,12 +173,13 @@ package enum Files {
     }
 
     /// The names in a directory, sorted; nil if it does not exist.
-    package static func list(_ path: String) throws(PostgresError) -> [String]? {
-        guard let names = SystemFiles.names(in: path) else {
-            if errno == ENOENT { return nil }
-            throw failure("list", path)
-        }
-        return names.sorted()
+    package static func list(_ path: String) throws(PostgresError) -> [String]? { try names(in: path)?.sorted() }
+
+    /// The same in no order.
+    static func names(in path: String) throws(PostgresError) -> [String]? {
+        if let names = SystemFiles.names(in: path) { return names }
+        if errno == ENOENT { return nil }
+        throw failure("list", path)
     }
 
     /// The size on disk of a file, or of a directory with its content. Does not follow links.

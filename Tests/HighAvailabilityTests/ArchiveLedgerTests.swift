@@ -104,6 +104,19 @@ struct ArchiveLedgerTests {
         #expect(leader.machine.world.archiveLedger.progress?.position == LSN(11 << 24))
     }
 
+    @Test func `a survey may leave out a history file only once it is archived`() throws {
+        var leader = try Leader(timeline: 3, canReadBack: false)
+        leader.data.files[placeholder] = .done
+        #expect(leader.survey() == .offer([placeholder], past: []))
+        #expect(!leader.machine.finishedHistories.contains(2))
+        let work = try #require(leader.machine.world.archiveLedger.work)
+        leader.machine.archiveWorkEnded(work.id, .tried(archived: [placeholder], failed: nil))
+        #expect(leader.machine.finishedHistories.contains(2))
+        leader.data.files[placeholder] = nil
+        #expect(leader.survey() == nil && leader.isArchived(placeholder))
+        #expect(leader.machine.finishedHistories.contains(2))
+    }
+
     @Test func `another member's proof does not take a segment of the primary's own timeline out of its queue`() throws
     {
         var leader = try Leader(published: 9)

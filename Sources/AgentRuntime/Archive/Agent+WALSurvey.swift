@@ -47,7 +47,8 @@ extension Agent {
             surveys.mayHaveWithheld = false
             await runner.returnWithheldWAL()
         }
-        guard var survey = await runner.surveyWAL(on: runner.inputs.standbyTimeline) else { return }
+        let finished = machine.finishedHistories
+        guard var survey = await runner.surveyWAL(on: runner.inputs.standbyTimeline, finished: finished) else { return }
         if await hasSeenBackup(on: survey.history.timeline) { surveys.hasSeenBackup = true }
         let oldest = survey.names(.ready).first
         let operations = PostgresOperations(layout: runner.layout, logger: logger)

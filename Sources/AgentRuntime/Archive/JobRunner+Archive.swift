@@ -12,14 +12,17 @@ import SystemServices
 extension JobRunner {
     /// Nil if the data cannot be read, or a rewind has mixed it with another member's.
     ///
-    /// - Parameter timeline: that of the running server, which its control file may not show yet.
-    func surveyWAL(on timeline: Timeline? = nil) async -> WALSurvey? {
+    /// - Parameters:
+    ///   - timeline: that of the running server, which its control file may not show yet.
+    ///   - finished: the timelines whose history files may be left out.
+    func surveyWAL(on timeline: Timeline? = nil, finished: RangeSet<UInt32> = RangeSet()) async -> WALSurvey? {
         let directory = layout.dataDirectory
         let state = state
         let copies = copies
         return await blocking {
             guard !state.isHalfRewound(DataDirectory(directory)),
-                var survey = try? UnarchivedWAL.survey(dataDirectory: directory, timeline: timeline),
+                var survey = try? UnarchivedWAL.survey(
+                    dataDirectory: directory, timeline: timeline, finished: finished),
                 let kept = try? Files.list(copies) ?? [],
                 let former = try? RestorePlace(dataDirectory: directory).unarchivedFormerWAL()
             else { return nil }

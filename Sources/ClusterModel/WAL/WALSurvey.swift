@@ -12,7 +12,7 @@ public struct WALSurvey: Hashable, Sendable {
     public var isPrimary = false
     /// The segments before this position are complete. Later files may be recycled ones.
     public var end = LSN.zero
-    /// The files in `pg_wal`.
+    /// The files in `pg_wal`. History files of earlier timelines may be left out if nothing remains to be done for them.
     public var files: [String: Status] = [:]
     /// The files that are in the archiver's queue, but that somebody has removed.
     public var orphans: [String] = []

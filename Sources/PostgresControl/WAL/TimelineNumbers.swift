@@ -74,6 +74,13 @@ package enum TimelineNumbers {
         (try? Files.readText(path))?.contains(reason) == true
     }
 
+    /// The same for one of many files. A placeholder is one short line, so a long history is not read. Blocks.
+    static func isPlaceholder(_ name: String, in directory: String) throws(PostgresError) -> Bool {
+        let path = directory + "/" + name
+        if let size = Files.facts(path)?.size, size > 2 * reason.utf8.count { return false }
+        return try Files.readText(path)?.contains(reason) == true
+    }
+
     /// Replaces placeholders with the real history files that other data has, so that no placeholder reaches the archive
     /// before the real file. The other data remains responsible for archiving them.
     static func replacePlaceholders(in dataDirectory: String, withHistoriesOf other: String) throws(PostgresError) {

@@ -8,7 +8,7 @@ package enum UnarchivedWAL {
     ///   is full. After a failover the new primary archives it under another name.
     package static func files(dataDirectory: String, includesLast: Bool) throws(PostgresError) -> [String] {
         let wal = dataDirectory + "/pg_wal"
-        var files = (try Files.list(wal + "/archive_status") ?? []).compactMap { name -> String? in
+        var files = (try Files.names(in: wal + "/archive_status") ?? []).compactMap { name -> String? in
             name.hasSuffix(".ready") ? String(name.dropLast(6)) : nil
         }
         if includesLast, let read = try ControlFile.read(dataDirectory: dataDirectory), read.data.state == .shutDown,
@@ -40,8 +40,12 @@ package enum UnarchivedWAL {
 
     /// Nil if there is no data, or if its role has changed meanwhile.
     ///
-    /// - Parameter timeline: the least one that the data has reached.
-    package static func survey(dataDirectory: String, timeline: Timeline?) throws(PostgresError) -> WALSurvey? {
+    /// - Parameters:
+    ///   - timeline: the least one that the data has reached.
+    ///   - finished: earlier timelines whose history files are left out if their status is `done`.
+    package static func survey(
+        dataDirectory: String, timeline: Timeline?, finished: RangeSet<UInt32> = RangeSet()
+    ) throws(PostgresError) -> WALSurvey? {
         let wal = dataDirectory + "/pg_wal"
         guard let (control, geometry) = try ControlFile.read(dataDirectory: dataDirectory),
             let history = try TimelineAncestry.read(
@@ -56,14 +60,16 @@ package enum UnarchivedWAL {
             survey.isPrimary = ![.inArchiveRecovery, .shutDownInRecovery].contains(control.state)
             survey.end = survey.isPrimary ? control.checkpoint : control.minimumRecoveryEnd
         }
-        let marks = Set(try Files.list(wal + "/archive_status") ?? [])
-        for name in try Files.list(wal) ?? [] where UInt32(name.prefix(8), radix: 16) != nil {
+        let (marks, leftOut) = try marks(in: wal) { $0 < history.ancestry.timeline && finished.contains($0.number) }
+        for name in try Files.names(in: wal) ?? [] {
+            if let number = TimelineAncestry.timeline(ofFile: name) {
+                if leftOut.contains(number) { continue }
+                if try TimelineNumbers.isPlaceholder(name, in: wal) { survey.placeholders.insert(name) }
+            }
+            guard UInt32(name.prefix(8), radix: 16) != nil else { continue }
             survey.files[name] =
                 marks.contains(name + ".ready") ? .ready : marks.contains(name + ".done") ? .done : .unmarked
-            guard name.hasSuffix(".history") || name.hasSuffix(".backup"),
-                let text = try Files.readText("\(wal)/\(name)")
-            else { continue }
-            if text.contains(TimelineNumbers.reason) { survey.placeholders.insert(name) }
+            guard name.hasSuffix(".backup"), let text = try Files.readText("\(wal)/\(name)") else { continue }
             let label = BackupLabel(text)
             if let start = label.start, label["LABEL"] != "matriarch standby",
                 survey.range(of: String(name.prefix(24))) != nil
@@ -71,11 +77,29 @@ package enum UnarchivedWAL {
                 survey.backups.append(start)
             }
         }
+        survey.backups.sort()
         survey.orphans = marks.filter { $0.hasSuffix(".ready") }.map { String($0.dropLast(6)) }.filter {
             survey.files[$0] == nil && Files.exists("\(wal)/archive_status/\($0).ready")
         }
         survey.free = DiskSpace.free(wal) ?? .max
         return try ControlFile.read(dataDirectory: dataDirectory)?.data.state == control.state ? survey : nil
+    }
+
+    /// The names in `archive_status`, except for the finished history files that are `done`, whose timelines come separately.
+    private static func marks(
+        in wal: String, isFinished: (Timeline) -> Bool
+    ) throws(PostgresError) -> (names: Set<String>, leftOut: Set<Timeline>) {
+        var names: Set<String> = []
+        var leftOut: Set<Timeline> = []
+        for name in try Files.names(in: wal + "/archive_status") ?? [] {
+            if let number = TimelineAncestry.timeline(ofFile: name, followedBy: ".done"), isFinished(number) {
+                leftOut.insert(number)
+            } else {
+                names.insert(name)
+            }
+        }
+        leftOut.subtract(names.compactMap { TimelineAncestry.timeline(ofFile: $0, followedBy: ".ready") })
+        return (names, leftOut)
     }
 
     /// From where the WAL of stopped data may be read: by its recovery, or through a slot, as for a rewind. Zero if that is not

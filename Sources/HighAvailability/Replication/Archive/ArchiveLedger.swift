@@ -101,6 +101,23 @@ package struct ArchiveLedger: Hashable, Sendable {
         }.keys.sorted()
     }
 
+    /// The timelines whose history files need not be in the next survey, if their status is `done`. PostgreSQL never removes them.
+    ///
+    /// Leaving one out proves nothing. If it is needed after all, the survey after that has it, and it is archived again.
+    func finishedHistories(in mode: ArchiveMode?) -> RangeSet<UInt32> {
+        guard let survey, let mode else { return RangeSet() }
+        // Where no leader keeps track, there is only the status.
+        let isTracked = progress != nil || mode == .on
+        var finished = isTracked ? progress?.histories ?? RangeSet() : RangeSet(0..<UInt32.max)
+        finished.formUnion(own?.histories ?? RangeSet())
+        for name in [queued, busy, settled, survey.kept, Set(attempts.files.keys)].joined() {
+            if let number = TimelineAncestry.timeline(ofFile: name)?.number {
+                finished.remove(contentsOf: number..<number + 1)
+            }
+        }
+        return finished
+    }
+
     /// Many inherited segments that read back equal, of which one has failed. Only the last one is tried then: a command that
     /// refuses existing files would fail for each, and the agent would copy them all. A checkpoint may remove earlier ones meanwhile.
     package var equalBacklog: (earlier: [String], last: String)? {

@@ -33,6 +33,11 @@ extension HAMachine {
         emit(.archive(id, step))
     }
 
+    /// The timelines whose history files the next survey may leave out, if their status is `done`.
+    package var finishedHistories: RangeSet<UInt32> {
+        world.archiveLedger.finishedHistories(in: world.sample?.archiveMode)
+    }
+
     private func firstInherited(in step: ArchiveWork, _ survey: WALSurvey) -> String? {
         switch step {
         case .offer(let names, _), .mark(let names, .ready):
