@@ -23,6 +23,11 @@ public protocol WALArchive: Sendable {
     func content(of systemIdentifier: String?) async throws(PluginFailure) -> ArchiveContent
     /// The same for a recovery that follows this timeline; nil: the newest. By default, the timeline is ignored.
     func content(of systemIdentifier: String?, on timeline: Timeline?) async throws(PluginFailure) -> ArchiveContent
+    /// Like ``content(of:on:)``, for the agent, which asks several times a minute and deletes nothing because of the answer.
+    ///
+    /// It needs only ``ArchiveContent/backups``, ``ArchiveContent/missing`` and ``ArchiveContent/timeline``. An archive may
+    /// remember what it has listed for some minutes, but must not call a file missing from memory. By default, this is the content.
+    func overview(of systemIdentifier: String, on timeline: Timeline?) async throws(PluginFailure) -> ArchiveContent
     /// Like ``fetch(_:to:dataDirectory:)``, for a command that only reads the file and has no data directory. By default, no
     /// file is found, so an archive that lists ``ArchiveContent/segments`` must implement it.
     func copy(_ name: String, of systemIdentifier: String, to path: String) async throws(PluginFailure) -> Bool
@@ -94,10 +99,25 @@ extension WALArchive {
         -> ArchiveContent
     {
         let all = try await content(of: systemIdentifier)
-        guard let foreign, foreign.number > 1, all.timeline.map({ $0 >= foreign }) == true else { return all }
-        return try await content(of: systemIdentifier, on: Timeline(foreign.number - 1))
+        guard let own = all.timeline(before: foreign) else { return all }
+        return try await content(of: systemIdentifier, on: own)
     }
 
+    /// The same for ``overview(of:on:)``.
+    package func overview(of systemIdentifier: String, before foreign: Timeline?) async throws(PluginFailure)
+        -> ArchiveContent
+    {
+        let all = try await overview(of: systemIdentifier, on: nil)
+        guard let own = all.timeline(before: foreign) else { return all }
+        return try await overview(of: systemIdentifier, on: own)
+    }
+
+    public func overview(
+        of systemIdentifier: String, on timeline: Timeline?
+    ) async throws(PluginFailure) -> ArchiveContent {
+        guard let timeline else { return try await content(of: systemIdentifier) }
+        return try await content(of: systemIdentifier, on: timeline)
+    }
     public func content(
         of systemIdentifier: String?, on timeline: Timeline?
     ) async throws(PluginFailure) -> ArchiveContent {
@@ -117,6 +137,14 @@ extension WALArchive {
     public func protect(_ backup: BaseBackup) async {}
     public func fetchAhead(of name: String, dataDirectory: String) async {}
     public func wantsMore(after name: String, at path: String, dataDirectory: String) -> Bool { false }
+}
+
+extension ArchiveContent {
+    /// The cluster's own timeline, if the archive has a later one.
+    fileprivate func timeline(before foreign: Timeline?) -> Timeline? {
+        guard let foreign, foreign.number > 1, let timeline, timeline >= foreign else { return nil }
+        return Timeline(foreign.number - 1)
+    }
 }
 
 /// Makes the archive from the section `wal_archive`.

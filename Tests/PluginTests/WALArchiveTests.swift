@@ -288,7 +288,11 @@ import Testing
     @Test("WAL that recovery would miss is found along the timelines")
     func missing() throws {
         func wal(_ names: [String], _ histories: [UInt32: String] = [:]) -> ArchivedWAL {
-            var wal = ArchivedWAL(segments: names.compactMap { WALSegment(named: $0, size: 16 << 20) })
+            var wal = ArchivedWAL(segmentSize: 16 << 20)
+            for segment in names.compactMap({ WALSegment(named: $0, size: 16 << 20) }) {
+                let number = segment.start.bytes / segment.size
+                wal.add(number..<number + 1, on: segment.timeline)
+            }
             for (number, text) in histories {
                 wal.histories[Timeline(number)] = TimelineAncestry(timeline: Timeline(number), text: text)
             }
@@ -330,9 +334,9 @@ import Testing
     func histories() throws {
         let size: UInt64 = 16 << 20
         // Timeline 2 restored the data of segment 3. Timeline 3 returned to the end of timeline 1, in segment 7.
-        var wal = ArchivedWAL()
+        var wal = ArchivedWAL(segmentSize: size)
         for (timeline, numbers) in [(1, 1...6), (2, 3...9), (3, 7...8)] as [(UInt32, ClosedRange<UInt64>)] {
-            wal.segments += numbers.map { WALSegment(LSN($0 * size), Timeline(timeline), size: size) }
+            wal.add(Range(numbers), on: Timeline(timeline))
         }
         wal.histories[Timeline(2)] = TimelineAncestry(timeline: Timeline(2), text: "1\t0/3000100\trestore\n")
         wal.histories[Timeline(3)] = TimelineAncestry(timeline: Timeline(3), text: "1\t0/7000100\tundo\n")
@@ -347,7 +351,7 @@ import Testing
             #expect(wal.missing(from: backups[0].end, of: Timeline(1), on: timeline) == [])
         }
         #expect(wal.owned(from: .zero, on: Timeline(3)).map(\.timeline.number) == [1, 1, 1, 1, 1, 1, 3, 3])
-        #expect(wal.branches(off: Timeline(3)) == [Timeline(2): LSN(0x300_0100)])
+        #expect(wal.branches(off: Timeline(3)) { wal.histories[$0] } == [Timeline(2): LSN(0x300_0100)])
     }
 
     @Test("The WAL that a backup needs is read from the end of its manifest")

@@ -75,7 +75,10 @@ extension Archive {
         after backup: BaseBackup, upTo target: RestoredCluster.Target, on timeline: Timeline?, _ logger: Logger
     ) async throws(PluginFailure) {
         let cluster = try cluster(of: backup)
-        guard let wal = try await onDisk({ _ throws(PluginFailure) in try cluster.archivedWAL() }) else { return }
+        let listed = try await onDisk { _ throws(PluginFailure) in
+            try cluster.archivedWAL(on: timeline, since: backup.timeline)
+        }
+        guard let wal = listed else { return }
         let missing = wal.missing(from: backup.end, of: backup.timeline, on: timeline)
         if target != .immediate, let first = missing.first, first.hasSuffix(".history") {
             throw PluginFailure("\(first) is missing from the archive, so recovery would follow an old timeline")
@@ -89,7 +92,7 @@ extension Archive {
                         + "running, run `select pg_switch_wal()` on its primary to archive the latest WAL. Otherwise set "
                         + "an earlier target, or none")
             }
-            let size = wal.segments.first?.size ?? 16 << 20
+            let size = wal.segmentSize ?? 16 << 20
             let first = missing.first.flatMap { WALSegment(named: $0, size: size) }
             guard let first, first.start <= position else { return }
             throw PluginFailure(

@@ -11,12 +11,12 @@ extension Archive {
 
     func lastCommit(of backup: BaseBackup, _ context: JobContext) async throws(PluginFailure) -> WallTime? {
         let cluster = try roots.cluster(backup.systemIdentifier)
+        let timeline = context.clusterTimeline
         guard let identifier = UInt64(backup.systemIdentifier),
-            let wal = try await onDisk({ _ throws(PluginFailure) in try cluster.archivedWAL() })
+            let wal = try await onDisk({ _ throws(PluginFailure) in try cluster.archivedWAL(on: timeline) })
         else { return nil }
-        for segment in wal.owned(from: .zero, on: context.clusterTimeline ?? wal.newestTimeline).suffix(
-            Self.searchedSegments
-        ).reversed() {
+        let owned = wal.owned(from: .zero, on: timeline ?? wal.newestTimeline)
+        for segment in owned.suffix(Self.searchedSegments).reversed() {
             let path = "\(context.dataDirectory)/\(segment.name)"
             defer { unlink(path) }
             guard let name = ArchivedName(segment.name), try await place.fetch(name, to: path, of: identifier) else {

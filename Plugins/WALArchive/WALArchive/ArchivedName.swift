@@ -12,8 +12,7 @@ struct ArchivedName: Hashable, Sendable {
     /// Nil if PostgreSQL archives no file with this name.
     init?(_ text: String) {
         let parts = text.split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
-        guard let digits = parts.first, digits.utf8.allSatisfy({ (48...57).contains($0) || (65...70).contains($0) })
-        else { return nil }
+        guard let digits = parts.first, Self.number(digits.utf8) != nil else { return nil }
         let suffix = parts.count == 2 ? parts[1] : ""
         if digits.utf8.count == 8, suffix == "history" {
             kind = .history
@@ -37,6 +36,33 @@ struct ArchivedName: Hashable, Sendable {
             name.removeLast(suffix.count)
         }
         self.init(String(name))
+    }
+
+    /// The last eight digits of a whole segment's file in the directory to which it belongs; nil for other files.
+    ///
+    /// It makes no string, because an archive may have millions of these.
+    static func segmentNumber(ofFile file: String, in directory: String) -> UInt64? {
+        let bytes = file.utf8
+        let (compressed, encrypted) = (ByteSource.compressedSuffix, ByteSource.encryptedSuffix)
+        let hasKnownEnding =
+            switch bytes.count - 24 {
+            case 0: true
+            case 4: file.hasSuffix(compressed) || file.hasSuffix(encrypted)
+            case 8: file.hasSuffix(compressed + encrypted)
+            default: false
+            }
+        guard hasKnownEnding, file.hasPrefix(directory) else { return nil }
+        return number(bytes.dropFirst(16).prefix(8))
+    }
+
+    /// The value of the last 16 digits, as PostgreSQL writes them in names; nil for any other text.
+    static func number(_ digits: some Sequence<UInt8>) -> UInt64? {
+        var value: UInt64 = 0
+        for digit in digits {
+            guard (48...57).contains(digit) || (65...70).contains(digit) else { return nil }
+            value = value << 4 | UInt64(digit - (digit < 65 ? 48 : 55))
+        }
+        return value
     }
 
     /// Whether the file is a whole segment or the beginning of one, as long as a segment.

@@ -26,8 +26,16 @@ struct ClusterDirectory: Sendable {
 
     /// Those that do not lie on the way to this timeline are marked; nil: the newest timeline.
     func content(on timeline: Timeline? = nil) throws(PluginFailure) -> (backups: [BaseBackup], wal: ArchivedWAL?) {
+        var listing = WALListing()
+        return try content(on: timeline, &listing)
+    }
+
+    /// The same with what an agent remembers, so not for deciding what to remove.
+    func content(
+        on timeline: Timeline?, _ listing: inout WALListing
+    ) throws(PluginFailure) -> (backups: [BaseBackup], wal: ArchivedWAL?) {
         var found = try listBackups()
-        let archived = try archivedWAL()
+        let archived = try archivedWAL(on: timeline, since: found.filter(\.isComplete).map(\.timeline).min(), &listing)
         for index in found.indices where found[index].isComplete {
             // A backup is of no use without the one that it adds to.
             let base = found[index].base
@@ -79,7 +87,10 @@ struct ClusterDirectory: Sendable {
     }
 
     func read(_ path: String) throws(PluginFailure) -> String? {
-        guard let bytes = try ByteSource(path, keys: keys)?.read(1 << 20) else { return nil }
+        guard let source = try ByteSource(path, keys: keys) else { return nil }
+        // Most are short, and a thousand may be read in a row.
+        var bytes = try source.read(ByteSource.piece)
+        if bytes.count == ByteSource.piece { bytes += try source.read(1 << 20 - bytes.count) }
         return String(decoding: bytes, as: UTF8.self)
     }
 }

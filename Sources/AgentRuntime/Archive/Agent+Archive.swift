@@ -90,7 +90,7 @@ extension Agent {
         guard let identifier = status.systemIdentifier else { return nil }
         report.isKnown = true
         do {
-            let content = try await setup.archive().content(of: identifier, before: machine.jobInputs.foreignTimeline)
+            let content = try await setup.archive().overview(of: identifier, before: machine.jobInputs.foreignTimeline)
             report.missing = content.missing
             report.lastBackupAt = content.backups.filter(\.isComplete).map(\.startedAt).max()
             report.backupStart = content.backups.newest?.start
