@@ -235,6 +235,8 @@ package actor Agent {
     // MARK: - The machine
 
     func handle(_ event: Event) {
+        // It comes with each sample, and each event costs a round of all rules.
+        if case .listening(let place) = event, machine.knows(place) { return }
         if case .server(.down) = event, let monitor { Task { await monitor.disconnect() } }
         explainExit(after: event)
         // A process of PostgreSQL may have crashed.

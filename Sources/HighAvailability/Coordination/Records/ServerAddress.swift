@@ -26,6 +26,12 @@ package struct ServerAddress: Hashable, Sendable {
         since = start
     }
 
+    /// Whether the running server has said that already.
+    func knows(_ place: ListeningPlace, _ phase: ServerPhase) -> Bool {
+        guard case .up(_, let start) = phase else { return false }
+        return running == place && since == start
+    }
+
     /// - Parameter published: the address in this member's key.
     mutating func note(_ phase: ServerPhase, configured identity: MemberIdentity, published: String?) {
         guard case .up(_, let start) = phase, since == start, let running else {
@@ -50,6 +56,11 @@ package struct ServerAddress: Hashable, Sendable {
         if let known, known.place == running { return known.connURL }
         return identity.connURL.replacing(":\(configured.port)/", with: ":\(running.port)/")
     }
+}
+
+extension HAMachine {
+    /// Whether ``Event/listening(_:)`` would change nothing.
+    package func knows(_ place: ListeningPlace) -> Bool { world.serverAddress.knows(place, world.server.phase) }
 }
 
 extension World {
