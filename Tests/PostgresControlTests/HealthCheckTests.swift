@@ -40,6 +40,31 @@ struct HealthCheckTests {
         }
     }
 
+    @Test func `an idle primary is only asked for its pulse, and the next sample shows each change`() async throws {
+        try await withServers(["a"]) { servers in
+            let server = servers[0]
+            try await server.initialize()
+            try await server.start(.primary)
+            let monitor = PostgresMonitor(layout: server.layout, logger: Logger(label: "test"))
+            func sample(after change: String) async throws -> PostgresSample {
+                let asked = "SELECT count(*) FROM pg_stat_activity WHERE query ~ '^SELECT pg_current_wal_insert_lsn'"
+                var isQuiet = false
+                for _ in 0..<200 where !isQuiet {
+                    _ = try await monitor.sample(within: .seconds(60)).get()
+                    isQuiet = try await server.sql(asked) == "1"
+                }
+                #expect(isQuiet)
+                _ = try await server.sql(change)
+                return try await monitor.sample(within: .seconds(60)).get()
+            }
+            #expect(try await sample(after: "SELECT pg_create_physical_replication_slot('s')").slots.count == 1)
+            let changed = try await sample(after: "ALTER ROLE postgres SET synchronous_commit = local")
+            #expect(changed.otherSynchronousCommits == [.local])
+            #expect(try await sample(after: "CHECKPOINT").checkpoint != changed.checkpoint)
+            await monitor.disconnect()
+        }
+    }
+
     @Test func `a stopped postmaster answers no connection, and a smart shutdown does not wait for the agent`()
         async throws
     {

@@ -93,6 +93,17 @@ extension PostgresMonitor {
         FROM here, pg_control_checkpoint() c
         """
 
+    /// Changes whenever a primary's answer to ``statement`` would, and costs a fraction of it. The catalogs change only with the WAL,
+    /// and the settings with a reload. Only an inactive slot can age with the time alone.
+    static let pulse = """
+        SELECT pg_current_wal_insert_lsn(), pg_current_wal_flush_lsn(), pg_conf_load_time(), c.checkpoint_lsn,
+          ARRAY(SELECT (pid, state, sent_lsn, write_lsn, flush_lsn, replay_lsn, sync_priority, sync_state)
+            FROM pg_stat_get_wal_senders()),
+          ARRAY(SELECT (s, CASE WHEN NOT s.active AND current_setting('idle_replication_slot_timeout', true) <> '0' THEN now() END)
+            FROM pg_get_replication_slots() s)
+        FROM pg_control_checkpoint() c
+        """
+
     /// Adds the positions that the clients of the logical slots have requested.
     static let statementWithSlotUse = """
         SELECT sample.*, (SELECT json_object_agg(l.slot_name,

@@ -21,6 +21,8 @@ package actor PostgresMonitor {
     private var avoidsSocket = false
     /// The last answer and its parsed form, because an idle server returns the same one repeatedly.
     private var last: (answer: QueryResult, version: Int, sample: PostgresSample)?
+    /// Set while a primary repeats that answer: its pulse before the last one, and until when the same pulse stands for that answer.
+    private var quiet: (pulse: QueryResult?, until: Instant)?
     /// When the server had loaded its configuration, the settings with a pending restart, and `synchronous_commit`. The query
     /// returns the last two only after a reload.
     private var pending: (loaded: String?, settings: String?, synchronousCommit: String?)
@@ -87,10 +89,18 @@ package actor PostgresMonitor {
                 let version = await connection.serverVersion
                 let takenAt = SystemClock.now()
                 do throws(PostgresError) {
+                    let pulse =
+                        quiet == nil ? nil : try await connection.preparedQuery(Self.pulse, within: until - takenAt)
+                    if let quiet, let pulse, pulse == quiet.pulse, takenAt < quiet.until, let last {
+                        var sample = last.sample
+                        sample.takenAt = takenAt
+                        return .success(await withTimeline(sample, last.answer, until: until))
+                    }
+                    quiet = nil
                     var result = try await connection.preparedQuery(
                         version >= 150_000 ? Self.statementWithSlotUse : Self.statement,
                         [Self.arrayText(settingsOnCommandLine.map(\.name)), pending.loaded],
-                        within: until - takenAt)
+                        within: until - SystemClock.now())
                     if result["loaded"] == pending.loaded {
                         result["pending"] = pending.settings
                         result["synchronous_commit"] = pending.synchronousCommit
@@ -99,6 +109,7 @@ package actor PostgresMonitor {
                         faultyRules = Self.faultyRules(result["rules"])
                     }
                     if var sample = last?.sample, last?.version == version, last?.answer == result {
+                        if !sample.isInRecovery { quiet = (pulse, takenAt + .seconds(60)) }
                         sample.takenAt = takenAt
                         return .success(await withTimeline(sample, result, until: until))
                     }
@@ -111,6 +122,7 @@ package actor PostgresMonitor {
                     return .success(await withTimeline(sample, result, until: until))
                 } catch {
                     failure = error
+                    quiet = nil
                     if await !connection.isOpen { await disconnect() }
                     // 55000: the server entered or left recovery while the query ran.
                     if error.sqlState == "55000" { continue }
@@ -139,6 +151,7 @@ package actor PostgresMonitor {
             wanted, on: executor, within: until - SystemClock.now())
         connection = made
         pending = (nil, nil, nil)
+        quiet = nil
         target = wanted
         olderLoginUntil = made.login == wanted.login ? nil : SystemClock.now() + .seconds(30)
         if let failure = made.socketFailure, !avoidsSocket {
