@@ -118,7 +118,7 @@ extension Trials {
 
     /// Lists the archive, and restores its newest WAL file into a temporary directory, which also tries the keys.
     private static func read(_ archive: any WALArchive, of identifier: String, hasWAL: Bool) async throws {
-        guard let newest = try await archive.content(of: identifier).newest else {
+        guard let newest = try await archive.overview(of: identifier, on: nil).newest else {
             if hasWAL { throw PluginFailure("it has no WAL of this cluster, although the leader has archived some") }
             return
         }

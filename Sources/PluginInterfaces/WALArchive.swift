@@ -25,7 +25,7 @@ public protocol WALArchive: Sendable {
     func content(of systemIdentifier: String?, on timeline: Timeline?) async throws(PluginFailure) -> ArchiveContent
     /// Like ``content(of:on:)``, for the agent, which asks several times a minute and deletes nothing because of the answer.
     ///
-    /// It needs only ``ArchiveContent/backups``, ``ArchiveContent/missing`` and ``ArchiveContent/timeline``. An archive may
+    /// It needs neither ``ArchiveContent/segments`` nor ``ArchiveContent/formerTimelines``. An archive may
     /// remember what it has listed for some minutes, but must not call a file missing from memory. By default, this is the content.
     func overview(of systemIdentifier: String, on timeline: Timeline?) async throws(PluginFailure) -> ArchiveContent
     /// Like ``fetch(_:to:dataDirectory:)``, for a command that only reads the file and has no data directory. By default, no
