@@ -109,7 +109,7 @@ extension Agent {
                             + "and run `matriarch reload`"
                     ], of: .access)
             takeInventory(after: sample, configurationTime: configurationTime)
-            makeTrials(configurationTime: configurationTime)
+            makeTrials(after: sample, configurationTime: configurationTime)
             await noteStart(of: sample, monitor)
         case .failure(let error):
             note(sampleError: error)

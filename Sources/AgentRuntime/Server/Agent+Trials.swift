@@ -20,6 +20,8 @@ struct TrialRounds {
     private(set) var reloads = 0
     /// The last survey of the local server, and its last refusal of the superuser's login.
     var server: ServerSurvey?
+    /// A hash of all that this survey depended on, and when it was taken; nil if the last one has failed.
+    var surveyed: (circumstances: Int, at: Instant)?
     private(set) var refusal: (error: PostgresError, at: Instant)?
     private var isRunning = false
     private var nextAt = Instant.distantPast
@@ -32,7 +34,15 @@ struct TrialRounds {
         reloads += 1
         memory = TrialMemory(confirmsDoubts: true)
         refusal = nil
+        surveyed = nil
         nextAt = .distantPast
+    }
+
+    /// A new session costs an idle server more than all else that the agent does in a minute. Only the login itself, as with LDAP,
+    /// and the time can fail a trial while the circumstances stay the same.
+    func needsSurvey(given circumstances: Int, at now: Instant) -> Bool {
+        guard let surveyed, failures.isEmpty else { return true }
+        return surveyed.circumstances != circumstances || now - surveyed.at >= TrialMemory.interval * 4.5
     }
 
     /// Takes an error of the local server.
@@ -69,7 +79,7 @@ struct TrialRounds {
 
 extension Agent {
     /// Tries in the background what only a failover, a rewind, a new copy or a restore would use, as far as that is due.
-    func makeTrials(configurationTime: String?) {
+    func makeTrials(after sample: PostgresSample, configurationTime: String?) {
         guard let view = status.view, status.storeSilentSince == nil, status.job == nil, status.handover == nil,
             trials.begin(view, configurationTime: configurationTime, at: SystemClock.now())
         else { return }
@@ -86,7 +96,7 @@ extension Agent {
         let (memory, reloads) = (trials.memory, trials.reloads)
         Task { [subject] in
             var subject = subject
-            await surveyServer()
+            await surveyServer(after: sample, configurationTime: configurationTime)
             subject.server = trials.server
             subject.loginRefusal = isLoginRefused && lockout == nil ? trials.refusal?.error : nil
             let made = await Trials.run(subject, memory)
@@ -112,11 +122,23 @@ extension Agent {
     }
 
     /// If this fails, the trials go by the last survey.
-    private func surveyServer() async {
+    private func surveyServer(after sample: PostgresSample, configurationTime: String?) async {
         if isLoginRefused { return }
+        let layout = inForce.layout
+        let paths = [layout.dataDirectory + "/postgresql.auto.conf"] + (trials.server?.configurationFiles ?? [])
+        let files = await blocking { paths.map { Files.facts($0) } }
+        // The catalogs change only with the WAL.
+        let circumstances =
+            ([
+                sample.postmasterStartTime, sample.writeLSN, sample.replayLSN, sample.senders.count, sample.slots,
+                configurationTime, files,
+            ] as [AnyHashable]).hashValue
+        let began = SystemClock.now()
+        guard trials.needsSurvey(given: circumstances, at: began) else { return }
+        trials.surveyed = nil
         do throws(PostgresError) {
-            trials.server = try await PostgresOperations(layout: inForce.layout, logger: logger).survey(
-                within: .seconds(10))
+            trials.server = try await PostgresOperations(layout: layout, logger: logger).survey(within: .seconds(10))
+            trials.surveyed = (circumstances, began)
         } catch {
             logger.debug("cannot read the server's settings for the trials: \(error)")
             trials.note(error, at: SystemClock.now())

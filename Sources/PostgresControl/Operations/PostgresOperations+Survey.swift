@@ -17,6 +17,8 @@ package struct ServerSurvey: Hashable, Sendable {
     package var freeSlots = 1
     /// Changes with the agent's roles, their memberships and their privileges.
     package var roles = ""
+    /// The files in which it would find its settings now.
+    package var configurationFiles: [String] = []
     /// When the server last read its configuration files.
     package var loadedAt = WallTime(seconds: 0)
 
@@ -53,6 +55,7 @@ extension PostgresOperations {
             let settings = try await run(connection, statement, until)
             let plugins = try await run(
                 connection, "SELECT slot_name, plugin FROM pg_replication_slots", until)
+            let files = try await run(connection, "SELECT DISTINCT sourcefile FROM pg_file_settings ORDER BY 1", until)
             let lists = try await run(connection, Self.pluginListsStatement, until)
             let expiring = try await connection.query(
                 Self.expiringStatement, [layout.superuser, layout.replication, layout.rewindLogin].map(\.user),
@@ -62,6 +65,7 @@ extension PostgresOperations {
             survey.settings["restore_command"] = survey.settings["restore_command"].map(RestoreFilter.removed)
             for row in plugins.rows where row.count == 2 { survey.slotPlugins[row[0] ?? ""] = row[1] }
             survey.pluginListsOfRoles = lists.rows.joined().compactMap(\.self)
+            survey.configurationFiles = files.rows.joined().compactMap(\.self)
             survey.expiringRoles = expiring.rows.joined().compactMap(\.self)
             survey.isInRecovery = row["recovery"] == "t"
             survey.freeSenders = row["senders"].flatMap { Int($0) } ?? 1
