@@ -39,7 +39,7 @@ def push(host: Member, names: list[str], command: str) -> Cost:
     before = host.cpu()
     archive_with(command)
     began = time.monotonic()
-    wait("the backlog is archived", (status / f"{names[-1]}.done").exists, 180, every=0.01)
+    wait("the backlog is archived", (status / f"{names[-1]}.done").exists, 90, every=0.01)
     wall = time.monotonic() - began
     archive_with("")
     await_helpers(host)
@@ -78,7 +78,7 @@ def wal(options: argparse.Namespace) -> Iterator[Row]:
             host.sql("checkpoint")
             push_floor = push(host, names, f"cp %p {copies}/%f && sync {copies}/%f {copies}")
             for kind, (prefix, _) in archives.items():
-                for place in list(cluster.archive.iterdir()):
+                for place in [*cluster.archive.glob("bench/*/*"), cluster.archive / "peer"]:
                     machine.remove(place)
                 theirs = shlex.join(cluster.pgbackrest("peer", "archive-async=y", "process-max=4"))
                 machine.remove(cluster.work / "peer/archive")

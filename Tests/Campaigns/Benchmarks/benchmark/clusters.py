@@ -106,6 +106,9 @@ class Member(Host):
                     path.write_bytes(empty)
                 else:
                     os.link(original, path)
+        # pg_resetwal has noted wal_level minimal, and Patroni starts all data as a standby.
+        with self.alone():
+            pass
 
     def start(self) -> None:
         cluster = self.cluster

@@ -70,8 +70,8 @@ def slots(options: argparse.Namespace) -> Iterator[Row]:
             leader.request("PATCH", "/config", {"slots": {
                 f"s{n}": {"type": "logical", "database": "postgres", "plugin": "test_decoding"} for n in range(count)}})
         wait("the leaders have the slots", lambda: all(map(has_slots, leaders)), 120, every=1)
-        # Before PostgreSQL 17, the copies come with a restart. Patroni does that unasked.
-        standbys[0].request("POST", "/restart", {})
+        # Before PostgreSQL 17, the copies come with a restart, which may have begun already.
+        standbys[0].request("POST", "/restart", {}, statuses=(200, 503))
         wait("the standbys have their copies", lambda: all(map(has_slots, standbys)), 120, every=1)
         confirm(6)
         mark = [leader.sql("select pg_current_wal_lsn()") for leader in leaders]
