@@ -24,7 +24,7 @@ from machine import Failure
 from . import archive, growth, switchover, table, wide
 
 ROOT = table.PAGE.parents[2]
-Part = Callable[[argparse.Namespace], Iterator[table.Row | table.Timing]]
+Part = Callable[[argparse.Namespace], Iterator[table.Row | table.Timing | Failure]]
 # The parts of a stage run at the same time. Only those that count, or that measure processor time, share one.
 STAGES: list[list[Part]] = [
     [switchover.switchover], [archive.wal], [archive.backups], [growth.idle, growth.past, archive.retention],
@@ -82,23 +82,30 @@ class Run:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options, self.circumstances, self.lock = options, circumstances(options), threading.Lock()
         self.results: list[table.Result] = []
-        self.failed: list[str] = []
+        self.failed: set[str] = set()
 
     def measure(self, part: Part) -> None:
-        """A part that fails is printed as far as it came, and is not recorded."""
+        """A part that fails keeps the rows that it has."""
+        def fail(reason: object) -> None:
+            self.failed.add(name)
+            print(f"FAILED: {name}: {reason}")
+
         name, began, rows = part.__name__, time.monotonic(), []
         try:
             for row in part(self.options):
-                rows.append(row._asdict())
+                if isinstance(row, Failure):
+                    fail(row)
+                else:
+                    rows.append(row._asdict())
         except Exception as error:
-            self.failed.append(name)
-            print(f"FAILED: {name}: {error if isinstance(error, Failure) else traceback.format_exc()}")
+            fail(error if isinstance(error, Failure) else traceback.format_exc())
         result = {"part": name, "date": datetime.datetime.now(datetime.UTC).isoformat(timespec="seconds"),
-                  **self.circumstances, "load": round(os.getloadavg()[0], 1), "rows": rows}
+                  **self.circumstances, "load": round(os.getloadavg()[0], 1), "has_failed": name in self.failed,
+                  "rows": rows}
         with self.lock:
             print(f"{name} has ended after {time.monotonic() - began:.0f} s")
             self.results = replaced(self.results, result)
-            if self.options.record and name not in self.failed:
+            if self.options.record:
                 table.save(replaced(table.load(), result))
 
 
@@ -121,7 +128,7 @@ def main() -> int:
     finally:
         print("", *table.tables(run.results), sep="\n\n")
     if run.failed:
-        print(f"\nFAILED: {', '.join(run.failed)}")
+        print(f"\nFAILED: {', '.join(sorted(run.failed))}")
     return int(bool(run.failed))
 
 

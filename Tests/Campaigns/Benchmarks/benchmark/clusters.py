@@ -179,6 +179,7 @@ class Stand(EtcdCluster):
                  dynamic: Settings | None = None, file: Settings | None = None, archives: bool = False) -> None:
         super().__init__(options)
         self.title, self.program, self.archives = f"{title}-{program}", program, archives
+        self.has_failed = False
         self.matriarch = options.bin / "matriarch"
         self.hosts = [Member(self, number) for number in range(1, size + 1)]
         self.first, self.file = self.hosts[0], file or {}
@@ -201,7 +202,7 @@ class Stand(EtcdCluster):
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        if kind or self.options.keep_logs:
+        if kind or self.has_failed or self.options.keep_logs:
             self.keep_logs(logs := self.options.logs / self.title)
             print(f"Logs: {logs}")
         self.end()

@@ -83,11 +83,13 @@ def origin(results: list[Result]) -> str:
     def distinct(values: Iterable[str]) -> str:
         return " and ".join(dict.fromkeys(values))
 
+    failed = distinct(f"`{one['part']}`" for one in results if one["has_failed"])
     return textwrap.fill(
         f"The figures are from a release build at commit {distinct('`' + one['commit'] + '`' for one in results)}, "
         f"with {distinct(one['peers'] for one in results)}. They were measured on "
         f"{distinct(one['date'][:10] for one in results)} with {distinct(one['machine'] for one in results)}. "
-        f"The file [{RESULTS.name}]({RESULTS.name}) has the results of each part.",
+        f"The file [{RESULTS.name}]({RESULTS.name}) has the results of each part."
+        + f" **Figures are missing, because {failed} failed.**" * bool(failed),
         140, break_long_words=False, break_on_hyphens=False)
 
 

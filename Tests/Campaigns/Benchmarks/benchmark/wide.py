@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 
 from local_cluster import merge
-from machine import wait
+from machine import Failure, wait
 
 from .clusters import OURS, PATRONI, Cost, Member, Stand, create_all, hourly, parameters
 from .table import Timing
@@ -21,7 +21,7 @@ READING = {
     "version": "", "list": "", "list --extended": "", "topology": "", "history": "", "show-config": "", "dsn": "",
     "query -U postgres -c 'select 1'": "", "list --all": None, "explain": None, "explain --changes": None,
     "callbacks": None, "wait": None, "settings": None, "plan switchover": None, "plan failover --candidate pg2": None,
-    "plan restart": None, "what-if --lose pg1": None, "validate": None, "validate --host": None, "doctor": None,
+    "plan restart": None, "what-if --lose pg1": None, "validate": None, "doctor": None,
     "diverged list": None, "store backup": None, "backup list": None, "backup verify": None,
     "backup expire --keep 1 --dry-run": None, "restore status": None, "edit-config --dry-run -p work_mem=6MB": None}
 # These run once, and in this order.
@@ -52,23 +52,33 @@ def elapsed(act: Callable[..., object], *arguments: object) -> Cost:
     return Cost(0, time.monotonic() - began)
 
 
-def commands(table: dict[str, str | None], size: str, ours: Member, theirs: Member, rounds: int) -> Iterator[Timing]:
+def attempts(what: str, size: str, host: Member, act: Callable[[], Cost], rounds: int) -> Iterator[Timing | Failure]:
+    """One that fails does not keep the next from being measured."""
+    try:
+        yield timing(what, size, host, act, rounds)
+    except Failure as failure:
+        host.cluster.has_failed = True
+        yield failure
+
+
+def commands(table: dict[str, str | None], size: str, ours: Member, theirs: Member,
+             rounds: int) -> Iterator[Timing | Failure]:
     for words, peer in table.items():
         command = [ours.cluster.matriarch, *shlex.split(words), "--config-file", ours.file]
         # These two also fail if they warn, as they do of this machine.
         statuses = (0, 1) if words in ("doctor", "list --all") else (0,)
-        yield timing(f"`{words}`", size, ours, functools.partial(ours.time, *command, statuses=statuses), rounds)
+        yield from attempts(f"`{words}`", size, ours, functools.partial(ours.time, *command, statuses=statuses), rounds)
         if peer is not None:
             command = [ours.cluster.options.patroni / "patronictl", "-c", theirs.file, *shlex.split(peer or words)]
-            yield timing(f"`{words}`", size, theirs, functools.partial(theirs.time, *command), rounds)
+            yield from attempts(f"`{words}`", size, theirs, functools.partial(theirs.time, *command), rounds)
 
 
-def routes(size: str, ours: Member, theirs: Member, rounds: int) -> Iterator[Timing]:
+def routes(size: str, ours: Member, theirs: Member, rounds: int) -> Iterator[Timing | Failure]:
     for path in COMMON_ROUTES + OWN_ROUTES:
         for host in (ours, theirs) if path in COMMON_ROUTES else (ours,):
             statuses = (503,) if path == "/replica" else (200,)
-            yield timing(f"`GET {path}`", size, host,
-                         functools.partial(elapsed, host.request, "GET", path, None, statuses), rounds)
+            yield from attempts(f"`GET {path}`", size, host,
+                                functools.partial(elapsed, host.request, "GET", path, None, statuses), rounds)
 
 
 def patches(size: str, host: Member, count: int) -> Timing:
@@ -78,7 +88,7 @@ def patches(size: str, host: Member, count: int) -> Timing:
         host.request, "PATCH", "/config", parameters(**{"my.p0": next(values)})), count)
 
 
-def measure(options: argparse.Namespace, size: str, factor: int, members: int) -> Iterator[Timing]:
+def measure(options: argparse.Namespace, size: str, factor: int, members: int) -> Iterator[Timing | Failure]:
     dynamic = parameters(max_wal_senders=members + 10, max_replication_slots=members + SLOTS * factor + 10,
                          shared_buffers="16MB", **{f"my.p{n}": n for n in range(SETTINGS * factor)})
     merge(dynamic, {"slots": {f"s{n}": {"type": "physical"} for n in range(SLOTS * factor)}})
@@ -106,14 +116,14 @@ def measure(options: argparse.Namespace, size: str, factor: int, members: int) -
         yield from commands(CHANGING, size, ours, theirs, 1)
 
 
-def usual(options: argparse.Namespace) -> Iterator[Timing]:
+def usual(options: argparse.Namespace) -> Iterator[Timing | Failure]:
     return measure(options, "usual", 1, 3)
 
 
-def tenfold(options: argparse.Namespace) -> Iterator[Timing]:
+def tenfold(options: argparse.Namespace) -> Iterator[Timing | Failure]:
     return measure(options, "tenfold", 2 if options.quick else 10, 3)
 
 
-def members(options: argparse.Namespace) -> Iterator[Timing]:
+def members(options: argparse.Namespace) -> Iterator[Timing | Failure]:
     count = 5 if options.quick else 30
     return measure(options, f"{count} members", 1, count)
