@@ -13,7 +13,10 @@ import WALArchive
     /// An archive with the segments 1 to 6 and one backup. The standbys have replayed up to segment 4.
     private final class Site {
         let root = NSTemporaryDirectory() + "matriarch-expire-\(UUID())"
-        let fake = FakeCluster.three()
+        let fake = FakeCluster(nodes: [
+            "pg1.yml": ConfigurationNode(
+                ["restapi": ["connect_address": "10.0.0.1:8008"]], at: SourceMark(source: "pg1.yml"))
+        ])
         private var wal: String { root + "/demo/7277/0000000100000000" }
 
         init(backupIn segment: Int) throws {
@@ -36,6 +39,7 @@ import WALArchive
             settings.tree = ConfigurationNode(["wal_archive": ["directory": .string(root)]], at: mark)
             settings.postgresql.dataDirectory = root + "/data"
             fake.settings = settings
+            fake.answer("GET /cluster", JSONValue.object(FakeCluster.cluster()).serialized())
             fake.answer("POST /expired-backups", "recorded")
         }
 
@@ -45,9 +49,6 @@ import WALArchive
         func expire(_ options: String...) async throws -> Int {
             var environment = fake.environment
             environment.archive = WALArchivePlugin()
-            environment.readConfiguration = { _ in
-                ConfigurationNode(["restapi": ["connect_address": "10.0.0.1:8008"]], at: SourceMark(source: "pg1.yml"))
-            }
             _ = await CommandEnvironment.$current.withValue(environment) {
                 await CommandLineTool.run(
                     Root.self, arguments: ["backup", "expire", "-c", "pg1.yml", "--keep=1"] + options)
