@@ -14,7 +14,14 @@ struct ServerInventory {
     var configurationTime: String?
     var catalogs = CatalogSchedule()
     var nextListingAt = Instant.distantPast
+    /// Where the WAL ended before the last search for unlogged tables.
+    var listedAt: LSN?
     var nextTryAt = Instant.distantPast
+
+    /// Tables come and go with the WAL, so an idle server is searched only about once a minute.
+    func wantsListing(at position: LSN?, now: Instant) -> Bool {
+        now >= nextListingAt + (position == listedAt ? .seconds(55) : .zero)
+    }
 
     /// No part takes more than a hundredth of the time.
     static func nextTime(after began: Instant, least: Duration, now: Instant) -> Instant {
@@ -34,7 +41,9 @@ extension Agent {
         let round =
             isLoginRefused
             ? nil : inventory.catalogs.due(server: sample.postmasterStartTime, position: sample.position, at: now)
-        guard isReloaded || round != nil || now >= inventory.nextListingAt else { return }
+        let position = sample.isInRecovery ? sample.replayLSN : sample.writeLSN
+        guard isReloaded || round != nil || inventory.wantsListing(at: position, now: now) else { return }
+        inventory.listedAt = position
         inventory.isBeingTaken = true
         Task {
             let before = inventory.databases
