@@ -91,7 +91,8 @@ struct LogicalSlotChangeTests {
                 do throws(PostgresError) {
                     try await server.operations.change(
                         logicalSlots: advances(Self.names, to: position), patience: .milliseconds(700))
-                } catch  where error.kind == .timedOut {
+                } catch {
+                    try #require(error.kind == .timedOut, "\(error)")
                     hasTimedOut = true
                 }
             }
