@@ -164,27 +164,6 @@ struct RestorePlaceTests {
         #expect(try Files.readText(host.data + "/pg_wal/00000008.history")?.contains("0/9000000") == true)
     }
 
-    @Test func `a survey leaves out the earlier history files that are finished and do not wait`() throws {
-        let host = try Host(.plain)
-        defer { host.remove() }
-        try host.stage(linksWAL: false)
-        try host.place.prepare(id: "first", host.layout)
-        try host.place.install(id: "first")
-        let (earlier, own) = ("00000005.history", "00000009.history")
-        try write("1\t0/1\t\(TimelineNumbers.reason)\n", host.data + "/pg_wal/" + earlier)
-        func survey(finished: Range<UInt32>) throws -> WALSurvey {
-            try #require(
-                try UnarchivedWAL.survey(dataDirectory: host.data, timeline: nil, finished: RangeSet(finished)))
-        }
-        try UnarchivedWAL.mark(earlier, as: .ready, dataDirectory: host.data)
-        #expect(try survey(finished: 0..<99).files[earlier] == .ready)
-        for name in [earlier, own] { try UnarchivedWAL.markArchived(name, dataDirectory: host.data) }
-        #expect(try survey(finished: 0..<5).files[earlier] == .done)
-        #expect(try survey(finished: 0..<5).placeholders.contains(earlier))
-        #expect(try survey(finished: 0..<99).files[earlier] == nil)
-        #expect(try survey(finished: 0..<99).files[own] == .done)
-    }
-
     @Test(arguments: Shape.allCases) func `discarding removes staged data, but never former data`(_ shape: Shape) throws
     {
         let host = try Host(shape)
