@@ -16,6 +16,8 @@ from .table import Timing
 
 # What a usual cluster has.
 TIMELINES, SETTINGS, SLOTS, BACKUPS, CHANGES, DATABASES = 10, 20, 3, 2, 20, 3
+# With more members, `plan` and `what-if` refuse.
+MOST_SIMULATED = 20
 # Each command, and patronictl's if there is one. An empty text stands for the same words.
 READING = {
     "version": "", "list": "", "list --extended": "", "topology": "", "history": "", "show-config": "", "dsn": "",
@@ -64,10 +66,13 @@ def attempts(what: str, size: str, host: Member, act: Callable[[], Cost], rounds
 def commands(table: dict[str, str | None], size: str, ours: Member, theirs: Member,
              rounds: int) -> Iterator[Timing | Failure]:
     for words, peer in table.items():
+        if words.startswith(("plan", "what-if")) and len(ours.cluster.hosts) > MOST_SIMULATED:
+            continue
         command = [ours.cluster.matriarch, *shlex.split(words), "--config-file", ours.file]
         # These two also fail if they warn, as they do of this machine.
         statuses = (0, 1) if words in ("doctor", "list --all") else (0,)
-        yield from attempts(f"`{words}`", size, ours, functools.partial(ours.time, *command, statuses=statuses), rounds)
+        yield from attempts(f"`{words}`", size, ours, functools.partial(ours.time, *command, statuses=statuses),
+                            rounds)
         if peer is not None:
             command = [ours.cluster.options.patroni / "patronictl", "-c", theirs.file, *shlex.split(peer or words)]
             yield from attempts(f"`{words}`", size, theirs, functools.partial(theirs.time, *command), rounds)
