@@ -27,8 +27,9 @@ ROOT = table.PAGE.parents[2]
 Part = Callable[[argparse.Namespace], Iterator[table.Row | table.Timing | Failure]]
 # The parts of a stage run at the same time. Only those that count, or that measure processor time, share one.
 STAGES: list[list[Part]] = [
-    [switchover.switchover], [archive.wal], [archive.backups], [growth.idle, growth.past, archive.retention],
-    [growth.slots, growth.databases, growth.callback, growth.configuration],
+    [switchover.switchover], [archive.wal], [archive.backups],
+    [growth.idle, growth.past, archive.retention, growth.slots, growth.databases, growth.callback,
+     growth.configuration],
     [wide.usual], [wide.tenfold], [wide.members]]
 NAMES = [part.__name__ for stage in STAGES for part in stage]
 

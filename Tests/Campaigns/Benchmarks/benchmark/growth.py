@@ -18,7 +18,7 @@ HOURLY = "s/h"
 def rest_and_watch(options: argparse.Namespace, *hosts: Member) -> list[float]:
     """The processor seconds an hour of each host, and then of each without PostgreSQL."""
     # A new cluster goes on writing WAL and keys for a while. Two minutes have two rounds of autovacuum.
-    time.sleep(2 if options.quick else 45)
+    time.sleep(2 if options.quick else 60)
     servers = [host.sql("select pg_postmaster_start_time()") for host in hosts]
     figures = hourly([functools.partial(host.cpu, whole) for whole in (True, False) for host in hosts],
                      lambda: time.sleep(10 if options.quick else 120))

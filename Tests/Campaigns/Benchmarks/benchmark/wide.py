@@ -42,8 +42,11 @@ OWN_ROUTES = ["/patroni?details=true", "/patroni?site=true", "/decisions", "/dec
 def timing(what: str, size: str, host: Member, act: Callable[[], Cost], rounds: int) -> Timing:
     """The processor time of the host's agent counts too."""
     before = host.cpu(with_postgres=False)
-    costs = [act() for _ in range(rounds)]
-    agent = (host.cpu(with_postgres=False) - before) / rounds
+    costs = [act()]
+    # A long command varies little.
+    if costs[0].cpu < 0.3:
+        costs += [act() for _ in range(rounds - 1)]
+    agent = (host.cpu(with_postgres=False) - before) / len(costs)
     cpu, wall = map(statistics.median, zip(*costs, strict=True))
     return Timing(what, size, host.cluster.program, round(1000 * (cpu + agent), 2), round(1000 * wall, 2))
 
@@ -113,7 +116,7 @@ def measure(options: argparse.Namespace, size: str, factor: int, members: int) -
             wait("the last change arrives", lambda host=host: host.sql("show my.p0") == str(CHANGES * factor))
         yield from commands(READING, size, ours, theirs, min(options.rounds, 3))
         yield from routes(size, ours, theirs, 6 * options.rounds)
-        seconds = 2 if options.quick else 20
+        seconds = 2 if options.quick else 10
         figures = hourly([functools.partial(host.cpu, False) for host in leaders], lambda: time.sleep(seconds))
         for leader, figure in zip(leaders, figures, strict=True):
             yield Timing("a minute of an idle leader's agent", size, leader.cluster.program, round(figure / 60 * 1000),
