@@ -41,12 +41,14 @@ OWN_ROUTES = ["/patroni?details=true", "/patroni?site=true", "/decisions", "/dec
 
 def timing(what: str, size: str, host: Member, act: Callable[[], Cost], rounds: int) -> Timing:
     """The processor time of the host's agent counts too."""
-    before = host.cpu(with_postgres=False)
+    # An agent that stops PostgreSQL inherits all of its processor time, so then only their sum is meaningful.
+    with_postgres = what.startswith("`switchover")
+    before = host.cpu(with_postgres)
     costs = [act()]
     # A long command varies little.
     if costs[0].cpu < 0.3:
         costs += [act() for _ in range(rounds - 1)]
-    agent = (host.cpu(with_postgres=False) - before) / len(costs)
+    agent = (host.cpu(with_postgres) - before) / len(costs)
     cpu, wall = map(statistics.median, zip(*costs, strict=True))
     return Timing(what, size, host.cluster.program, round(1000 * (cpu + agent), 2), round(1000 * wall, 2))
 
