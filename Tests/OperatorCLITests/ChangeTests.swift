@@ -349,7 +349,7 @@ import Testing
 
     @Test(arguments: ["--apply", "--replace"])
     func `edit-config refuses an oversized configuration before it shows or sends it`(option: String) async {
-        let fake = FakeCluster(files: ["large.yml": "own: \(Array(0...4000))"])
+        let fake = FakeCluster(files: ["large.yml": #"{"own":\#(Array(0...4000))}"#])
         fake.answer("GET /cluster", JSONValue.object(FakeCluster.cluster()).serialized())
         fake.answer("GET /config", #"{"ttl":30}"#)
         #expect(await fake.run("edit-config", "--force", url, option, "large.yml") == 1)
