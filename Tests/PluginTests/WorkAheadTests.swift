@@ -43,10 +43,12 @@ extension Place {
         try write(Array("\(process)\n\(data)\n1\n5432\n\n*\n1 1\n\(status)\n".utf8), to: "/postmaster.pid")
     }
 
-    fileprivate func pushAhead(_ numbers: ClosedRange<Int>, during server: ServerRun? = nil) async throws {
+    fileprivate func pushAhead(
+        _ numbers: ClosedRange<Int>, during server: ServerRun? = nil, whereOneTakes one: Duration = .seconds(120)
+    ) async throws {
         let names = try numbers.map(archived)
         let run = server ?? ServerRun(dataDirectory: data)
-        await blocking { [backlog] in backlog.push(names, during: run, until: .now + .seconds(120)) }
+        await blocking { [backlog] in backlog.push(names, during: run, within: .seconds(120), whereOneTakes: one) }
     }
 }
 
@@ -113,6 +115,30 @@ extension Place {
         await place.playground.remove()
     }
 
+    @Test("Pushing ahead rests if it was slower than one file after another", arguments: [false, true])
+    func rest(isSlower: Bool) async throws {
+        let place = try Place()
+        try place.queue(1...4)
+        // As if a file alone took a minute less than no time.
+        try await place.pushAhead(1...2, whereOneTakes: .seconds(isSlower ? -60 : 120))
+        #expect(try place.backlog.waiting(behind: place.path(3), archived(3), atMost: 16).isEmpty == isSlower)
+        #expect(try place.backlog.hasPushed(place.path(2), archived(2)))
+        await place.playground.remove()
+    }
+
+    @Test("Two archives keep their receipts apart")
+    func twoArchives() async throws {
+        let place = try Place()
+        try place.queue(1...2)
+        mkdir(place.root + "/second", 0o700)
+        for root in [place.root, place.root + "/second"] {
+            try await place.archive(["compression": "none"], at: root)
+                .push(place.path(1), name: name(1), dataDirectory: place.data)
+        }
+        #expect(try place.backlog.hasPushed(place.path(2), archived(2)))
+        await place.playground.remove()
+    }
+
     @Test("A receipt does not count if the segment or its copy has changed")
     func receipt() async throws {
         let place = try Place()
@@ -141,7 +167,10 @@ extension Place {
 @Suite(.timeLimit(.minutes(5))) struct SegmentFetcherTests {
     /// Has segments 1 to 20, and delivers each only when the test lets it.
     private final class Gate: ArchivePlace {
-        let timeout = Duration.seconds(3600)
+        var timeout: Duration {
+            get { .seconds(3600) }
+            set {}
+        }
         let requested = Mutex<[String]>([])
         let open = Mutex("")
 

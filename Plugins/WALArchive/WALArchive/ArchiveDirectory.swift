@@ -12,7 +12,7 @@ struct ArchiveDirectory: Sendable {
     let scope: String
     let form: FileForm
     /// Of each file. Work that takes longer stops and leaves nothing behind.
-    let timeout: Duration
+    var timeout: Duration
     var known: KnownDirectories?
 
     private func cluster(_ identifier: UInt64) -> String { "\(root)/\(scope)/\(identifier)" }
@@ -24,10 +24,14 @@ struct ArchiveDirectory: Sendable {
     /// Where a file is written.
     func file(_ name: ArchivedName, of identifier: UInt64) -> String { place(name, identifier) + form.suffix }
 
-    /// Copies a file into the archive, unless it is there already. Throws if the archive has another file with this name.
-    func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) throws(PluginFailure) {
+    /// Copies a file into the archive, and returns false if it was there already. Throws if the archive has another file with
+    /// this name.
+    @discardableResult
+    func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) throws(PluginFailure) -> Bool {
         defer { known?.note(cluster(identifier)) }
-        try finish(try write(path, name, of: identifier), from: path, name, of: identifier)
+        let copy = try write(path, name, of: identifier)
+        try finish(copy, from: path, name, of: identifier)
+        return copy != nil
     }
 
     /// The slow part of a push. Returns nil if the archive has the file already.

@@ -14,7 +14,24 @@ struct BacklogPush: Sendable {
     let dataDirectory: String
     let identifier: UInt64
 
-    private var receipts: String { dataDirectory + "/pg_wal/matriarch_pushed" }
+    /// One file for each archive, because `archive_command` may push to several. Its first line is the time until which pushing
+    /// ahead rests.
+    private var receipts: String {
+        "\(dataDirectory)/pg_wal/matriarch_pushed.\(CRC32C.checksum("\(directory.root)/\(directory.scope)".utf8))"
+    }
+
+    private var receiptLines: [Substring] {
+        String(decoding: SystemFiles.read(receipts, limit: 1 << 17) ?? [], as: UTF8.self).split(separator: "\n")
+    }
+
+    /// In seconds. A later end comes from a clock that was set back.
+    private static let longestRest = 600
+
+    private var isResting: Bool {
+        let now = time(nil)
+        return receiptLines.first.flatMap { Int($0) }.map { $0 > now && $0 <= now + Self.longestRest } ?? false
+    }
+
     private func path(_ name: ArchivedName) -> String { "\(dataDirectory)/pg_wal/\(name.text)" }
 
     private func isReady(_ name: ArchivedName) -> Bool {
@@ -23,11 +40,8 @@ struct BacklogPush: Sendable {
 
     /// Whether this very file was pushed ahead, and its copy is still the one that was written.
     func hasPushed(_ path: String, _ name: ArchivedName) -> Bool {
-        guard let source = Self.identity(of: path), let bytes = SystemFiles.read(receipts, limit: 1 << 17) else {
-            return false
-        }
-        let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n").filter { $0.hasPrefix(source) }
-        return lines.contains { String($0) == receipt(name, source: source) }
+        guard let source = Self.identity(of: path) else { return false }
+        return receiptLines.contains { $0.hasPrefix(source) && String($0) == receipt(name, source: source) }
     }
 
     private func receipt(_ name: ArchivedName, source: String) -> String? {
@@ -43,7 +57,7 @@ struct BacklogPush: Sendable {
 
     /// The segments to push after a file that is in the archive now. None unless a primary's archiver has asked for that file.
     func waiting(behind path: String, _ name: ArchivedName, atMost count: Int) -> [ArchivedName] {
-        guard getenv("MATRIARCH_PUSH_AHEAD").map({ String(cString: $0) }) != "n", isReady(name),
+        guard getenv("MATRIARCH_PUSH_AHEAD").map({ String(cString: $0) }) != "n", isReady(name), !isResting,
             Self.identity(of: path) == Self.identity(of: self.path(name)),
             access(dataDirectory + "/standby.signal", F_OK) != 0, let size = try? ByteSource(path)?.size
         else { return [] }
@@ -51,23 +65,30 @@ struct BacklogPush: Sendable {
     }
 
     /// Ends at the first file that fails or leaves the queue. The archiver's own call for that file reports the cause.
-    func push(_ names: [ArchivedName], during server: ServerRun, until deadline: ContinuousClock.Instant) {
-        func goesOn() -> Bool { ContinuousClock.now < deadline && server.goesOn }
+    ///
+    /// If that took longer than one file after another, pushing ahead rests for ten times the difference. So it cannot cost more
+    /// than a tenth of the archiver's time.
+    func push(_ names: [ArchivedName], during server: ServerRun, within limit: Duration, whereOneTakes one: Duration) {
+        let began = ContinuousClock.now
+        func goesOn() -> Bool { ContinuousClock.now - began < limit && server.goesOn }
         guard goesOn() else { return }
         let batch = Batch()
         let copies = names.map { (name: $0, source: Self.identity(of: path($0)), written: start($0, in: batch)) }
-        var lines = ""
+        var lines: [String] = []
         for (name, source, written) in copies {
             while written.wait(timeout: .now() + .milliseconds(20)) == .timedOut, goesOn() {}
             guard let source, case .success(let copy)? = batch.take(name), goesOn(), isReady(name),
                 Self.identity(of: path(name)) == source,
                 (try? directory.finish(copy, from: path(name), name, of: identifier)) != nil
             else { break }
-            lines += receipt(name, source: source).map { $0 + "\n" } ?? ""
+            lines.append(receipt(name, source: source) ?? "")
         }
         batch.end()
+        let lost = ContinuousClock.now - began - one * lines.count
+        let rest = Int(min(max(0, lost.seconds * 10), Double(Self.longestRest)))
+        let text = ([String(time(nil) + rest)] + lines).joined(separator: "\n")
         // Without the receipts, each file is compared with its copy.
-        guard let target = try? ByteTarget(receipts, .replacing), (try? target.write(Array(lines.utf8))) != nil else {
+        guard let target = try? ByteTarget(receipts, .replacing), (try? target.write(Array(text.utf8))) != nil else {
             return
         }
         _ = try? target.finish()

@@ -9,7 +9,10 @@ struct DirectoryPlace: ArchivePlace {
     var directory: ArchiveDirectory
     var dataDirectory: String?
 
-    var timeout: Duration { directory.timeout }
+    var timeout: Duration {
+        get { directory.timeout }
+        set { directory.timeout = newValue }
+    }
 
     func knowing(_ dataDirectory: String) -> any ArchivePlace {
         var place = self
@@ -22,21 +25,24 @@ struct DirectoryPlace: ArchivePlace {
     func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) async throws(PluginFailure) {
         let backlog = dataDirectory.map { BacklogPush(directory: directory, dataDirectory: $0, identifier: identifier) }
         let server = dataDirectory.map(ServerRun.init)
-        let next = try await inTime(timeout, directory.root) { () throws(PluginFailure) -> [ArchivedName] in
-            if backlog?.hasPushed(path, name) == true { return [] }
+        let (next, took) = try await inTime(timeout, directory.root) {
+            () throws(PluginFailure) -> ([ArchivedName], Duration) in
+            if backlog?.hasPushed(path, name) == true { return ([], .zero) }
             let began = ContinuousClock.now
             let busyBefore = Self.processorTime
-            try directory.push(path, name, of: identifier)
+            // Otherwise the following ones are probably there too, and each call would compare them all.
+            guard try directory.push(path, name, of: identifier) else { return ([], .zero) }
             let took = ContinuousClock.now - began
             // No more than keep four processors busy.
             let affordable = Int(4 * (took / max(Self.processorTime - busyBefore, .milliseconds(1))))
             let width = min(WorkAhead.width(whereOneTakes: took, timeout: timeout), affordable)
-            return backlog?.waiting(behind: path, name, atMost: width) ?? []
+            return (backlog?.waiting(behind: path, name, atMost: width) ?? [], took)
         }
         guard let backlog, let server, !next.isEmpty else { return }
-        let time = WorkAhead.time(of: timeout)
-        let deadline = ContinuousClock.now + time
-        try? await inTime(time + .seconds(1), directory.root) { backlog.push(next, during: server, until: deadline) }
+        let limit = WorkAhead.time(of: timeout) * 3
+        try? await inTime(limit + .seconds(1), directory.root) {
+            backlog.push(next, during: server, within: limit, whereOneTakes: took)
+        }
     }
 
     /// Of the calling thread.
@@ -82,7 +88,7 @@ func onThread<Value: Sendable>(
 struct CommandPlace: ArchivePlace {
     let push: String
     let fetch: String
-    let timeout: Duration
+    var timeout: Duration
     let run: @Sendable (PluginCommand, (@Sendable (String) -> Void)?) async -> CommandEnd
 
     func knowing(_: String) -> any ArchivePlace { self }

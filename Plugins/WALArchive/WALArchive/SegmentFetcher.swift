@@ -30,7 +30,7 @@ struct SegmentFetcher: Sendable {
 
     func run(after first: ArchivedName) async {
         let server = ServerRun(dataDirectory: dataDirectory)
-        guard let lock = store.acquire() else { return }
+        guard server.hasServer, let lock = store.acquire() else { return }
         store.note(position: first)
         var window = Window(position: first)
         let outcomes = Outcomes()
@@ -122,16 +122,10 @@ struct SegmentFetcher: Sendable {
 
 extension FetchedAhead {
     /// Gives recovery a segment that is here or under way. Returns false if it has to fetch the segment itself.
-    func deliver(_ name: ArchivedName, to path: String, timeout: Duration) async throws(PluginFailure) -> Bool {
+    func deliver(_ name: ArchivedName, to path: String, until deadline: ContinuousClock.Instant) async -> Bool {
         guard isKept() else { return false }
         note(position: name)
-        let began = ContinuousClock.now
-        while isUnderWay(name), isKept(), ContinuousClock.now - began < timeout,
-            (try? await Task.sleep(for: .milliseconds(5))) != nil
-        {}
-        if isKept(), take(name, to: path) { return true }
-        // A second attempt would double the time for which a promotion waits.
-        guard ContinuousClock.now - began < timeout / 2 else { throw PluginFailure("the archive does not respond") }
-        return false
+        while isUnderWay(name), isKept(), .now < deadline, (try? await Task.sleep(for: .milliseconds(5))) != nil {}
+        return isKept() && take(name, to: path)
     }
 }

@@ -63,7 +63,7 @@ package struct WALArchivePlugin: WALArchiveFactory {
 /// Where the files are.
 protocol ArchivePlace: Sendable {
     /// Of each file.
-    var timeout: Duration { get }
+    var timeout: Duration { get set }
     func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) async throws(PluginFailure)
     func fetch(_ name: ArchivedName, to path: String, of identifier: UInt64) async throws(PluginFailure) -> Bool
     /// The same place, for the member with this data.
@@ -94,9 +94,16 @@ struct Archive: WALArchive {
         let isReplayed = Self.isReplayed(name, at: path)
         var isFound = false
         defer { if isReplayed, !isFound { store.dismissFetcher() } }
-        if isReplayed { isFound = try await store.deliver(name, to: path, timeout: place.timeout) }
+        // One timeout for both attempts, because a promotion waits for them.
+        let deadline = ContinuousClock.now + place.timeout
+        if isReplayed { isFound = await store.deliver(name, to: path, until: deadline) }
         if !isFound {
-            isFound = try await place.knowing(dataDirectory).fetch(name, to: path, of: try identifier(dataDirectory))
+            let left = deadline - .now
+            guard left > .zero else { throw PluginFailure("the archive does not respond") }
+            var place = place.knowing(dataDirectory)
+            // In whole seconds, for the message.
+            place.timeout = .seconds(left.seconds.rounded(.up))
+            isFound = try await place.fetch(name, to: path, of: try identifier(dataDirectory))
         }
         if isReplayed, isFound { await tellReader(of: dataDirectory, isReading: true) }
         return isFound

@@ -4,7 +4,7 @@ import SystemServices
 
 /// The limits of pushing and fetching segments before PostgreSQL asks for them.
 enum WorkAhead {
-    /// How long the files that are under way together may take.
+    /// How long the files that are under way together should take at most. It leaves a wide margin to their timeout.
     static func time(of timeout: Duration) -> Duration { min(timeout, .seconds(60)) / 4 }
 
     /// How many files may be under way together. They end in time even if the archive is no faster with several.
@@ -29,6 +29,8 @@ struct ServerRun: Sendable {
         file = dataDirectory + "/postmaster.pid"
         postmaster = Self.lines(of: file).first
     }
+
+    var hasServer: Bool { postmaster != nil }
 
     var goesOn: Bool {
         let lines = Self.lines(of: file)
