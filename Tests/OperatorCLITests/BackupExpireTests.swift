@@ -73,6 +73,31 @@ import WALArchive
         #expect(site.fake.output.contains("pg2 has not replayed up to the backup"))
     }
 
+    @Test func `WAL stays if the members cannot be asked`() async throws {
+        let site = try Site(backupIn: 4)
+        site.fake.answer("GET /cluster", "no document")
+        #expect(try await site.expire("--force") == 6)
+        #expect(site.fake.output.contains("positions are not known"))
+    }
+
+    @Test func `a compressed backup gives way before its WAL fills the copied member's disk`() throws {
+        func status(free: Int, own: String = "", details: String = "") throws -> MemberReport {
+            let text = #"{"x_matriarch":{\#(own)},"details":{"free_bytes":\#(free)\#(details)}}"#
+            return MemberReport(try #require(try JSONValue.parse(text).object))
+        }
+        var unknown = SourceRoom()
+        #expect(unknown.objection(nil) != nil)
+        var room = SourceRoom()
+        #expect(room.objection(try status(free: 1000)) == nil)
+        #expect(room.objection(try status(free: 500)) == nil)
+        #expect(room.objection(try status(free: 499)) != nil)
+        #expect(room.objection(try status(free: 900, details: #","short_disk":{"path":"/wal"}"#)) != nil)
+        #expect(room.objection(try status(free: 900, own: #""storage_warnings":["filling"]"#)) == "filling")
+        let late = #""storage_warnings":["late"],"archive":{"warnings":["late"]}"#
+        #expect(room.objection(try status(free: 900, own: late)) == nil)
+        #expect((1...20).map { _ in room.objection(nil) }.firstIndex { $0 != nil } == 19)
+    }
+
     @Test(arguments: [
         (#"{"fence":"guarded","default_mode":true}"#, "", true), (#"{"fence":"guarded"}"#, "", false),
         ("null", "", false),

@@ -113,6 +113,15 @@ import Testing
         #expect(backup.isComplete && backup.isPacked == isPacked && backup.storedBytes == nil)
     }
 
+    @Test(arguments: [
+        ("FEHLER:  das angeforderte WAL-Segment 000000010000000000000004 wurde schon entfernt", true),
+        (#"ERROR:  could not find WAL file "00000001000000000000000A""#, true),
+        ("write-ahead log start point: 0/2000028; checksum verification failure", false),
+    ])
+    func `lost WAL is recognized in any language`(text: String, isLost: Bool) {
+        #expect(BackupMaker.namesSegment(PluginFailure(text)) == isLost)
+    }
+
     @Test func `tablespaces and incremental chains keep directories`() throws {
         var order = BackupOrder(systemIdentifier: "77")
         #expect(!Self.maker().compresses(order, beside: []))

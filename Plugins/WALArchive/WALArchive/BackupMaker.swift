@@ -43,7 +43,7 @@ struct BackupMaker: Sendable {
         do throws(PluginFailure) {
             return try await take(new, order, from: upstream, cluster, context)
         } catch {
-            guard new.isPacked, !isEncrypted, Self.lostWAL.contains(where: error.description.contains) else {
+            guard new.isPacked, !isEncrypted, !Task.isCancelled, Self.namesSegment(error) else {
                 throw error
             }
             context.logger.warning("taking the backup again without compression, which streams its WAL: \(error)")
@@ -53,10 +53,11 @@ struct BackupMaker: Sendable {
         }
     }
 
-    /// What a server says if it has not kept the WAL until the end of a tar stream, as with `max_slot_wal_keep_size`.
-    private static let lostWAL = [
-        "has already been removed", "could not find WAL file", "could not find any WAL files",
-    ]
+    /// Whether a failure names a WAL segment. In any language, a server does so if it has not kept the WAL until the end of a tar
+    /// stream, as with `max_slot_wal_keep_size`.
+    static func namesSegment(_ failure: PluginFailure) -> Bool {
+        failure.description.split { !$0.isHexDigit }.contains { ArchivedName(String($0))?.kind == .segment }
+    }
 
     /// PostgreSQL writes only one tablespace to a pipe, and combines only directories.
     func compresses(_ order: BackupOrder, beside known: [BaseBackup]) -> Bool {

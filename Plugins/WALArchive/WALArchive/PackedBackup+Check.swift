@@ -1,6 +1,7 @@
 import ChildProcesses
 import ClusterModel
 import Glibc
+import Logging
 import PluginInterfaces
 import SystemServices
 
@@ -23,11 +24,16 @@ extension PackedBackup {
             }
         var failure: PluginFailure?
         do throws(PluginFailure) {
-            let ranges = try await flow.watch(place) { isCancelled throws(PluginFailure) in
+            let (ranges, hasRoom) = try await flow.watch(place) { isCancelled throws(PluginFailure) in
                 let read = try open(flow, step: "checking the backup \(backup.name)", context)
                 return try checkFiles(TarReader(name: file, read: read), unpackingWALTo: wal, flow, isCancelled)
             }
-            if let wal { try await checkWAL(ranges, in: wal, context) }
+            if let wal, hasRoom { try await checkWAL(ranges, in: wal, context) }
+            if let wal, !hasRoom {
+                context.logger.warning(
+                    "the records of the WAL in the backup \(backup.name) are not checked: there is no room to unpack it in \(wal)"
+                )
+            }
         } catch {
             failure = error
         }
@@ -35,10 +41,14 @@ extension PackedBackup {
         if let failure { throw failure }
     }
 
-    /// Returns the WAL that the backup needs.
+    /// What stays free for the archiver when WAL is unpacked.
+    private static let reserve: UInt64 = 256 << 20
+
+    /// Returns the WAL that the backup needs, and whether there was room to unpack it.
     private func checkFiles(
         _ tar: TarReader, unpackingWALTo wal: String?, _ flow: ArchiveFlow, _ isCancelled: () -> Bool
-    ) throws(PluginFailure) -> [BackupManifest.WALRange] {
+    ) throws(PluginFailure) -> ([BackupManifest.WALRange], hasRoom: Bool) {
+        var hasRoom = true
         var files: [[UInt8]: BackupManifest.File] = [:]
         var manifest: [UInt8] = []
         var control: [UInt8] = []
@@ -49,7 +59,8 @@ extension PackedBackup {
                 let name = ArchivedName(String(decoding: path.dropFirst("pg_wal/".utf8.count), as: UTF8.self))
                 let target = try flow.touching { () throws(PluginFailure) -> ByteTarget? in
                     guard let wal, let name, name.kind == .segment else { return nil }
-                    return try ByteTarget("\(wal)/\(name.text)", .replacing)
+                    hasRoom = hasRoom && (freeSpace(of: wal) ?? .max) >= Self.reserve + min(size, 1 << 30)
+                    return !hasRoom ? nil : try ByteTarget("\(wal)/\(name.text)", .replacing)
                 }
                 try tar.content(size) { piece throws(PluginFailure) in
                     try flow.touching { () throws(PluginFailure) in try target?.write(piece) }
@@ -70,7 +81,7 @@ extension PackedBackup {
             try manifest.require(files)
             let identifier = control.prefix(8).reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
             if String(identifier) != backup.systemIdentifier { throw PluginFailure("it is from another cluster") }
-            return manifest.ranges
+            return (manifest.ranges, hasRoom)
         } catch {
             throw PluginFailure("the backup \(backup.name) is damaged: \(error)")
         }

@@ -130,7 +130,7 @@ struct BackupCreateCommand: AsyncParsableCommand {
             upstream: target.backupSource(
                 name: member.name, passfile: passfile, isLeader: member.isLeader, majorVersion: facts.majorVersion))
         if incremental { context.foreignTimeline = try await site.ownContent().foreign }
-        let backup = try await site.archive.makeBackup(order, context)
+        let backup = try await site.makeBackup(order, of: member, context)
         let time = max(1, (SystemClock.now() - began).components.seconds)
         terminal.writeLine(
             "the backup \(backup.name) of \(member.name) is complete: \(FreeSpace.size(backup.bytes)) in \(time) s"
@@ -333,20 +333,20 @@ struct BackupExpireCommand: AsyncParsableCommand {
         for backup in all where backup.isInUse {
             terminal.writeLine("a recovery is reading \(backup.name), so it stays")
         }
-        var question = "Remove them, and the WAL that only they need?"
         if old.isEmpty {
             terminal.writeLine("all \(all.count) backups stay")
-            var count = 0
-            for backups in Dictionary(grouping: all, by: \.systemIdentifier).values {
-                count += try await site.removeUnneededWAL(of: backups, isDry: true)
-            }
-            if count == 0 { return }
-            terminal.writeLine("no backup needs \(count) of the WAL files")
-            question = "Remove those WAL files?"
         } else {
             terminal.writeLine(
                 "these backups are not needed any more: \(old.map(\.name).sorted().joined(separator: ", "))")
         }
+        var count = 0
+        for backups in Dictionary(grouping: all, by: \.systemIdentifier).values
+        where !backups.contains(where: old.contains) {
+            count += try await site.removeUnneededWAL(of: backups, isDry: true)
+        }
+        if count > 0 { terminal.writeLine("no backup needs \(count) of the WAL files") }
+        if old.isEmpty, count == 0 { return }
+        let question = old.isEmpty ? "Remove those WAL files?" : "Remove them, and the WAL that no other backup needs?"
         if isDry { return }
         if !force { try Prompt.confirm(question) }
         try await site.expire(rules, only: Set(old.map(\.name)), reason: reason)

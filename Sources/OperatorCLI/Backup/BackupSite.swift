@@ -145,9 +145,9 @@ struct BackupSite: Sendable {
     /// only until a backup expires, so that no standby can make the archive grow without a bound.
     func removeUnneededWAL(of backups: [BaseBackup], isDry: Bool) async throws -> Int {
         guard let oldest = backups.filter(\.isComplete).min(by: { $0.start < $1.start }) else { return 0 }
-        if let standby = try? await report().standby(before: oldest) {
-            CommandEnvironment.current.writeLine(
-                "no WAL is removed, because \(standby) has not replayed up to the backup \(oldest.name) yet")
+        let report = try? await report()
+        if let reason = report.map({ $0.reasonToKeepWAL(before: oldest) }) ?? "the members' positions are not known" {
+            CommandEnvironment.current.writeLine("no WAL is removed, because \(reason)")
             return 0
         }
         return try await archive.removeUnneededWAL(of: oldest.systemIdentifier, isDry: isDry, context())
@@ -188,13 +188,14 @@ struct BackupSite: Sendable {
 }
 
 extension ClusterReport {
-    /// A standby whose published position is before the start of a backup.
-    func standby(before backup: BaseBackup) -> String? {
+    /// Nil if every standby is known to have replayed up to the start of the backup.
+    func reasonToKeepWAL(before backup: BaseBackup) -> String? {
         guard systemIdentifier ?? backup.systemIdentifier == backup.systemIdentifier else { return nil }
+        guard !members.isEmpty, missingMembers.isEmpty else { return "not all members are running" }
         return members.first { member in
             let position = (member.replayed.text ?? member.position.text).flatMap { LSN(text: $0) }
-            return !member.isLeader && position ?? backup.start < backup.start
-        }?.name
+            return !member.isLeader && position ?? .zero < backup.start
+        }.map { "\($0.name) has not replayed up to the backup \(backup.name) yet" }
     }
 }
 
