@@ -1,6 +1,7 @@
 """Clusters with small segments that keep little WAL, one kind for each archiver."""
 
 import contextlib
+import itertools
 import os
 import pathlib
 import re
@@ -106,7 +107,7 @@ class PushedAhead(BuiltIn):
         per_log = 2 ** 32 // SEGMENT
         numbers = sorted(int(name[8:16], 16) * per_log + int(name[16:24], 16)
                          for name in self.names(f"{timeline}{'?' * 16}.zst"))
-        if holes := [number + 1 for number, after in zip(numbers, numbers[1:]) if after != number + 1]:
+        if holes := [number + 1 for number, after in itertools.pairwise(numbers) if after != number + 1]:
             raise Failure(f"the lost host has left a gap at segment {holes[0]:X} of timeline {timeline}")
         return f", {len(self.names('*.new') - earlier)} under way"
 

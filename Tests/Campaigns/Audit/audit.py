@@ -428,7 +428,7 @@ def main():
     add("--pg-bin", required=True, metavar="DIR", help="the directory with PostgreSQL's programs")
     add("--restore-command", metavar="COMMAND",
         help="fetches the WAL file %%f to %%p (default: the members' setting; empty: there is no archive)")
-    add("--backups", metavar="DIR", help="a directory with base backups in plain format or of wal_archive, at any depth")
+    add("--backups", metavar="DIR", help="a directory with base backups, plain or of wal_archive, at any depth")
     add("--backup-command", metavar="COMMAND", help="instead: restores the oldest backup into the directory %%d")
     add("--dir", help="where the WAL and the recovered data are kept meanwhile (default: TMPDIR)")
     add("--timeout", type=float, default=60, metavar="SECONDS", help="for replay, archiving and the recovery (60)")

@@ -184,9 +184,10 @@ class Stand(EtcdCluster):
         self.hosts = [Member(self, number) for number in range(1, size + 1)]
         self.first, self.file = self.hosts[0], file or {}
         self.dynamic: Settings = {"synchronous_mode": "quorum", "postgresql": {"use_pg_rewind": True, "parameters": {}}}
-        if program == OURS:
+        self.is_synchronous = program != BARE and bool((dynamic or {}).get("synchronous_mode", True))
+        if program == OURS and self.is_synchronous:
             self.dynamic["takeover_after"] = "2s"
-        elif archives:
+        if program != OURS and archives:
             path = f"{self.archive}/%f"
             merge(self.dynamic, parameters(archive_mode="on", archive_command=(
                 f"cp %p {path}.$$ && sync {path}.$$ && mv {path}.$$ {path}")))
@@ -250,10 +251,10 @@ class Stand(EtcdCluster):
         def whole() -> Member | None:
             if not (leader := self.leader()):
                 return None
-            state = "async" if self.program == BARE else "quorum"
+            state = "quorum" if self.is_synchronous else "async"
             count = leader.sql(f"select count(*) from pg_stat_replication where sync_state = '{state}' "
                                "and state = 'streaming'")
-            if self.program != BARE and any(
+            if self.is_synchronous and any(
                     row["role"] != "leader" and (row["role"], row["state"]) != ("quorum_standby", "streaming")
                     for row in json.loads(leader.request("GET", "/cluster"))["members"]):
                 return None

@@ -29,11 +29,15 @@ def rest_and_watch(options: argparse.Namespace, *hosts: Member) -> list[float]:
 
 def idle(options: argparse.Namespace) -> Iterator[Row]:
     with contextlib.ExitStack() as stack:
-        clusters = [stack.enter_context(Stand(options, "idle", program, 3)) for program in (OURS, PATRONI, BARE)]
-        ours, peer, floor, own_agent, peer_agent, _ = rest_and_watch(options, *create_all(*clusters))
-    yield Row("Idle leader with its PostgreSQL: processor", "3 members", HOURLY, ours, PATRONI, peer, 0.5, floor=floor,
-              floor_is="no agent")
-    yield Row("Idle leader's agent: processor", "3 members", HOURLY, own_agent, PATRONI, peer_agent)
+        modes: dict[str, bool | str] = {"asynchronous": False, "quorum mode": "quorum"}
+        stands = [Stand(options, f"idle-{mode}", program, 3, {"synchronous_mode": mode})
+                  for mode in modes.values() for program in (OURS, PATRONI)] + [Stand(options, "idle", BARE, 3)]
+        figures = rest_and_watch(options, *create_all(*map(stack.enter_context, stands)))
+    whole, agents = figures[:len(stands)], figures[len(stands):]
+    for ours, size in zip((0, 2), (f"3 members, {mode}" for mode in modes), strict=True):
+        yield Row("Idle leader with its PostgreSQL: processor", size, HOURLY, whole[ours], PATRONI, whole[ours + 1],
+                  0.5, floor=whole[-1], floor_is="no agent")
+        yield Row("Idle leader's agent: processor", size, HOURLY, agents[ours], PATRONI, agents[ours + 1])
 
 
 def past(options: argparse.Namespace) -> Iterator[Row]:
