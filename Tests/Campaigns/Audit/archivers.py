@@ -93,7 +93,7 @@ class PushedAhead(BuiltIn):
         earlier, deadline = self.names("*.new"), time.monotonic() + 90
         while True:
             self.archive.chmod(0)
-            host.sql(*["select pg_logical_emit_message(true, '', random()::text)", "select pg_switch_wal()"] * 40)
+            host.sql(*["select pg_logical_emit_message(true, '', random()::text)", "select pg_switch_wal()"] * 20)
             self.archive.chmod(0o700)
             timeline = host.sql("select left(pg_walfile_name(pg_switch_wal()), 8)", "select pg_reload_conf()")[:8]
             end = time.monotonic() + 3
@@ -110,6 +110,13 @@ class PushedAhead(BuiltIn):
         if holes := [number + 1 for number, after in itertools.pairwise(numbers) if after != number + 1]:
             raise Failure(f"the lost host has left a gap at segment {holes[0]:X} of timeline {timeline}")
         return f", {len(self.names('*.new') - earlier)} under way"
+
+    def audit(self, *options):
+        """Each leader has inherited a backlog, and was lost before it had archived that. The last one gets the time."""
+        known = None
+        while known != (known := self.names("*.zst")):
+            time.sleep(10)
+        super().audit(*options)
 
 
 class Copy(BuiltIn):
