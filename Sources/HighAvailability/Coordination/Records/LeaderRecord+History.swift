@@ -48,9 +48,12 @@ extension LeaderRecord {
     /// The rows of our own history file, with what the store knows about them.
     private static func rows(of own: TimelineHistory, _ world: World, _ now: Leading) -> [TimelineHistory.Row] {
         let stored = now.view.history?.rows ?? []
-        var rows = own.rows.map { row in
-            stored.first { $0.timeline == row.timeline && $0.switchLSN == row.switchLSN } ?? row
+        func isSame(_ one: TimelineHistory.Row, _ other: TimelineHistory.Row) -> Bool {
+            one.timeline == other.timeline && one.switchLSN == other.switchLSN
         }
+        // This runs for every event, and an old cluster has thousands of rows.
+        let isStored = stored.elementsEqual(own.rows, by: isSame)
+        var rows = isStored ? stored : own.rows.map { row in stored.first { isSame($0, row) } ?? row }
         if let last = rows.indices.last {
             // The same number at the same position may stand for another promotion.
             let isOurs =
