@@ -23,7 +23,8 @@ if [[ -z $programs ]]; then
     ensure_swift
     ensure_installed "${NEEDS_TO_BUILD[@]}"
     for product in matriarch matriarch-guard; do
-        heartbeat 'building' build_release --product "$product" || fail_setup 'the build failed (see above)'
+        # As in the packages: each command starts faster than with shared libraries.
+        heartbeat 'building' build_release --static-swift-stdlib --product "$product" || fail_setup 'the build failed (see above)'
     done
     programs=$ROOT/.build/release
 fi
