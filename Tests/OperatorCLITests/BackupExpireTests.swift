@@ -81,20 +81,18 @@ import WALArchive
     }
 
     @Test func `a compressed backup gives way before its WAL fills the copied member's disk`() throws {
-        func status(free: Int, own: String = "", details: String = "") throws -> MemberReport {
-            let text = #"{"x_matriarch":{\#(own)},"details":{"free_bytes":\#(free)\#(details)}}"#
+        func status(at position: Int, free: Int) throws -> MemberReport {
+            let text = #"{"xlog":{"location":\#(position)},"details":{"free_bytes":99999,"wal_free_bytes":\#(free)}}"#
             return MemberReport(try #require(try JSONValue.parse(text).object))
         }
-        var unknown = SourceRoom()
-        #expect(unknown.objection(nil) != nil)
         var room = SourceRoom()
-        #expect(room.objection(try status(free: 1000)) == nil)
-        #expect(room.objection(try status(free: 500)) == nil)
-        #expect(room.objection(try status(free: 499)) != nil)
-        #expect(room.objection(try status(free: 900, details: #","short_disk":{"path":"/wal"}"#)) != nil)
-        #expect(room.objection(try status(free: 900, own: #""storage_warnings":["filling"]"#)) == "filling")
-        let late = #""storage_warnings":["late"],"archive":{"warnings":["late"]}"#
-        #expect(room.objection(try status(free: 900, own: late)) == nil)
+        #expect(room.objection(nil) == nil)
+        #expect(room.objection(try status(at: 5000, free: 1000)) == nil)
+        #expect(room.objection(try status(at: 5500, free: 1000)) == nil)
+        #expect(room.objection(try status(at: 5501, free: 1000)) != nil)
+        // Something else has used the space.
+        #expect(room.objection(try status(at: 5100, free: 100)) == nil)
+        #expect(room.objection(try status(at: 5100, free: 99)) != nil)
         #expect((1...20).map { _ in room.objection(nil) }.firstIndex { $0 != nil } == 19)
     }
 

@@ -74,6 +74,25 @@ import Testing
         // In the first record, after the headers of the file and of the page.
         #expect(try await failure { $0[try place("pg_wal/0000") + 512 + 40 + 4] ^= 1 }.contains("pg_waldump exited"))
         #expect(try fileNames(in: site.directory)?.contains { $0.hasPrefix("matriarch-backup.") } == false)
+        #expect(
+            try await failure {
+                let header = try place("pg_wal/0000")
+                $0.removeSubrange(header..<header + 512 + 16 << 20)
+            }.contains("its WAL is missing"))
+        try await giveWay(at: site, source.upstream, of: source.systemIdentifier)
+    }
+
+    /// A compressed backup for which the upstream has no room becomes a directory, and leaves nothing behind.
+    private func giveWay(at site: MethodSite, _ upstream: Upstream, of identifier: String) async throws {
+        let roots = ArchiveRoots(wal: nil, backups: site.directory, scope: "demo", form: FileForm(level: 1))
+        var order = BackupOrder(systemIdentifier: identifier)
+        order.mayCompress = true
+        order.isChecked = false
+        var context = site.context(upstream: upstream)
+        context.watchUpstreamRoom = { "the disk is full" }
+        let made = try await BackupMaker(roots: roots, maximumRate: nil).make(order, context)
+        #expect(made.isComplete && !made.isPacked)
+        #expect(try roots.cluster(identifier).listBackups().map(\.name) == [made.name])
     }
 
     private static func search(_ text: String, in bytes: UnsafeRawBufferPointer) -> Int? {
@@ -144,7 +163,7 @@ import Testing
     @Test func `the space that a backup needs follows the last compressed one`() {
         let packed = Self.complete(isPacked: true)
         let plain = Self.complete(isPacked: false)
-        #expect(BackupMaker.room(for: 4000, packed, after: [plain, packed]) == 1000)
+        #expect(BackupMaker.room(for: 4000, packed, after: [plain, packed, plain]) == 1000)
         #expect(BackupMaker.room(for: 4000, packed, after: [plain]) == 4000)
         #expect(BackupMaker.room(for: 4000, plain, after: [packed]) == 4000)
     }

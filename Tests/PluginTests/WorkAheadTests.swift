@@ -58,7 +58,8 @@ extension Place {
         let place = try Place()
         try place.queue(1...3)
         try place.runServer("ready   ")
-        try await place.archive(["compression": "none"]).push(place.path(1), name: name(1), dataDirectory: place.data)
+        try await place.archive(["compression": "none", "timeout": "3600"]).push(
+            place.path(1), name: name(1), dataDirectory: place.data)
         #expect(place.files == (1...3).map(name))
         #expect((1...3).allSatisfy { access(place.status($0) + ".ready", F_OK) == 0 })
         #expect(try place.backlog.hasPushed(place.path(3), archived(3)))
@@ -132,7 +133,7 @@ extension Place {
         try place.queue(1...2)
         mkdir(place.root + "/second", 0o700)
         for root in [place.root, place.root + "/second"] {
-            try await place.archive(["compression": "none"], at: root)
+            try await place.archive(["compression": "none", "timeout": "3600"], at: root)
                 .push(place.path(1), name: name(1), dataDirectory: place.data)
         }
         #expect(try place.backlog.hasPushed(place.path(2), archived(2)))
@@ -144,7 +145,7 @@ extension Place {
         let place = try Place()
         try place.queue(1...2)
         try await place.pushAhead(1...2)
-        let archive = try place.archive(["compression": "none"])
+        let archive = try place.archive(["compression": "none", "timeout": "3600"])
         unlink("\(place.shelf)/\(name(1))")
         try await archive.push(place.path(1), name: name(1), dataDirectory: place.data)
         #expect(place.files == (1...2).map(name))
@@ -158,7 +159,7 @@ extension Place {
 
     @Test(
         "Files that go together would end in time even one after another",
-        arguments: [(0.01, 60, 16), (2, 60, 7), (16, 60, 0), (16, 3600, 0), (0.1, 1, 2)])
+        arguments: [(0.01, 60, 16), (2, 60, 7), (16, 60, 0), (16, 3600, 16), (0.1, 1, 2)])
     func width(_ one: Double, _ timeout: Int, _ expected: Int) {
         #expect(WorkAhead.width(whereOneTakes: .seconds(one), timeout: .seconds(timeout)) == expected)
     }

@@ -40,16 +40,49 @@ struct BackupMaker: Sendable {
             cluster.place(of: $0.name)
         }
         if !dead.isEmpty { await Self.remove(dead, context) }
-        do throws(PluginFailure) {
-            return try await take(new, order, from: upstream, cluster, context)
-        } catch {
-            guard new.isPacked, !isEncrypted, !Task.isCancelled, Self.namesSegment(error) else {
-                throw error
+        var givenUp: String?
+        // A directory is never given up.
+        while true {
+            let backup = try await onDisk { [new, givenUp] () throws(PluginFailure) in
+                try begin(new, order, cluster, after: givenUp)
             }
-            context.logger.warning("taking the backup again without compression, which streams its WAL: \(error)")
+            if let made = try await take(backup, order, from: upstream, cluster, context) { return made }
+            givenUp = backup.name
             new.isPacked = false
             new.startedAt = SystemClock.wallTime()
-            return try await take(new, order, from: upstream, cluster, context)
+        }
+    }
+
+    /// The upstream keeps the WAL for a compressed backup until the end of its copy. Returns nil if it cannot: a directory streams
+    /// that WAL. An encrypted backup has no other form.
+    private func copyWhileWALIsKept(
+        _ upstream: Upstream, _ backup: BaseBackup, _ cluster: ClusterDirectory, _ context: JobContext
+    ) async throws(PluginFailure) -> PackedBackup.Written? {
+        guard backup.isPacked, !backup.isEncrypted else { return try await copy(upstream, backup, cluster, context) }
+        enum End {
+            case copied(Result<PackedBackup.Written, PluginFailure>)
+            case objected(String)
+        }
+        let end = await withTaskGroup(of: End?.self) { group in
+            group.addTask {
+                do throws(PluginFailure) {
+                    return .copied(.success(try await copy(upstream, backup, cluster, context)))
+                } catch {
+                    return Self.namesSegment(error) ? .objected(error.description) : .copied(.failure(error))
+                }
+            }
+            group.addTask { await context.watchUpstreamRoom().map(End.objected) }
+            defer { group.cancelAll() }
+            for await case let end? in group { return end }
+            return .copied(.failure(PluginFailure("it was cancelled")))
+        }
+        switch end {
+        case .copied(let result): return try result.get()
+        case .objected(let why):
+            if Task.isCancelled { throw PluginFailure("it was cancelled") }
+            context.logger.warning(
+                "taking the backup of \(upstream.name) again as a directory, which streams its WAL: \(why)")
+            return nil
         }
     }
 
@@ -85,11 +118,11 @@ struct BackupMaker: Sendable {
         return base
     }
 
+    /// Returns nil if the backup was given up, and has to be taken as a directory.
     private func take(
-        _ new: BaseBackup, _ order: BackupOrder, from upstream: Upstream, _ cluster: ClusterDirectory,
+        _ backup: BaseBackup, _ order: BackupOrder, from upstream: Upstream, _ cluster: ClusterDirectory,
         _ context: JobContext
-    ) async throws(PluginFailure) -> BaseBackup {
-        let backup = try await onDisk { () throws(PluginFailure) in try begin(new, order, cluster) }
+    ) async throws(PluginFailure) -> BaseBackup? {
         let place = cluster.place(of: backup.name)
         let life = Task {
             while (try? await Task.sleep(for: .seconds(20), tolerance: .seconds(5))) != nil {
@@ -101,8 +134,17 @@ struct BackupMaker: Sendable {
             }
         }
         defer { life.cancel() }
+        func discard() async {
+            // A new sign of life would keep the directory from being removed.
+            life.cancel()
+            await life.value
+            await Self.remove([place], context)
+        }
         do throws(PluginFailure) {
-            let written = try await copy(upstream, backup, cluster, context)
+            guard let written = try await copyWhileWALIsKept(upstream, backup, cluster, context) else {
+                await discard()
+                return nil
+            }
             var made = backup
             made.bytes = written.bytes
             made.storedBytes = written.storedBytes
@@ -115,7 +157,7 @@ struct BackupMaker: Sendable {
                 try finish(made, written.endOfManifest, cluster)
             }
         } catch {
-            await Self.remove([place], context)
+            await discard()
             throw error
         }
     }
@@ -137,7 +179,7 @@ struct BackupMaker: Sendable {
 
     /// Makes the backup's directory, which gives it its name. Throws if there is another one that is being made.
     private func begin(
-        _ new: BaseBackup, _ order: BackupOrder, _ cluster: ClusterDirectory
+        _ new: BaseBackup, _ order: BackupOrder, _ cluster: ClusterDirectory, after givenUp: String?
     ) throws(PluginFailure) -> BaseBackup {
         guard let root = roots.backups else { return new }
         try ArchiveRoots.require(root)
@@ -163,7 +205,7 @@ struct BackupMaker: Sendable {
         try Self.showLife(backup, place)
         // After our own sign: of two that begin at once, at least one sees the other.
         let known = try cluster.listBackups()
-        let running = known.first { $0.isRunning && $0.name < backup.name }
+        let running = known.first { $0.isRunning && $0.name < backup.name && $0.name != givenUp }
         var problem = running.map { "the backup \($0.name) of \($0.member) is being made" }
         if problem == nil, !order.isIncremental,
             let size = order.bytes.map({ Self.room(for: $0, backup, after: known) }), let free = freeSpace(of: place),
@@ -182,7 +224,8 @@ struct BackupMaker: Sendable {
 
     /// The space that data of this size will take: as the last compressed backup suggests, with a quarter to spare.
     static func room(for size: UInt64, _ new: BaseBackup, after known: [BaseBackup]) -> UInt64 {
-        guard new.isPacked, let last = known.last(where: \.isComplete), let stored = last.storedBytes else {
+        guard new.isPacked, let last = known.last(where: { $0.storedBytes != nil }), let stored = last.storedBytes
+        else {
             return size
         }
         let share = 1.25 * Double(stored) / Double(max(1, last.bytes))

@@ -54,6 +54,15 @@ struct BackupManifest {
         }
     }
 
+    /// Throws unless these segments have all the WAL that the backup needs.
+    func require(_ segments: [WALSegment]) throws(PluginFailure) {
+        var reached = ranges.map(\.start).min() ?? .zero
+        for segment in segments.sorted(by: { $0.start < $1.start }) where segment.start <= reached {
+            reached = max(reached, segment.end)
+        }
+        if ranges.contains(where: { $0.end > reached }) { throw PluginFailure("its WAL is missing from \(reached) on") }
+    }
+
     static func isWAL(_ path: [UInt8]) -> Bool { path.starts(with: "pg_wal/".utf8) }
 
     /// From the end of a manifest: `"WAL-Ranges": [{ "Timeline": 1, "Start-LSN": ..., ...`. Nil if there are none.

@@ -50,6 +50,7 @@ extension PackedBackup {
     ) throws(PluginFailure) -> ([BackupManifest.WALRange], hasRoom: Bool) {
         var hasRoom = true
         var files: [[UInt8]: BackupManifest.File] = [:]
+        var segments: [WALSegment] = []
         var manifest: [UInt8] = []
         var control: [UInt8] = []
         while !isCancelled(), let (path, size) = try tar.next() {
@@ -57,6 +58,7 @@ extension PackedBackup {
                 try tar.content(size) { manifest += $0 }
             } else if BackupManifest.isWAL(path) {
                 let name = ArchivedName(String(decoding: path.dropFirst("pg_wal/".utf8.count), as: UTF8.self))
+                if let name, name.kind == .segment, let segment = name.segment(size: size) { segments.append(segment) }
                 let target = try flow.touching { () throws(PluginFailure) -> ByteTarget? in
                     guard let wal, let name, name.kind == .segment else { return nil }
                     hasRoom = hasRoom && (freeSpace(of: wal) ?? .max) >= Self.reserve + min(size, 1 << 30)
@@ -79,6 +81,7 @@ extension PackedBackup {
         do throws(PluginFailure) {
             let manifest = try BackupManifest(manifest)
             try manifest.require(files)
+            try manifest.require(segments)
             let identifier = control.prefix(8).reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
             if String(identifier) != backup.systemIdentifier { throw PluginFailure("it is from another cluster") }
             return (manifest.ranges, hasRoom)

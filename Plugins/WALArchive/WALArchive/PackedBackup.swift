@@ -32,7 +32,7 @@ struct PackedBackup: Sendable {
         defer { pipe.remove() }
         let flow = ArchiveFlow()
         let source = pipe.duplicate(pipe.reader)
-        async let written = onThread { _ throws(PluginFailure) in try store(source, flow) }
+        async let written = onThread { isCancelled throws(PluginFailure) in try store(source, flow, isCancelled) }
         var wrapped = command
         wrapped.executable = "/bin/sh"
         wrapped.arguments =
@@ -61,7 +61,9 @@ struct PackedBackup: Sendable {
         exit "$(cat "$pipe.status")"
         """
 
-    private func store(_ descriptor: Int32, _ flow: ArchiveFlow) throws(PluginFailure) -> Written {
+    private func store(_ descriptor: Int32, _ flow: ArchiveFlow, _ isCancelled: () -> Bool) throws(PluginFailure)
+        -> Written
+    {
         defer { close(descriptor) }
         do throws(PluginFailure) {
             let path = file + form.suffix
@@ -73,6 +75,7 @@ struct PackedBackup: Sendable {
                 written.bytes += UInt64(piece.count)
                 last = last.suffix(1) + [piece]
             }
+            if isCancelled() { throw PluginFailure("it was cancelled") }
             guard try target.finish() else { throw PluginFailure("\(file) was made twice") }
             var facts = stat()
             if form.level != nil, stat(path, &facts) == 0 { written.storedBytes = UInt64(clamping: facts.st_size) }

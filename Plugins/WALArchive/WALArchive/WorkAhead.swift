@@ -5,7 +5,7 @@ import SystemServices
 /// The limits of pushing and fetching segments before PostgreSQL asks for them.
 enum WorkAhead {
     /// How long the files that are under way together should take at most. It leaves a wide margin to their timeout.
-    static func time(of timeout: Duration) -> Duration { min(timeout, .seconds(60)) / 4 }
+    static func time(of timeout: Duration) -> Duration { timeout / 4 }
 
     /// How many files may be under way together. They end in time even if the archive is no faster with several.
     static func width(whereOneTakes one: Duration, timeout: Duration) -> Int {

@@ -7,6 +7,8 @@ package struct MemberDetails: Sendable {
     package let decision: Int64?
     /// The free space on all disks of its data together.
     package let freeBytes: UInt64?
+    /// The free space on the disk of `pg_wal`; nil in older releases.
+    package let freeForWAL: UInt64?
     /// The disk with the least free space, if that is too little.
     package let shortDisk: FreeSpace?
     /// The physical replication slots without a client.
@@ -41,6 +43,7 @@ package struct MemberDetails: Sendable {
         self.json = json
         decision = json["decision"]?.integer
         freeBytes = json["free_bytes"]?.integer.map { UInt64(clamping: $0) }
+        freeForWAL = json["wal_free_bytes"]?.integer.map { UInt64(clamping: $0) }
         shortDisk = ReportedHealth.line(json["short_disk"]?["path"]).map {
             FreeSpace(path: $0, bytes: UInt64(clamping: json["short_disk"]?["free_bytes"]?.integer ?? 0))
         }
@@ -77,6 +80,8 @@ package struct MemberDetails: Sendable {
         return [
             "decision": .integer(Int64(clamping: status.decisions.last { $0.weight != .routine }?.sequence ?? 0)),
             "free_bytes": status.disks.spaces.isEmpty ? .null : .integer(Int64(clamping: free)),
+            "wal_free_bytes": status.disks.spaces.first(where: \.holdsWAL).map { .integer(Int64(clamping: $0.bytes)) }
+                ?? .null,
             "short_disk": (status.disks.short ?? status.disks.full).map {
                 ["path": .string($0.path), "free_bytes": .integer(Int64(clamping: $0.bytes))]
             } ?? .null,

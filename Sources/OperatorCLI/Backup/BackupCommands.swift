@@ -130,7 +130,8 @@ struct BackupCreateCommand: AsyncParsableCommand {
             upstream: target.backupSource(
                 name: member.name, passfile: passfile, isLeader: member.isLeader, majorVersion: facts.majorVersion))
         if incremental { context.foreignTimeline = try await site.ownContent().foreign }
-        let backup = try await site.makeBackup(order, of: member, context)
+        context.watchUpstreamRoom = { [file = site.file] in await SourceRoom.watch(member, file: file) }
+        let backup = try await site.archive.makeBackup(order, context)
         let time = max(1, (SystemClock.now() - began).components.seconds)
         terminal.writeLine(
             "the backup \(backup.name) of \(member.name) is complete: \(FreeSpace.size(backup.bytes)) in \(time) s"
