@@ -48,7 +48,9 @@ extension Place {
     ) async throws {
         let names = try numbers.map(archived)
         let run = server ?? ServerRun(dataDirectory: data)
-        await blocking { [backlog] in backlog.push(names, during: run, within: .seconds(120), whereOneTakes: one) }
+        await blocking { [backlog] in
+            backlog.push(names, during: run, BacklogPush.Pace(width: 3, one: one, time: .seconds(120)))
+        }
     }
 }
 

@@ -56,7 +56,7 @@ struct BacklogPush: Sendable {
     }
 
     /// The segments to push after a file that is in the archive now. None unless a primary's archiver has asked for that file.
-    func waiting(behind path: String, _ name: ArchivedName, atMost count: Int) -> [ArchivedName] {
+    func waiting(behind path: String, _ name: ArchivedName, atMost count: Int = 128) -> [ArchivedName] {
         guard getenv("MATRIARCH_PUSH_AHEAD").map({ String(cString: $0) }) != "n", isReady(name), !isResting,
             Self.identity(of: path) == Self.identity(of: self.path(name)),
             access(dataDirectory + "/standby.signal", F_OK) != 0, let size = try? ByteSource(path)?.size
@@ -64,18 +64,35 @@ struct BacklogPush: Sendable {
         return Array(WorkAhead.segments(after: name, size: size, count: count).prefix(while: isReady))
     }
 
+    struct Pace: Sendable {
+        /// How many files are under way together.
+        var width: Int
+        /// How long one file has taken alone.
+        var one: Duration
+        /// For how long further files are begun.
+        var time: Duration
+        /// When those that are still under way are given up.
+        var limit: Duration { time * 3 }
+    }
+
     /// Ends at the first file that fails or leaves the queue. The archiver's own call for that file reports the cause.
     ///
     /// If that took longer than one file after another, pushing ahead rests for ten times the difference. So it cannot cost more
     /// than a tenth of the archiver's time.
-    func push(_ names: [ArchivedName], during server: ServerRun, within limit: Duration, whereOneTakes one: Duration) {
+    func push(_ names: [ArchivedName], during server: ServerRun, _ pace: Pace) {
         let began = ContinuousClock.now
-        func goesOn() -> Bool { ContinuousClock.now - began < limit && server.goesOn }
+        func goesOn() -> Bool { ContinuousClock.now - began < pace.limit && server.goesOn }
         guard goesOn() else { return }
         let batch = Batch()
-        let copies = names.map { (name: $0, source: Self.identity(of: path($0)), written: start($0, in: batch)) }
+        var waiting = names[...]
+        var underWay: [(name: ArchivedName, source: String?, written: DispatchSemaphore)] = []
         var lines: [String] = []
-        for (name, source, written) in copies {
+        while true {
+            while underWay.count < pace.width, ContinuousClock.now - began < pace.time, let name = waiting.popFirst() {
+                underWay.append((name, Self.identity(of: path(name)), start(name, in: batch)))
+            }
+            if underWay.isEmpty { break }
+            let (name, source, written) = underWay.removeFirst()
             while written.wait(timeout: .now() + .milliseconds(20)) == .timedOut, goesOn() {}
             guard let source, case .success(let copy)? = batch.take(name), goesOn(), isReady(name),
                 Self.identity(of: path(name)) == source,
@@ -84,7 +101,7 @@ struct BacklogPush: Sendable {
             lines.append(receipt(name, source: source) ?? "")
         }
         batch.end()
-        let lost = ContinuousClock.now - began - one * lines.count
+        let lost = ContinuousClock.now - began - pace.one * lines.count
         let rest = Int(min(max(0, lost.seconds * 10), Double(Self.longestRest)))
         let text = ([String(time(nil) + rest)] + lines).joined(separator: "\n")
         // Without the receipts, each file is compared with its copy.

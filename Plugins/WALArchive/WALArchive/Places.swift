@@ -25,23 +25,23 @@ struct DirectoryPlace: ArchivePlace {
     func push(_ path: String, _ name: ArchivedName, of identifier: UInt64) async throws(PluginFailure) {
         let backlog = dataDirectory.map { BacklogPush(directory: directory, dataDirectory: $0, identifier: identifier) }
         let server = dataDirectory.map(ServerRun.init)
-        let (next, took) = try await inTime(timeout, directory.root) {
-            () throws(PluginFailure) -> ([ArchivedName], Duration) in
-            if backlog?.hasPushed(path, name) == true { return ([], .zero) }
+        let rest = try await inTime(timeout, directory.root) {
+            () throws(PluginFailure) -> (names: [ArchivedName], pace: BacklogPush.Pace)? in
+            if backlog?.hasPushed(path, name) == true { return nil }
             let began = ContinuousClock.now
             let busyBefore = Self.processorTime
             // Otherwise the following ones are probably there too, and each call would compare them all.
-            guard try directory.push(path, name, of: identifier) else { return ([], .zero) }
+            guard try directory.push(path, name, of: identifier) else { return nil }
             let took = ContinuousClock.now - began
             // No more than keep four processors busy.
             let affordable = Int(4 * (took / max(Self.processorTime - busyBefore, .milliseconds(1))))
             let width = min(WorkAhead.width(whereOneTakes: took, timeout: timeout), affordable)
-            return (backlog?.waiting(behind: path, name, atMost: width) ?? [], took)
+            guard width > 1, let names = backlog?.waiting(behind: path, name), !names.isEmpty else { return nil }
+            return (names, BacklogPush.Pace(width: width, one: took, time: WorkAhead.time(of: timeout)))
         }
-        guard let backlog, let server, !next.isEmpty else { return }
-        let limit = WorkAhead.time(of: timeout) * 3
-        try? await inTime(limit + .seconds(1), directory.root) {
-            backlog.push(next, during: server, within: limit, whereOneTakes: took)
+        guard let backlog, let server, let rest else { return }
+        try? await inTime(rest.pace.limit + .seconds(1), directory.root) {
+            backlog.push(rest.names, during: server, rest.pace)
         }
     }
 
