@@ -102,7 +102,7 @@ extension Agent {
     }
 
     /// Nil if there is no section `wal_archive`.
-    private var archiveSetup: ArchiveSetup? {
+    var archiveSetup: ArchiveSetup? {
         var setup = self.setup
         setup.settings = local
         return ArchiveSetup(setup)

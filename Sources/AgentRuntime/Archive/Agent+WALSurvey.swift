@@ -18,6 +18,7 @@ struct WALSurveys {
     var backups: DirectoryEvents?
     /// Whether one has ended that the machine has not been told of.
     var hasSeenBackup = false
+    var archivedHistories: ArchivedHistories?
     /// The file that was next for PostgreSQL's archiver.
     var oldest: String?
     var wasFailing = false
@@ -47,7 +48,7 @@ extension Agent {
             surveys.mayHaveWithheld = false
             await runner.returnWithheldWAL()
         }
-        let finished = machine.finishedHistories
+        let finished = machine.finishedHistories.union(archivedHistories?.timelines ?? RangeSet())
         guard var survey = await runner.surveyWAL(on: runner.inputs.standbyTimeline, finished: finished) else { return }
         if await hasSeenBackup(on: survey.history.timeline) { surveys.hasSeenBackup = true }
         let oldest = survey.names(.ready).first
@@ -96,6 +97,9 @@ extension Agent {
         surveys.step = work
         surveys.work = Task { [runner] in
             let outcome = await runner.perform(work)
+            if case (.readBack(let name), .done) = (work, outcome), name.hasSuffix(".history") {
+                await compareHistories(runner)
+            }
             surveys.changes += 1
             surveys.work = nil
             surveys.step = nil
@@ -110,6 +114,23 @@ extension Agent {
             default: await surveyWAL()
             }
         }
+    }
+
+    private var scopeOfHistories: ArchivedHistories.Scope? {
+        guard let sample = status.sample, !sample.isInRecovery else { return nil }
+        return .init(
+            postmasterStartTime: sample.postmasterStartTime, reloads: trials.reloads)
+    }
+
+    private var archivedHistories: ArchivedHistories? {
+        surveys.archivedHistories.flatMap { $0.scope == scopeOfHistories ? $0 : nil }
+    }
+
+    /// Once for each run of a primary, and again after a reload, which may name another archive.
+    private func compareHistories(_ runner: JobRunner) async {
+        guard archivedHistories == nil, let scope = scopeOfHistories, let setup = archiveSetup else { return }
+        let same = await runner.archivedHistories(in: setup, except: machine.finishedHistories)
+        surveys.archivedHistories = ArchivedHistories(scope: scope, timelines: same)
     }
 
     /// Before a job starts PostgreSQL or changes its data, the archiver's queue must be as it was.

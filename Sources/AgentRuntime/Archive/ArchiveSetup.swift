@@ -36,7 +36,7 @@ struct ArchiveSetup: Sendable {
 
     /// The beginning of a `restore_command` that lets recovery fail if the archive cannot be read.
     var strictFetchCommand: String { command(["wal", "fetch"], scope: nil) }
-    private var pushCommand: String { command(["wal", "push"], scope: scope) + " %p" }
+    var pushCommand: String { command(["wal", "push"], scope: scope) + " %p" }
     var restoreCommand: String { command(["wal", "fetch", "--standby"], scope: scope) + " %f %p" }
 
     func archive() throws(ConfigurationComplaints) -> any WALArchive {
