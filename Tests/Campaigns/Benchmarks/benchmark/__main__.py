@@ -28,8 +28,8 @@ Part = Callable[[argparse.Namespace], Iterator[table.Row | table.Timing | Failur
 # The parts of a stage run at the same time. Only those that count, or that measure processor time, share one.
 STAGES: list[list[Part]] = [
     [switchover.switchover], [archive.wal], [archive.backups],
-    [growth.idle, growth.past, archive.retention, growth.slots, growth.databases, growth.callback,
-     growth.configuration],
+    [growth.idle, growth.past], [archive.retention, growth.slots],
+    [growth.databases, growth.callback, growth.configuration],
     [wide.usual], [wide.tenfold], [wide.members]]
 NAMES = [part.__name__ for stage in STAGES for part in stage]
 

@@ -1,12 +1,13 @@
 """WAL and base backups beside pgBackRest, and retention."""
 
 import argparse
+import functools
 import os
 import pathlib
 import shlex
 import statistics
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import machine
 from local_cluster import PASSWORD
@@ -61,6 +62,12 @@ def replay(host: Member, last: str, command: str) -> Cost:
     return Cost(cost.cpu + host.cpu() - before, cost.wall)
 
 
+def medians(rounds: int, measure: Callable[[], list[Cost]]) -> list[Cost]:
+    """Of each tool. They take turns, because the machine's speed varies."""
+    return [Cost(*map(statistics.median, zip(*costs, strict=True)))
+            for costs in zip(*(measure() for _ in range(rounds)), strict=True)]
+
+
 def wal(options: argparse.Namespace) -> Iterator[Row]:
     count = 4 if options.quick else 48
     with Stand(options, "wal", archives=True) as cluster:
@@ -69,7 +76,22 @@ def wal(options: argparse.Namespace) -> Iterator[Row]:
         ours = f"{cluster.matriarch} wal {{}} -c {host.file}"
         # What comes before each command, and the goal.
         archives = {"local": ("", None), f"{DELAY_MS} ms a file": (shlex.join(cluster.slow(open=DELAY_MS)), 1)}
-        pushed = {}
+        pushed, rounds = {}, min(options.rounds, 3)
+        commands: dict[str, str] = {}
+
+        def push_with_both(prefix: str) -> list[Cost]:
+            for place in [*cluster.archive.glob("bench/*/*"), cluster.archive / "peer"]:
+                machine.remove(place)
+            commands["peer"] = shlex.join(cluster.pgbackrest("peer", "archive-async=y", "process-max=4"))
+            machine.remove(cluster.work / "peer/archive")
+            return [push(host, names, f"{prefix} {command} %p")
+                    for command in (ours.format("push"), f"{commands['peer']} archive-push")]
+
+        def replay_with_both(prefix: str) -> list[Cost]:
+            machine.remove(cluster.work / "peer/archive")
+            return [replay(host, names[-1], f"{prefix} {command} %f %p")
+                    for command in (ours.format("fetch"), f"{commands['peer']} archive-get")]
+
         with host.alone(archive_mode="on", wal_keep_size="20GB", max_wal_size="20GB", wal_init_zero="off"):
             host.sql(TABLE)
             while len(names := sorted(file.name for file in host.data.glob("pg_wal/" + "?" * 24))) <= count:
@@ -78,17 +100,10 @@ def wal(options: argparse.Namespace) -> Iterator[Row]:
             host.sql("checkpoint")
             push_floor = push(host, names, f"cp %p {copies}/%f && sync {copies}/%f {copies}")
             for kind, (prefix, _) in archives.items():
-                for place in [*cluster.archive.glob("bench/*/*"), cluster.archive / "peer"]:
-                    machine.remove(place)
-                theirs = shlex.join(cluster.pgbackrest("peer", "archive-async=y", "process-max=4"))
-                machine.remove(cluster.work / "peer/archive")
-                pushed[kind] = [push(host, names, f"{prefix} {command} %p")
-                                for command in (ours.format("push"), f"{theirs} archive-push")]
+                pushed[kind] = medians(rounds, functools.partial(push_with_both, prefix))
         replay_floor = replay(host, names[-1], f"cp {copies}/%f %p")
         for kind, (prefix, ratio) in archives.items():
-            machine.remove(cluster.work / "peer/archive")
-            replayed = [replay(host, names[-1], f"{prefix} {command} %f %p")
-                        for command in (ours.format("fetch"), f"{theirs} archive-get")]
+            replayed = medians(rounds, functools.partial(replay_with_both, prefix))
             for what, (own, peer), floor, floor_is in (("Archiving a backlog", pushed[kind], push_floor, "cp and sync"),
                                                        ("Replay from the archive", replayed, replay_floor, "cp")):
                 size = f"{count} segments, {kind}"

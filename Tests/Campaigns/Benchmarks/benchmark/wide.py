@@ -1,4 +1,4 @@
-"""Commands, routes and background tasks at the usual size, with ten times the contents, and with 30 members."""
+"""Commands, routes and background tasks at the usual size, with ten times the contents, and with nine members."""
 
 import argparse
 import functools
@@ -16,8 +16,6 @@ from .table import Timing
 
 # What a usual cluster has.
 TIMELINES, SETTINGS, SLOTS, BACKUPS, CHANGES, DATABASES = 10, 20, 3, 2, 20, 3
-# With more members, `plan` and `what-if` refuse.
-MOST_SIMULATED = 20
 # Each command, and patronictl's if there is one. An empty text stands for the same words.
 READING = {
     "version": "", "list": "", "list --extended": "", "topology": "", "history": "", "show-config": "", "dsn": "",
@@ -71,8 +69,6 @@ def attempts(what: str, size: str, host: Member, act: Callable[[], Cost], rounds
 def commands(table: dict[str, str | None], size: str, ours: Member, theirs: Member,
              rounds: int) -> Iterator[Timing | Failure]:
     for words, peer in table.items():
-        if words.startswith(("plan", "what-if")) and len(ours.cluster.hosts) > MOST_SIMULATED:
-            continue
         command = [ours.cluster.matriarch, *shlex.split(words), "--config-file", ours.file]
         # These two also fail if they warn, as they do of this machine.
         statuses = (0, 1) if words in ("doctor", "list --all") else (0,)
@@ -109,6 +105,8 @@ def measure(options: argparse.Namespace, size: str, factor: int, members: int) -
         ours, theirs = leaders = create_all(own, peer)
         for _ in range(BACKUPS * factor):
             ours.operate("backup", "create", "--no-verify")
+            # A backup is named after its second.
+            time.sleep(1)
         for leader in leaders:
             leader.create_databases(DATABASES * factor - 1)
         ours.operate("backup", "create")
@@ -135,5 +133,6 @@ def tenfold(options: argparse.Namespace) -> Iterator[Timing | Failure]:
 
 
 def members(options: argparse.Namespace) -> Iterator[Timing | Failure]:
-    count = 5 if options.quick else 30
+    # With 30 members of each agent, two processors are overloaded, and both clusters lose their leader.
+    count = 4 if options.quick else 9
     return measure(options, f"{count} members", 1, count)
