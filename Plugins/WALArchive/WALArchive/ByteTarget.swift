@@ -57,6 +57,13 @@ final class ByteTarget {
         if let encoder { ZSTD_freeCCtx(encoder) }
     }
 
+    /// Lets two threads of the library compress a long stream, while the caller goes on reading it. Before the first write.
+    func compressInBackground() {
+        guard let encoder else { return }
+        ZSTD_CCtx_setParameter(encoder, ZSTD_c_nbWorkers, 2)
+        ZSTD_CCtx_setParameter(encoder, ZSTD_c_jobSize, 16 << 20)
+    }
+
     func write(_ bytes: [UInt8]) throws(PluginFailure) {
         guard let encoder else { return try save(bytes, bytes.count) }
         try compress(encoder, bytes, isEnd: false)

@@ -68,6 +68,7 @@ struct PackedBackup: Sendable {
         do throws(PluginFailure) {
             let path = file + form.suffix
             let target = try flow.touching { () throws(PluginFailure) in try ByteTarget(path, .new, form) }
+            target.compressInBackground()
             var written = Written()
             var last: [[UInt8]] = []
             while case let piece = try Self.piece(from: descriptor), !piece.isEmpty {

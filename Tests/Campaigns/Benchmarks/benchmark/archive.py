@@ -129,16 +129,18 @@ def back_up(options: argparse.Namespace, title: str, statements: list[str], rati
         cluster.create()
         theirs = cluster.pgbackrest("peer", "process-max=2", "repo1-bundle=y", "start-fast=y", "archive-check=n",
                                     "repo1-retention-full=9")
+        ours = [cluster.matriarch, "backup", "create", "-c", host.file]
         commands = [
-            [cluster.matriarch, "backup", "create", "-c", host.file], [*theirs, "backup", "--type=full"],
+            ours, [*ours, "--no-verify"], [*theirs, "backup", "--type=full"],
             [cluster.postgres / "pg_basebackup", "-cfast", "-Xnone", "--target=blackhole", "-d",
              f"{host.conninfo} password={PASSWORD}"]]
         walls = [[host.time(*command).wall for command in commands] for _ in range(rounds)]
-        own, peer, floor = map(statistics.median, zip(*walls, strict=True))
-        yield Row("Space of a backup", size, "MB", megabytes(*cluster.archive.glob("bench/*/backups")) / rounds,
+        own, unchecked, peer, floor = map(statistics.median, zip(*walls, strict=True))
+        yield Row("Space of a backup", size, "MB", megabytes(*cluster.archive.glob("bench/*/backups")) / rounds / 2,
                   PGBACKREST, megabytes(cluster.archive / "peer/backup") / rounds, 1)
-        yield Row("Time of a backup", size, "s", own, PGBACKREST, peer, ratio, floor=floor,
-                  floor_is="pg_basebackup, storing nothing")
+        for how, seconds in (("with its check", own), ("with `--no-verify`", unchecked)):
+            yield Row(f"Time of a backup {how}", size, "s", seconds, PGBACKREST, peer, ratio, floor=floor,
+                      floor_is="pg_basebackup, storing nothing")
 
 
 def backups(options: argparse.Namespace) -> Iterator[Row]:
