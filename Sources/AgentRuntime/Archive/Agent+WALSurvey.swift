@@ -126,11 +126,15 @@ extension Agent {
         surveys.archivedHistories.flatMap { $0.scope == scopeOfHistories ? $0 : nil }
     }
 
-    /// Once for each run of a primary, and again after a reload, which may name another archive.
+    /// Begins anew for each run of a primary, and after a reload, which may name another archive.
     private func compareHistories(_ runner: JobRunner) async {
-        guard archivedHistories == nil, let scope = scopeOfHistories, let setup = archiveSetup else { return }
-        let same = await runner.archivedHistories(in: setup, except: machine.finishedHistories)
-        surveys.archivedHistories = ArchivedHistories(scope: scope, timelines: same)
+        guard let scope = scopeOfHistories, let setup = archiveSetup else { return }
+        var known = archivedHistories ?? ArchivedHistories(scope: scope)
+        if known.isComplete { return }
+        let same = await runner.archivedHistories(in: setup, except: machine.finishedHistories.union(known.timelines))
+        known.timelines.formUnion(same)
+        known.isComplete = same.isEmpty
+        surveys.archivedHistories = known
     }
 
     /// Before a job starts PostgreSQL or changes its data, the archiver's queue must be as it was.

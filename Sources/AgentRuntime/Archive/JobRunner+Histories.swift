@@ -16,6 +16,8 @@ struct ArchivedHistories: Sendable {
 
     let scope: Scope
     var timelines = RangeSet<UInt32>()
+    /// Whether a comparison has found nothing new. Until then, it may only have run out of time.
+    var isComplete = false
 }
 
 extension JobRunner {
