@@ -9,9 +9,13 @@ import Testing
     private typealias Finding = (text: String, remedy: String)
 
     private static func listed(_ cluster: TestCluster) throws -> [Finding] {
-        let rows = try JSONValue.parse(try cluster.matriarch(["list", "--format", "json"]).output).array ?? []
+        // A member shows its findings only for its own password, which one test changes.
+        let rows = try cluster.members.flatMap { member in
+            let arguments = ["list", "--config", member.configuration, "--format", "json"]
+            return try JSONValue.parse(try cluster.matriarchWithoutURL(arguments).output).array ?? []
+        }
         return rows.flatMap { $0["Findings"]?.array ?? [] }.filter {
-            ["trial", "mismatch"].contains($0["code"]?.string)
+            ["trial", "mismatch"].contains($0["code"]?.string) && $0["text"]?.string?.contains("******") == false
         }
         .map { ($0["text"]?.string ?? "", $0["remedy"]?.string ?? "") }
     }
