@@ -239,6 +239,8 @@ class Stand(EtcdCluster):
             for host in (batch := self.hosts[first:first + 4]):
                 host.start()
             wait("the standbys have data", lambda batch=batch: all(host.sql("select 1") for host in batch), 180, 0.5)
+        if self.program == OURS:
+            wait("the leader's key says that it runs", lambda: "running" in self.first.request("GET", "/cluster"))
         return self.settle()
 
     def leader(self) -> Member | None:

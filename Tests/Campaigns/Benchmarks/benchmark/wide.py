@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from local_cluster import merge
 from machine import Failure, wait
 
-from .clusters import OURS, PATRONI, Cost, Member, Stand, create_all, hourly, parameters
+from .clusters import OURS, PATRONI, Cost, Member, Stand, create_all, parameters
 from .table import Timing
 
 # What a usual cluster has.
@@ -116,11 +116,6 @@ def measure(options: argparse.Namespace, size: str, factor: int, members: int) -
             wait("the last change arrives", lambda host=host: host.sql("show my.p0") == str(CHANGES * factor))
         yield from commands(READING, size, ours, theirs, min(options.rounds, 3))
         yield from routes(size, ours, theirs, 6 * options.rounds)
-        seconds = 2 if options.quick else 10
-        figures = hourly([functools.partial(host.cpu, False) for host in leaders], lambda: time.sleep(seconds))
-        for leader, figure in zip(leaders, figures, strict=True):
-            yield Timing("a minute of an idle leader's agent", size, leader.cluster.program, round(figure / 60 * 1000),
-                         60_000)
         yield from commands(CHANGING, size, ours, theirs, 1)
 
 
