@@ -14,10 +14,13 @@ import Testing
             let arguments = ["list", "--config", member.configuration, "--format", "json"]
             return try JSONValue.parse(try cluster.matriarchWithoutURL(arguments).output).array ?? []
         }
-        return rows.flatMap { $0["Findings"]?.array ?? [] }.filter {
-            ["trial", "mismatch"].contains($0["code"]?.string) && $0["text"]?.string?.contains("******") == false
+        let findings: [JSONValue] = rows.flatMap { $0["Findings"]?.array ?? [] }
+        return findings.compactMap { finding -> Finding? in
+            let text: String = finding["text"]?.string ?? ""
+            let code: String = finding["code"]?.string ?? ""
+            guard code == "trial" || code == "mismatch", !text.contains("******") else { return nil }
+            return (text, finding["remedy"]?.string ?? "")
         }
-        .map { ($0["text"]?.string ?? "", $0["remedy"]?.string ?? "") }
     }
 
     /// Waits until `list` has a finding with each of these texts, and no other. Returns their remedies.
