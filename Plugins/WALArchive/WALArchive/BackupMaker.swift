@@ -81,7 +81,7 @@ struct BackupMaker: Sendable {
         case .objected(let why):
             if Task.isCancelled { throw PluginFailure("it was cancelled") }
             context.logger.warning(
-                "taking the backup of \(upstream.name) again as a directory, which streams its WAL: \(why)")
+                "restarting the backup without compression, so that \(upstream.name) need not retain WAL: \(why)")
             return nil
         }
     }

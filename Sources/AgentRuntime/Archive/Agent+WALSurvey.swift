@@ -126,7 +126,7 @@ extension Agent {
         surveys.archivedHistories.flatMap { $0.scope == scopeOfHistories ? $0 : nil }
     }
 
-    /// Begins anew for each run of a primary, and after a reload, which may name another archive.
+    /// Begins anew for each run of a primary, and after a reload, which may change `wal_archive`.
     private func compareHistories(_ runner: JobRunner) async {
         guard let scope = scopeOfHistories, let setup = archiveSetup else { return }
         var known = archivedHistories ?? ArchivedHistories(scope: scope)

@@ -21,7 +21,7 @@ struct SourceRoom {
         let kept = max(position, first.position).bytes - first.position.bytes
         guard kept > min(first.free / 2, free) else { return nil }
         return
-            "it keeps \(FreeSpace.size(kept)) of WAL for this backup, and had \(FreeSpace.size(first.free)) free for WAL"
+            "the backup holds \(FreeSpace.size(kept)) of WAL, and the disk of pg_wal had \(FreeSpace.size(first.free)) free"
     }
 
     /// Returns an objection when there is one, or nil when the task is cancelled.
