@@ -83,7 +83,9 @@ public struct JobContext: Sendable {
     /// The timeline after the cluster's latest, which an archive must not be followed to; nil if it is not known.
     public var foreignTimeline: Timeline?
     /// Waits until the upstream has no room to keep more WAL for a backup, and returns why. Nil if the task is cancelled first.
-    package var watchUpstreamRoom: @Sendable () async -> String? = { nil }
+    ///
+    /// If the backup cannot be taken in another way, only a disk that is known to be almost full counts.
+    package var watchUpstreamRoom: @Sendable (_ hasOtherWay: Bool) async -> String? = { _ in nil }
     /// Where to put the data. Nothing is there, or an empty directory that cannot be removed, unless the plugin keeps data.
     public var dataDirectory: String
     /// Where to put what does not lie in the data directory, if the method has named such places

@@ -85,7 +85,7 @@ import WALArchive
             let text = #"{"xlog":{"location":\#(position)},"details":{"free_bytes":99999,"wal_free_bytes":\#(free)}}"#
             return MemberReport(try #require(try JSONValue.parse(text).object))
         }
-        var room = SourceRoom()
+        var room = SourceRoom(hasOtherWay: true)
         #expect(room.objection(nil) == nil)
         #expect(room.objection(try status(at: 5000, free: 1000)) == nil)
         #expect(room.objection(try status(at: 5500, free: 1000)) == nil)
@@ -94,6 +94,14 @@ import WALArchive
         #expect(room.objection(try status(at: 5100, free: 100)) == nil)
         #expect(room.objection(try status(at: 5100, free: 99)) != nil)
         #expect((1...20).map { _ in room.objection(nil) }.firstIndex { $0 != nil } == 19)
+        // An encrypted backup would fail, so it goes on for as long as it can.
+        room = SourceRoom(hasOtherWay: false)
+        #expect((1...30).allSatisfy { _ in room.objection(nil) == nil })
+        #expect(room.objection(try status(at: 5000, free: 1000)) == nil)
+        #expect(room.objection(try status(at: 5900, free: 1000)) == nil)
+        #expect(room.objection(try status(at: 5901, free: 1000)) != nil)
+        #expect(room.objection(try status(at: 5100, free: 99)) != nil)
+        #expect(room.objection(try status(at: 5010, free: 99)) == nil)
     }
 
     @Test(arguments: [

@@ -89,7 +89,7 @@ import Testing
         order.mayCompress = true
         order.isChecked = false
         var context = site.context(upstream: upstream)
-        context.watchUpstreamRoom = { "the disk is full" }
+        context.watchUpstreamRoom = { _ in "the disk is full" }
         let made = try await BackupMaker(roots: roots, maximumRate: nil).make(order, context)
         #expect(made.isComplete && !made.isPacked)
         #expect(try roots.cluster(identifier).listBackups().map(\.name) == [made.name])

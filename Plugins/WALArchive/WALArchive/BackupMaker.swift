@@ -53,12 +53,12 @@ struct BackupMaker: Sendable {
         }
     }
 
-    /// The upstream keeps the WAL for a compressed backup until the end of its copy. Returns nil if it cannot: a directory streams
-    /// that WAL. An encrypted backup has no other form.
+    /// The upstream keeps the WAL for a tar file until the end of its copy. Returns nil if it cannot: a directory streams that WAL.
+    /// An encrypted backup has no other form, and fails.
     private func copyWhileWALIsKept(
         _ upstream: Upstream, _ backup: BaseBackup, _ cluster: ClusterDirectory, _ context: JobContext
     ) async throws(PluginFailure) -> PackedBackup.Written? {
-        guard backup.isPacked, !backup.isEncrypted else { return try await copy(upstream, backup, cluster, context) }
+        guard backup.isPacked else { return try await copy(upstream, backup, cluster, context) }
         enum End {
             case copied(Result<PackedBackup.Written, PluginFailure>)
             case objected(String)
@@ -71,7 +71,7 @@ struct BackupMaker: Sendable {
                     return Self.namesSegment(error) ? .objected(error.description) : .copied(.failure(error))
                 }
             }
-            group.addTask { await context.watchUpstreamRoom().map(End.objected) }
+            group.addTask { await context.watchUpstreamRoom(!backup.isEncrypted).map(End.objected) }
             defer { group.cancelAll() }
             for await case let end? in group { return end }
             return .copied(.failure(PluginFailure("it was cancelled")))
@@ -80,6 +80,10 @@ struct BackupMaker: Sendable {
         case .copied(let result): return try result.get()
         case .objected(let why):
             if Task.isCancelled { throw PluginFailure("it was cancelled") }
+            if backup.isEncrypted {
+                throw PluginFailure(
+                    "\(upstream.name) cannot retain the WAL until the end of an encrypted backup: \(why)")
+            }
             context.logger.warning(
                 "restarting the backup without compression, so that \(upstream.name) need not retain WAL: \(why)")
             return nil

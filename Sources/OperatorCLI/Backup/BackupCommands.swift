@@ -130,7 +130,9 @@ struct BackupCreateCommand: AsyncParsableCommand {
             upstream: target.backupSource(
                 name: member.name, passfile: passfile, isLeader: member.isLeader, majorVersion: facts.majorVersion))
         if incremental { context.foreignTimeline = try await site.ownContent().foreign }
-        context.watchUpstreamRoom = { [file = site.file] in await SourceRoom.watch(member, file: file) }
+        context.watchUpstreamRoom = { [file = site.file] hasOtherWay in
+            await SourceRoom(hasOtherWay: hasOtherWay).watch(member, file: file)
+        }
         let backup = try await site.archive.makeBackup(order, context)
         let time = max(1, (SystemClock.now() - began).components.seconds)
         terminal.writeLine(

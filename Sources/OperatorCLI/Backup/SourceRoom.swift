@@ -3,32 +3,37 @@ import ClusterModel
 import ClusterReports
 import HighAvailability
 
-/// Whether the copied member has room for the WAL that it keeps until the end of a compressed backup.
+/// Whether the copied member has room for the WAL that it keeps until the end of a compressed or encrypted backup.
 struct SourceRoom {
+    /// Whether an objection only changes the backup's form. Otherwise it ends the backup, so it waits for certainty.
+    private let hasOtherWay: Bool
     private var first: (position: LSN, free: UInt64)?
     private var silences = 0
+
+    init(hasOtherWay: Bool) { self.hasOtherWay = hasOtherWay }
 
     /// Takes the member's next status, or nil if it does not respond. Returns why it cannot keep more WAL.
     mutating func objection(_ status: MemberReport?) -> String? {
         guard let position = status?.position, let free = status?.details?.freeForWAL else {
             silences += 1
-            return silences >= 20 ? "its agent does not report the free space for WAL" : nil
+            return hasOtherWay && silences >= 20 ? "its agent does not report the free space for WAL" : nil
         }
         silences = 0
         let first = first ?? (position, free)
         self.first = first
         // The position is newer than the free space, which the agent measures once a minute.
         let kept = max(position, first.position).bytes - first.position.bytes
-        guard kept > min(first.free / 2, free) else { return nil }
+        let left = min(free, first.free - min(kept, first.free))
+        guard kept > left, hasOtherWay || left < first.free / 10 else { return nil }
         return
             "the backup holds \(FreeSpace.size(kept)) of WAL, and the disk of pg_wal had \(FreeSpace.size(first.free)) free"
     }
 
     /// Returns an objection when there is one, or nil when the task is cancelled.
-    static func watch(_ member: ClusterReport.Member, file: String) async -> String? {
+    func watch(_ member: ClusterReport.Member, file: String) async -> String? {
         do {
             return try await ClusterAccess.with(ConnectionOptions.parse(["-c", file])) { access in
-                var room = SourceRoom()
+                var room = self
                 while true {
                     var status: MemberReport?
                     if let base = member.base {
@@ -40,7 +45,7 @@ struct SourceRoom {
                 }
             }
         } catch {
-            return Task.isCancelled ? nil : "its agent cannot be asked for the free space: \(error)"
+            return Task.isCancelled || !hasOtherWay ? nil : "its agent cannot be asked for the free space: \(error)"
         }
     }
 }
