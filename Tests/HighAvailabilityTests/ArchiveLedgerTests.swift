@@ -117,6 +117,18 @@ struct ArchiveLedgerTests {
         #expect(leader.machine.finishedHistories.contains(2))
     }
 
+    @Test(arguments: ["pushed", "not pushed", "queued", "copied", "a placeholder", "on a standby"])
+    func `a history file that the built-in archive has needs no command`(kind: String) throws {
+        var leader = try Leader(timeline: 3)
+        leader.data.files[placeholder] = kind == "queued" ? .ready : .done
+        if kind != "not pushed" { leader.data.pushedHistories = [placeholder] }
+        if kind == "copied" { leader.data.kept = [placeholder] }
+        if kind == "a placeholder" { leader.data.placeholders = [placeholder] }
+        if kind == "on a standby" { leader.data.isPrimary = false }
+        leader.survey()
+        #expect(leader.isArchived(placeholder) == (kind == "pushed"))
+    }
+
     @Test func `another member's proof does not take a segment of the primary's own timeline out of its queue`() throws
     {
         var leader = try Leader(published: 9)

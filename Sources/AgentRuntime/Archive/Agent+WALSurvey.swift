@@ -18,7 +18,6 @@ struct WALSurveys {
     var backups: DirectoryEvents?
     /// Whether one has ended that the machine has not been told of.
     var hasSeenBackup = false
-    var archivedHistories: ArchivedHistories?
     /// The file that was next for PostgreSQL's archiver.
     var oldest: String?
     var wasFailing = false
@@ -37,7 +36,7 @@ extension Agent {
         }
     }
 
-    func surveyWAL() async {
+    func surveyWAL(pushedHistories: Set<String> = []) async {
         let duties = machine.duties
         guard !surveys.isRunning, duties.maySurvey else { return }
         surveys.isRunning = true
@@ -48,7 +47,7 @@ extension Agent {
             surveys.mayHaveWithheld = false
             await runner.returnWithheldWAL()
         }
-        let finished = machine.finishedHistories.union(archivedHistories?.timelines ?? RangeSet())
+        let finished = machine.finishedHistories
         guard var survey = await runner.surveyWAL(on: runner.inputs.standbyTimeline, finished: finished) else { return }
         if await hasSeenBackup(on: survey.history.timeline) { surveys.hasSeenBackup = true }
         let oldest = survey.names(.ready).first
@@ -62,6 +61,7 @@ extension Agent {
         surveys.wasFailing = survey.failing != nil
         await dateArchive(survey)
         guard surveys.changes == changes else { return }
+        survey.pushedHistories = pushedHistories
         survey.hasUnlabelledBackup = surveys.hasSeenBackup
         surveys.hasSeenBackup = false
         yield(.walSurveyed(survey))
@@ -97,8 +97,11 @@ extension Agent {
         surveys.step = work
         surveys.work = Task { [runner] in
             let outcome = await runner.perform(work)
-            if case (.readBack(let name), .done) = (work, outcome), name.hasSuffix(".history") {
-                await compareHistories(runner)
+            var pushed: Set<String> = []
+            if case (.readBack(let name), .done) = (work, outcome), name.hasSuffix(".history"), let setup = archiveSetup
+            {
+                // That file still goes through the command, which makes the names in their directory durable.
+                pushed = await runner.pushedHistories(in: setup, except: machine.finishedHistories).subtracting([name])
             }
             surveys.changes += 1
             surveys.work = nil
@@ -109,32 +112,11 @@ extension Agent {
             if case .mark = work { try? await Task.sleep(for: .milliseconds(100)) }
             switch (work, outcome) {
             case (.archive, .failed), (.offer, .failed): break
-            case (.readBack, _): await surveyWAL()
+            case (.readBack, _): await surveyWAL(pushedHistories: pushed)
             case (_, .failed(let why)): logger.warning("cannot keep track of the WAL that is not archived: \(why)")
             default: await surveyWAL()
             }
         }
-    }
-
-    private var scopeOfHistories: ArchivedHistories.Scope? {
-        guard let sample = status.sample, !sample.isInRecovery else { return nil }
-        return .init(
-            postmasterStartTime: sample.postmasterStartTime, reloads: trials.reloads)
-    }
-
-    private var archivedHistories: ArchivedHistories? {
-        surveys.archivedHistories.flatMap { $0.scope == scopeOfHistories ? $0 : nil }
-    }
-
-    /// Begins anew for each run of a primary, and after a reload, which may change `wal_archive`.
-    private func compareHistories(_ runner: JobRunner) async {
-        guard let scope = scopeOfHistories, let setup = archiveSetup else { return }
-        var known = archivedHistories ?? ArchivedHistories(scope: scope)
-        if known.isComplete { return }
-        let same = await runner.archivedHistories(in: setup, except: machine.finishedHistories.union(known.timelines))
-        known.timelines.formUnion(same)
-        known.isComplete = same.isEmpty
-        surveys.archivedHistories = known
     }
 
     /// Before a job starts PostgreSQL or changes its data, the archiver's queue must be as it was.

@@ -18,6 +18,9 @@ public struct WALSurvey: Hashable, Sendable {
     public var orphans: [String] = []
     /// The history files among ``files`` and ``kept`` that stand for a skipped number.
     public var placeholders: Set<String> = []
+    /// The history files in `pg_wal` that the built-in archive has just shown with the same content, while `archive_command` does
+    /// nothing but push to that archive. Most surveys do not look.
+    package var pushedHistories: Set<String> = []
     /// The files that wait for the archive outside of `pg_wal`: the agent's copies, and those of data that a restore replaced.
     public var kept: Set<String> = []
     /// Where the backups begin that have left a history file in `pg_wal`. A copy for a standby does not count.

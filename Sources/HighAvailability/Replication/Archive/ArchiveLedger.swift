@@ -28,6 +28,8 @@ package import ClusterModel
 /// - A file that the command refuses while others succeed, and that reads back equal. Its copy is first kept for an hour, if there
 ///   is room.
 /// - The earlier segments of an ``equalBacklog``, once the command has kept refusing its last one in that way.
+/// - A history file for which the command has nothing to do (``WALSurvey/pushedHistories``). Otherwise a leader without a record
+///   would run two commands for each of its ancestors. Step 3 takes these too.
 /// - What a predecessor without a record of its progress has left: the WAL before the first segment that may still be open
 ///   (``beginProgress(_:)``). That is only presumed, so a member that has a copy from that predecessor's queue archives it.
 ///
@@ -173,6 +175,9 @@ package struct ArchiveLedger: Hashable, Sendable {
             for name in queued where data.files[name] == .done { noteSuccess(name) }
         }
         hadArchiver = hasArchiver
+        // The comparison was with the file in `pg_wal`, and not with a copy. A queued file is left to the archiver.
+        let pushed = data.pushedHistories.subtracting(data.kept).subtracting(data.placeholders).subtracting(busy)
+        for name in pushed where data.isPrimary && data.files[name] == .done { settle(name) }
         if let name = data.blocking, !busy.contains(name) { attempts.noteBlocking(name, at: world.now) }
     }
 
