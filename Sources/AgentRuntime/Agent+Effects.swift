@@ -183,7 +183,9 @@ extension Agent {
             let operations = PostgresOperations(layout: inForce.layout, logger: logger)
             Task {
                 do throws(PostgresError) {
+                    let began = SystemClock.now()
                     try await operations.change(logicalSlots: changes)
+                    if case .advance? = changes.first { loginPassed(at: began) }
                     yield(.logicalSlotsChanged(id, failure: nil))
                 } catch {
                     yield(.logicalSlotsChanged(id, failure: error.description))

@@ -8,12 +8,15 @@ struct CheckScheduleTests {
     private typealias Check = HealthLedger.Check
 
     /// Returns the seconds at which each check began. Probes take `took`, and `session` gives the answer at a second.
-    private func run(took: Duration = .milliseconds(5), _ session: (Int64) -> SessionCheck) -> [Check: [Int64]] {
+    private func run(took: Duration = .milliseconds(5), ownLogins: Set<Int64> = [], _ session: (Int64) -> SessionCheck)
+        -> [Check: [Int64]]
+    {
         var ledger = HealthLedger()
         var begun: [Check: [Int64]] = [:]
         for second in stride(from: Int64(0), to: 600, by: 2) {
             let now = Instant(nanoseconds: (1000 + second) * 1_000_000_000)
             ledger.watch(server: 7, disks: ["/wal": true, "/space": false], every: .seconds(2), at: now)
+            if ownLogins.contains(second) { ledger.loginPassed(at: now) }
             let checks = ledger.begin(at: now)
             for check in checks {
                 begun[check, default: []].append(second)
@@ -59,6 +62,11 @@ struct CheckScheduleTests {
     @Test func `the checks resume as soon as the clients' proofs end`() {
         let begun = run { answer(flushed: min($0, 100), work: $0, newest: min($0, 100)) }
         #expect([Check.disk("/wal"), .connection].map { begun[$0]?.first { $0 > 2 } } == [104, 104])
+    }
+
+    @Test func `the agent's other new sessions stand for the check of a login, until they end`() {
+        let begun = run(ownLogins: Set(stride(from: 4, through: 94, by: 10))) { answer(work: $0) }
+        #expect(begun[.login]?.first == 106)
     }
 
     @Test func `slow probes back off`() {

@@ -157,6 +157,14 @@ extension Agent {
         }
     }
 
+    /// A session that the agent has opened for its own work spares a check.
+    func loginPassed(at began: Instant) {
+        health.withLock {
+            $0.ledger.loginPassed(at: began)
+            $0.loginPassedAt = max($0.loginPassedAt, began)
+        }
+    }
+
     private func warn(cannotCheck path: String, _ why: String) {
         guard machine.duties.isServerUp, health.withLock({ $0.unchecked.insert(path).inserted }) else { return }
         logger.warning("cannot check whether the file system of \(path) completes writes: \(why)")

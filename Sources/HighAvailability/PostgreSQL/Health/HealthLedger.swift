@@ -164,6 +164,11 @@ package struct HealthLedger: Sendable {
         note(.loginFails(error: error), of: .login, began: began)
     }
 
+    /// Another new session of the agent has worked, which stands for the next check of a login.
+    package mutating func loginPassed(at began: Instant) {
+        if began >= serverSince { schedule.skip(.login, provenAt: began) }
+    }
+
     package mutating func activityEnded(_ next: ServerActivity, at now: Instant) {
         guard end(.activity, at: now) != nil else { return }
         if let activity {
