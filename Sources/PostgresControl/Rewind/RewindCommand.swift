@@ -70,11 +70,6 @@ package enum RewindCommand {
         control.state != .shutDown && control.state != .shutDownInRecovery
     }
 
-    @available(*, deprecated, renamed: "needsOwnRecovery(control:)")
-    package static func needsOwnRecovery(_ layout: PostgresLayout, majorVersion: Int, control: ControlData) -> Bool {
-        needsOwnRecovery(control: control)
-    }
-
     /// Whether pg_rewind can fetch missing WAL with `restore_command`, which must be in the configuration that it
     /// finds. Before version 15 this is only the one in the data directory.
     package static func canRestoreWAL(_ layout: PostgresLayout, majorVersion: Int, restoreCommand: String?) -> Bool {
